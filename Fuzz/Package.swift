@@ -1,12 +1,24 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-/// Coverage for the fuzzer and checks of every access; the sources are those of the main package, by links.
-let checked: [SwiftSetting] = [
-    .unsafeFlags(["-sanitize=fuzzer,address", "-O", "-enable-testing"]),
+/// The sources are those of the main package, by links.
+let language: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
 ]
+
+/// Coverage for the fuzzer and checks of every access.
+let checked =
+    language + [
+        .unsafeFlags([
+            "-sanitize=fuzzer,address", "-O", "-enable-testing",
+        ])
+    ]
+
+/// A module that others import and no input reaches: quick to build.
+func unreached(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
+    .target(name: name, dependencies: dependencies, swiftSettings: language)
+}
 
 func library(
     _ name: String, _ dependencies: [Target.Dependency], exclude: [String] = [],
@@ -33,18 +45,18 @@ let package = Package(
         library("Log", ["Platform"]),
         library("Metrics", []),
         library("Model", []),
-        library("Sockets", ["Bytes", "Platform", "CPosix"]),
+        unreached("Sockets", ["Bytes", "Platform", "CPosix"]),
         library("HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
         library("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
         library("Wire", ["Model"]),
         library("WireMessages", [], exclude: ["Protos"]),
-        library("RPC", ["Wire", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2"]),
+        unreached("RPC", ["Wire", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2"]),
         library("Raft", ["Model"]),
-        library("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
+        unreached("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library(
             "RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
         library("Needles", ["LMDB", "Platform", "Metrics", "Model", "Bytes", "Log"]),
-        library("Pages", ["Digests", "Log", "Model"]),
+        unreached("Pages", ["Digests", "Log", "Model"]),
         library(
             "Volume",
             [

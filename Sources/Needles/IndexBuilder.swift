@@ -61,7 +61,7 @@ struct IndexBuilder {
 
     /// Stores what is pending.
     mutating func flush(_ checkpoint: Checkpoint?) throws(NeedleError) {
-        let sorted = pending.sorted { $0.key < $1.key }.map { (key: $0.key, entry: $0.value) }
+        let sorted = pending.ascending
         try index.commit(sorted, checkpoint)
         flushed = true
         pending.removeAll(keepingCapacity: false)

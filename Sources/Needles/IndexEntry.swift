@@ -49,3 +49,12 @@ struct IndexEntry: Equatable {
         }
     }
 }
+
+extension [NeedleKey: IndexEntry] {
+    /// The entries in the order of an index.
+    var ascending: [(key: NeedleKey, entry: IndexEntry)] {
+        var entries = map { (key: $0.key, entry: $0.value) }
+        entries.sort { $0.key < $1.key }
+        return entries
+    }
+}

@@ -45,7 +45,7 @@ public struct LegacyIndexRows: Sendable {
         self.generation = generation
         self.end = end
         entries = try generation.index.statistics().entries
-        recent = newer.sorted { $0.key < $1.key }.map { (key: $0.key, entry: $0.value) }
+        recent = newer.ascending
         width = (volume.offsetWidth ?? .four).rowBytes
         forgotten = (counts.deletes, counts.deletedBytes)
         var rows = counts.files + counts.deletes

@@ -70,7 +70,7 @@ extension Volume {
         // unless every batch is synced, one that another thread began may not have returned yet
         if isDirty || environment.sync != .always { try sync(generation.data) }
         mark.fingerprint = try Volume.fingerprint(generation.data, record: checkpoint.lastRecord)
-        let sorted = sealed.sorted { $0.key < $1.key }.map { (key: $0.key, entry: $0.value) }
+        let sorted = sealed.ascending
         try generation.index.commit(sorted, mark)
         state.withLock { state in
             guard state.generation === generation else { return }

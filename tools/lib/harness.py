@@ -53,7 +53,7 @@ def find_weed(given):
     if os.path.exists(setup):
         subprocess.run([setup], check=True)
     say("building .build/release/weed ...")
-    subprocess.run(["swift", "build", "-c", "release", "--product", "weed"], cwd=ROOT, check=True)
+    subprocess.run([os.path.join(ROOT, "tools", "build")], check=True)
     return release
 
 
