@@ -5,6 +5,8 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #define EVENTS 256
 
@@ -28,6 +30,14 @@ int weed_accept(int listener, uint8_t *address, uint16_t *port) {
     return fd;
 }
 
+ssize_t weed_receive(int fd, void *buffer, size_t length) {
+    return syscall(SYS_recvfrom, fd, buffer, length, 0, NULL, NULL);
+}
+
+ssize_t weed_send(int fd, const void *bytes, size_t length, int flags) {
+    return syscall(SYS_sendto, fd, bytes, length, flags, NULL, 0);
+}
+
 int weed_epoll_set(int epoll, int operation, int fd, uint32_t events, uint64_t token) {
     struct epoll_event event = {.events = events, .data.u64 = token};
     return epoll_ctl(epoll, operation, fd, &event);
@@ -35,7 +45,7 @@ int weed_epoll_set(int epoll, int operation, int fd, uint32_t events, uint64_t t
 
 int weed_epoll_wait(int epoll, uint32_t *events, uint64_t *tokens, int count, int milliseconds) {
     struct epoll_event found[EVENTS];
-    int n = epoll_wait(epoll, found, count < EVENTS ? count : EVENTS, milliseconds);
+    int n = (int)syscall(SYS_epoll_pwait, epoll, found, count < EVENTS ? count : EVENTS, milliseconds, NULL, 0L);
     for (int i = 0; i < n; i++) {
         events[i] = found[i].events;
         tokens[i] = found[i].data.u64;

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
@@ -10,7 +11,7 @@
 
 ssize_t weed_pread_nowait(int fd, void *buffer, size_t length, off_t offset) {
     struct iovec v = {.iov_base = buffer, .iov_len = length};
-    return preadv2(fd, &v, 1, offset, RWF_NOWAIT);
+    return syscall(SYS_preadv2, fd, &v, 1L, (long)offset, (long)((uint64_t)offset >> 32), RWF_NOWAIT);
 }
 
 int weed_is_cached(int fd, off_t offset, off_t length) {
@@ -29,6 +30,13 @@ int weed_reserve(int fd, off_t offset, off_t length) {
 
 int weed_start_writeback(int fd, off_t offset, off_t length) {
     return sync_file_range(fd, offset, length, SYNC_FILE_RANGE_WRITE);
+}
+
+int weed_reopen_direct(int fd) {
+    // not by its name, which compaction changes
+    char path[32];
+    snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    return open(path, O_WRONLY | O_DIRECT | O_CLOEXEC);
 }
 
 ssize_t weed_copy_range(int from, off_t *from_offset, int to, off_t *to_offset, size_t length) {

@@ -43,8 +43,8 @@ public struct Limits: Sendable {
     static let headerLines = 1_000
     /// The largest body collected in one buffer, whatever limit the handler names.
     static let collectedBytes: UInt64 = 1 << 30
-    /// Memory for a body that is taken on the client's word alone.
-    static let announcedBytes = 1 << 20
+    /// Memory for a body that is taken on the client's word alone, within its handler's limit.
+    static let announcedBytes = 9 << 20
     /// Bytes of a body that are copied behind the head, so that both leave in one write.
     static let joinedBytes = 32 << 10
     /// Bytes of a record that are copied behind the head; more has the head put in front of it.

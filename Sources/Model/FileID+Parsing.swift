@@ -75,12 +75,11 @@ extension FileID {
 
     /// The value of a hexadecimal digit of either case.
     static func hexValue(_ byte: UInt8) -> UInt8? {
-        switch byte {
-        case 0x30...0x39: byte - 0x30
-        case 0x61...0x66: byte - 0x61 + 10
-        case 0x41...0x46: byte - 0x41 + 10
-        default: nil
-        }
+        // Cookies are random: a branch between digits and letters would be guessed wrong half of the time.
+        // Bit n says whether the byte n behind "0" is one of either.
+        let digits: UInt64 = 0x007e_0000_007e_03ff
+        guard digits >> (byte &- 0x30) & 1 == 1 else { return nil }
+        return byte & 15 &+ 9 &* (byte >> 6)
     }
 
     /// A non-empty run of decimal digits that fits 64 bits.

@@ -31,6 +31,7 @@ struct CommitBatch {
     /// Data that belongs between the bytes of `buffer`, each before the index given.
     private var bodies: [(index: Int, bytes: ByteBuffer)] = []
     private var bodyBytes = 0
+    private var isUncached = false
     private var lastRecord: UInt64
     private var counts: Counts
     private var staged = Changes()
@@ -135,6 +136,7 @@ struct CommitBatch {
         if !isCopied, case .bytes(let bytes) = write.content.body {
             bodies.append((before + headLength, bytes))
             bodyBytes += bytes.readableBytes
+            isUncached = isUncached || write.isUncached
         }
         if size > UInt32(Volume.largeBodyBytes) { verified.append((offset, write.checksum)) }
         return (size, time)
@@ -290,6 +292,8 @@ struct CommitBatch {
         do throws(DiskError) {
             if bodies.isEmpty {
                 try data.file.write(buffer.readableBytesSpan, at: bufferStart)
+            } else if isUncached, let bypass = volume.environment.bypass {
+                try unsafe bypass.write(gathered(), to: data.file, at: bufferStart)
             } else {
                 try unsafe data.file.write(gathered(), at: bufferStart)
             }
@@ -369,11 +373,15 @@ struct CommitBatch {
     }
 
     private func publish() {
-        for known in verified { data.remember(known.checksum, record: known.record) }
+        // what went past the cache comes from the disk when it is read, and is verified then
+        for known in verified where !isUncached {
+            data.remember(known.checksum, record: known.record)
+        }
         // each by itself: the closure would copy all of the batch
         let (end, isDirty) = (position, !mustSync)
         volume.state.withLock { [staged, lastRecord, counts] state in
             staged.forEach { state.recent[$0] = $1.entry }
+            if let key = state.damagedLast?.file.key, staged[key] != nil { state.damagedLast = nil }
             state.end = end
             state.lastRecord = lastRecord
             state.counts = counts

@@ -61,12 +61,14 @@ enum Operation: Sendable {
         let content: NeedleContent
         let checksum: UInt32
         let forceSync: Bool
+        /// See ``CacheBypass``.
+        let isUncached: Bool
         let condition: NeedleCondition?
         let completion: @Sendable (Result<WriteReceipt, NeedleError>) -> Void
 
         init(
             key: NeedleKey, cookie: UInt32, content: NeedleContent, checksum: UInt32,
-            forceSync: Bool, condition: NeedleCondition?,
+            forceSync: Bool, isUncached: Bool = false, condition: NeedleCondition?,
             completion: @escaping @Sendable (Result<WriteReceipt, NeedleError>) -> Void
         ) {
             self.key = key
@@ -74,6 +76,7 @@ enum Operation: Sendable {
             self.content = content
             self.checksum = checksum
             self.forceSync = forceSync
+            self.isUncached = isUncached
             self.condition = condition
             self.completion = completion
         }

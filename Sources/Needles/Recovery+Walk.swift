@@ -25,6 +25,25 @@ extension Recovery {
         var torn: [UInt64] = []
     }
 
+    /// A record that has its full length and does not verify.
+    struct DamagedRecord: Sendable {
+        let file: FileID
+        let offset: UInt64
+        let found: String
+    }
+
+    /// The record at which a walk ended, unless it is one that the file ends in.
+    func damagedLast(
+        _ data: DataFile, _ walk: Walk, _ length: UInt64
+    ) throws(NeedleError) -> DamagedRecord? {
+        guard let header = try data.header(at: walk.end), header.isPlausible, header.size > 0,
+            walk.end + data.length(size: header.size) <= length
+        else { return nil }
+        return DamagedRecord(
+            file: FileID(volume: data.volume, key: header.id, cookie: header.cookie),
+            offset: walk.end, found: walk.tailReason)
+    }
+
     /// Applies every record between two offsets; damage is skipped if a record follows it.
     mutating func walk(
         _ data: DataFile, from start: UInt64, to length: UInt64, hints: LegacyHints,

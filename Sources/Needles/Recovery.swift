@@ -240,6 +240,8 @@ struct Recovery {
             generation: generation, end: walk.end, watermark: walk.end, counts: builder.counts,
             replication: data.superBlock.replication, nextGeneration: number + 1)
         state.lastRecord = builder.lastRecord
+        // only an index could tell whether it was ever whole
+        if walk.isWholeFile { state.damagedLast = try damagedLast(data, walk, length) }
         prepare(&state, walk, length, isForeign: true)
         return state
     }

@@ -38,6 +38,8 @@ public struct StoreConfiguration: Sendable {
     public var compactionBytesPerSecond = 0
     /// Bytes a second for all maintenance together; 0 is no limit.
     public var maintenanceBytesPerSecond = 0
+    /// Bytes a second above which large files are written past the page cache; 0 is no limit.
+    public var cachedBytesPerSecond = 200 << 20
     /// Threads that write and sync.
     ///
     /// Volumes share them.

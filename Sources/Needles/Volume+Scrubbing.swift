@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Model
+public import Model
 internal import Platform
 internal import Synchronization
 
@@ -22,6 +22,19 @@ public struct ScrubResult: Sendable, Equatable {
 }
 
 extension Volume {
+    /// The last file of the volume, if it did not verify when the index was built at this start, and has not
+    /// been written again.
+    ///
+    /// It is put aside like an unfinished write, but may have been acknowledged.
+    public var damagedLastFile: (id: FileID, reason: String)? {
+        guard let last = state.withLock({ $0.damagedLast }) else { return nil }
+        return (
+            last.file,
+            "at offset \(last.offset) expected a needle, found \(last.found); it was the last of "
+                + "volume \(id), whose index was lost, so its upload may never have been finished"
+        )
+    }
+
     /// Checks that the index names a record for every file, and with `isReading` that every byte of those is
     /// what was written.
     ///
@@ -62,6 +75,9 @@ extension Volume {
                     + "next read of that file builds the index anew")
         }
         for (key, entry) in recent { try check(key, entry) }
+        if let last = damagedLastFile {
+            result.add("volume \(id): file \(last.id) is damaged: \(last.reason)")
+        }
         return result
     }
 

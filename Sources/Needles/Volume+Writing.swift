@@ -14,11 +14,16 @@ extension Volume {
         completion: @escaping @Sendable (Result<WriteReceipt, NeedleError>) -> Void
     ) {
         let checksum = content.checksum ?? content.body.checksum
+        var isUncached = false
+        if case .bytes(let bytes) = content.body {
+            isUncached = environment.bypass?.takes(bytes.readableBytes) ?? false
+        }
         enqueue(
             .write(
                 Operation.Write(
                     key: key, cookie: cookie, content: content, checksum: checksum,
-                    forceSync: forceSync, condition: condition, completion: completion)))
+                    forceSync: forceSync, isUncached: isUncached, condition: condition,
+                    completion: completion)))
     }
 
     /// Queues a delete.
@@ -72,7 +77,7 @@ extension Volume {
     /// The caller's thread does that sooner than it wakes another.
     private func isLight(_ operation: Operation) -> Bool {
         guard environment.sync != .always, case .write(let write) = operation, !write.forceSync,
-            case .bytes(let bytes) = write.content.body,
+            !write.isUncached, case .bytes(let bytes) = write.content.body,
             bytes.readableBytes <= Volume.lightBytes
         else { return false }
         let (isReady, isLargest) = state.withLock { state in

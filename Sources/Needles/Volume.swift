@@ -28,6 +28,8 @@ struct VolumeEnvironment: Sendable {
     var compactionBytesPerSecond: Int
     /// What it and other maintenance may copy together.
     var maintenance: MaintenanceBudget?
+    /// Which writes go past the page cache; `nil`: none.
+    var bypass: CacheBypass?
     var runway = Runway.Policy()
     /// Bytes of a body in memory from which on it is written from where it lies, and not copied first.
     var gatheredBytes: UInt64 = 8 << 10
@@ -112,6 +114,8 @@ public final class Volume: Sendable {
         var isCompacting = false
         /// Damage was found when the whole file was read, and no compaction has left it behind since.
         var isDamaged = false
+        /// See ``Volume/damagedLastFile``.
+        var damagedLast: Recovery.DamagedRecord?
     }
 
     struct ReadOnlyState: Sendable, Equatable {

@@ -111,6 +111,9 @@ extension VolumeStore {
                 report.append("volume \(name.id): read \(found.scannedBytes) bytes of \(name).dat")
             }
             for damage in found.damages { logger.error("\(damage)") }
+            if let last = volume.damagedLastFile {
+                logger.error("file \(last.id) is damaged: \(last.reason)")
+            }
         } catch {
             slot = .failed(directory: number, name, error.description)
             let path = configuration.directories[number].path

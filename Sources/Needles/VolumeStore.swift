@@ -69,6 +69,7 @@ public final class VolumeStore: Sendable {
     let committers: WorkerPool
     private let syncs = SharedDurations()
     let maintainers: WorkerPool
+    private let bypass: CacheBypass?
     private let ticker: WorkerPool
     private let opener: WorkerPool
     private let locks: Mutex<[DirectoryLock]>
@@ -132,6 +133,7 @@ public final class VolumeStore: Sendable {
         usableDirectories = usable.map(\.path)
         committers = WorkerPool(name: "commit", count: max(1, configuration.commitThreads))
         maintainers = WorkerPool(name: "maintain", count: 2)
+        bypass = CacheBypass(bytesPerSecond: configuration.cachedBytesPerSecond)
         opener = WorkerPool(name: "open", count: VolumeStore.openers)
         ticker = WorkerPool(name: "tick", count: 1)
         for (directory, failure) in zip(configuration.directories, space.failures) {
@@ -142,7 +144,9 @@ public final class VolumeStore: Sendable {
         }
         warnOfNetworks()
         openAll(files)
-        ticker.submit { [table, space] in VolumeStore.tick(table, space, configuration) }
+        ticker.submit { [table, space, bypass] in
+            VolumeStore.tick(table, space, bypass, configuration)
+        }
     }
 
     deinit { table.state.withLock { $0.isClosed = true } }
@@ -222,8 +226,8 @@ public final class VolumeStore: Sendable {
             disk: configuration.disk, sync: configuration.sync, committers: committers,
             maintainers: maintainers, logger: logger,
             compactionBytesPerSecond: configuration.compactionBytesPerSecond,
-            maintenance: maintenance, syncTimes: syncs, space: space.gates[directory],
-            offsets: offsets,
+            maintenance: maintenance, bypass: bypass, syncTimes: syncs,
+            space: space.gates[directory], offsets: offsets,
             onChange: { [table] in table.changed() },
             now: { WallClock.nanoseconds })
     }
@@ -233,7 +237,8 @@ public final class VolumeStore: Sendable {
     /// As often as syncing at intervals asks, syncs; every second, looks at the space of the disks;
     /// now and then, brings idle indexes up to date.
     private static func tick(
-        _ table: Table, _ space: DirectorySpace, _ configuration: StoreConfiguration
+        _ table: Table, _ space: DirectorySpace, _ bypass: CacheBypass?,
+        _ configuration: StoreConfiguration
     ) {
         var elapsed = 0
         var sinceLook = 0
@@ -251,6 +256,7 @@ public final class VolumeStore: Sendable {
             sinceLook += pause
             if sinceLook >= VolumeStore.spaceMilliseconds {
                 sinceLook = 0
+                bypass?.rest()
                 if space.look().isChanged { table.changed() }
             }
             if elapsed >= configuration.checkpointSeconds * 1000 {

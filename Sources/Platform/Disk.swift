@@ -21,6 +21,10 @@ public protocol DiskFile: AnyObject, Sendable {
     ///
     /// On an error any part of the bytes may have been written.
     func write(_ parts: [UnsafeRawBufferPointer], at offset: UInt64) throws(DiskError)
+    /// Writes parts past the page cache, as far as the file system can; they need a ``sync()`` like any other.
+    func writeUncached(
+        _ parts: [UnsafeRawBufferPointer], at offset: UInt64, through buffer: DirectBuffer
+    ) throws(DiskError)
     /// The number by which the system knows the open file, to send parts of it without a copy; `nil`
     /// for one that it does not know.
     var systemDescriptor: CInt? { get }
@@ -52,6 +56,13 @@ extension DiskFile {
             try unsafe write(part.bytes, at: position)
             position += UInt64(part.count)
         }
+    }
+
+    /// Writes them like any other.
+    public func writeUncached(
+        _ parts: [UnsafeRawBufferPointer], at offset: UInt64, through buffer: DirectBuffer
+    ) throws(DiskError) {
+        try unsafe write(parts, at: offset)
     }
 
     /// None.

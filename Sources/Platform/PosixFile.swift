@@ -104,6 +104,36 @@ final class PosixFile: DiskFile {
         }
     }
 
+    func writeUncached(
+        _ parts: [UnsafeRawBufferPointer], at offset: UInt64, through buffer: DirectBuffer
+    ) throws(DiskError) {
+        let reopened = weed_reopen_direct(descriptor)
+        guard reopened >= 0 else { return try unsafe write(parts, at: offset) }
+        let direct = PosixFile(descriptor: reopened, path: path)
+        let total = unsafe parts.reduce(0) { $0 + $1.count }
+        // else the pages at both ends get their blocks later, and somewhere else
+        try reserve(at: offset, length: UInt64(total))
+        let page = Int(getpagesize())
+        var done = 0
+        while done < total {
+            let (position, left) = (offset + UInt64(done), total - done)
+            let intoPage = Int(position % UInt64(page))
+            // a page that is shared with other records goes through the cache, so none is written both ways
+            let isWhole = intoPage == 0 && left >= page
+            let count =
+                isWhole
+                ? min(left - left % page, DirectBuffer.capacity) : min(left, page - intoPage)
+            let piece = unsafe buffer.gather(done..<done + count, of: parts)
+            do {
+                try unsafe (isWhole ? direct : self).write(piece.bytes, at: position)
+            } catch  where error.code == EINVAL {
+                // a disk with larger blocks
+                try unsafe write(piece.bytes, at: position)
+            }
+            done += count
+        }
+    }
+
     /// What one call of the system takes (`IOV_MAX`).
     private static let partsAtOnce = 1024
 

@@ -101,11 +101,12 @@ public final class WorkerPool: Sendable {
 
     func push(_ job: @escaping @Sendable () -> Void) -> Bool {
         unsafe pthread_mutex_lock(mutex)
-        defer { unsafe pthread_mutex_unlock(mutex) }
-        guard !stopped else { return false }
-        jobs.append(job)
+        let isTaken = !stopped
+        if isTaken { jobs.append(job) }
+        unsafe pthread_mutex_unlock(mutex)
+        // without the lock, or whoever wakes would sleep again for it
         unsafe pthread_cond_signal(condition)
-        return true
+        return isTaken
     }
 
     func pop() -> (@Sendable () -> Void)? {
@@ -118,6 +119,8 @@ public final class WorkerPool: Sendable {
             unsafe pthread_cond_wait(condition, mutex)
         }
         let job = jobs[next]
+        // what a job holds goes when it is done, not when the queue runs empty
+        jobs[next] = {}
         next += 1
         // a queue that never runs empty must not keep what it has done
         if next > 1024, next * 2 > jobs.count {

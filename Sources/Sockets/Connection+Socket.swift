@@ -6,7 +6,7 @@ extension Connection {
     /// Bytes received; 0 at the end, a negative `errno` when there are none.
     func receive(into buffer: UnsafeMutableRawBufferPointer) -> Int {
         if let script { return unsafe script.receive(into: buffer) }
-        let count = unsafe recv(descriptor, buffer.baseAddress, buffer.count, 0)
+        let count = unsafe weed_receive(descriptor, buffer.baseAddress, buffer.count)
         return count >= 0 ? count : -Int(errno)
     }
 
@@ -17,7 +17,7 @@ extension Connection {
         let flags = CInt(MSG_NOSIGNAL) | (moreFollows ? CInt(MSG_MORE) : 0)
         var count: Int
         if parts.count == 1 {
-            count = unsafe Glibc.send(descriptor, parts[0].iov_base, parts[0].iov_len, flags)
+            count = unsafe weed_send(descriptor, parts[0].iov_base, parts[0].iov_len, flags)
         } else {
             var message = unsafe msghdr()
             unsafe message.msg_iov = parts.baseAddress

@@ -55,7 +55,7 @@ extension Loop {
     }
 
     private func dispatch(_ token: UInt64, _ events: UInt32) {
-        if token == Loop.bellToken { return silenceBell() }
+        if token == Loop.bellToken { return }
         let descriptor = Int(token & 0xffff_ffff)
         let generation = UInt32(truncatingIfNeeded: token >> 32)
         if descriptor < connections.count, let connection = connections[descriptor] {

@@ -70,7 +70,9 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
         bell = isManual ? -1 : eventfd(0, CInt(EFD_CLOEXEC | EFD_NONBLOCK))
         guard !isManual else { return }
         precondition(epoll >= 0 && bell >= 0, "no event loop could be made: errno \(errno)")
-        _ = weed_epoll_set(epoll, EPOLL_CTL_ADD, bell, EPOLLIN.rawValue, Loop.bellToken)
+        // told once for each ring, so it need not be read
+        let events = EPOLLIN.rawValue | EPOLLET.rawValue
+        _ = weed_epoll_set(epoll, EPOLL_CTL_ADD, bell, events, Loop.bellToken)
     }
 
     deinit {
@@ -161,11 +163,6 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
     private func wake() {
         guard !isManual else { return }
         _ = eventfd_write(bell, 1)
-    }
-
-    func silenceBell() {
-        var count = eventfd_t()
-        _ = unsafe eventfd_read(bell, &count)
     }
 
     // MARK: - Tasks

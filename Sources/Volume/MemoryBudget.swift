@@ -7,7 +7,9 @@ import Synchronization
 /// ``patience`` long.
 final class MemoryBudget: Sendable {
     /// Bytes that all uploads together may hold.
-    static let defaultBytes = 32 << 20
+    static let defaultBytes = 96 << 20
+    /// Bytes of them that uploads which could go through a spool leave to those that cannot.
+    static let keptBytes = 32 << 20
     /// Uploads that may wait for memory; more are refused at once.
     static let waitersLimit = 4096
     /// How long an upload waits for memory.
@@ -60,10 +62,12 @@ final class MemoryBudget: Sendable {
         }
     }
 
-    /// Reserves `bytes` if they are there and nobody waits for them.
-    func take(_ bytes: Int) -> Bool {
+    /// Reserves `bytes` if they are there, with `leaving` more, and nobody waits for them.
+    func take(_ bytes: Int, leaving: Int = 0) -> Bool {
         state.withLock { state in
-            guard state.waiters.isEmpty, state.used + bytes <= capacity else { return false }
+            guard state.waiters.isEmpty, state.used + bytes + leaving <= capacity else {
+                return false
+            }
             state.used += bytes
             return true
         }

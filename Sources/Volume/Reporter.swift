@@ -41,9 +41,10 @@ extension VolumeService {
     /// Starts the reports, and with every pulse the look for volumes whose time is over.
     func beginReports() {
         let period = Duration.seconds(max(1, configuration.pulseSeconds))
-        let reporter = Reporter(every: period) { [weak self] in
-            await self?.deleteExpiredVolumes()
-            await self?.report()
+        // held until the stop: with a weak reference to it, each request's use of the service is slower
+        let reporter = Reporter(every: period) {
+            await self.deleteExpiredVolumes()
+            await self.report()
         }
         state.withLock { $0.reporter = reporter }
         store.onChange { reporter.changed() }

@@ -5,9 +5,16 @@ import Synchronization
 import WireMessages
 
 extension VolumeService {
-    /// How many damaged files each volume has that clients asked for, by directory, for the master.
+    /// Files that a read or the start found damaged, and what was found.
+    private var knownDamage: [FileID: String] {
+        var damaged = reads.failures.damaged(in: store)
+        for last in store.volumes.compactMap(\.damagedLastFile) { damaged[last.id] = last.reason }
+        return damaged
+    }
+
+    /// How many damaged files each volume is known to have, by directory, for the master.
     var damagedVolumes: [String: String] {
-        let damaged = Dictionary(grouping: reads.failures.damaged(in: store).keys, by: \.volume)
+        let damaged = Dictionary(grouping: knownDamage.keys, by: \.volume)
         var lines: [String: [String]] = [:]
         for (id, files) in damaged.sorted(by: { $0.key < $1.key }) {
             guard let volume = store.volume(id) else { continue }
@@ -90,7 +97,7 @@ extension VolumeService {
     }
 
     private var damagedFiles: Trouble? {
-        let damaged = reads.failures.damaged(in: store).sorted { $0.key.volume < $1.key.volume }
+        let damaged = knownDamage.sorted { $0.key.volume < $1.key.volume }
         guard !damaged.isEmpty else { return nil }
         // nobody is to be told to delete what there is only once
         let copied = Set(damaged.map(\.key.volume)).sorted()

@@ -179,10 +179,12 @@ final class UploadContext: Sendable {
         self.reserved = reserved
     }
 
-    /// Bodies up to this size are held in memory; larger ones go through a spool file,
-    /// uncompressed, so that memory does not grow with the size of a file and ranges of large files
-    /// stay one disk read.
+    /// Bodies up to this size are always held in memory; larger ones stay uncompressed, so that their
+    /// ranges are one disk read.
     static let memoryLimit = 1 << 20
+    /// Bodies up to this size, the chunks of filers and gateways among them, are held in memory while
+    /// there is some to spare: through a spool file, as all others go, each byte is written twice.
+    static let spareMemoryLimit = 8 << 20
     /// Bytes that a form with such a file may have beside it.
     static let formLimit = 16 << 10
     /// Bodies larger than this are hashed and compressed on a disk thread, not on the event loop.

@@ -64,9 +64,21 @@ extension VolumeService {
         _ request: HTTPRequest, _ exchange: Exchange, _ head: UploadHead, _ volume: Volume,
         holders: [String]
     ) {
-        let limit = UploadContext.collectedLimit(head.form)
-        let isSmall = request.contentLength.map { $0 <= limit } ?? false
-        let reserved = isSmall ? Int(request.contentLength ?? 0) : UploadStream.reservedBytes
+        let context = { @Sendable (reserved: Int) in
+            UploadContext(
+                service: self, request: request, exchange: exchange, head: head, volume: volume,
+                holders: holders, reserved: reserved)
+        }
+        let length = Int(clamping: request.contentLength ?? .max)
+        let envelope = head.form == .raw ? 0 : UploadContext.formLimit
+        let isSmall = length <= UploadContext.memoryLimit + envelope
+        if !isSmall, length <= UploadContext.spareMemoryLimit + envelope,
+            length <= configuration.fileSizeLimit,
+            budget.take(length, leaving: MemoryBudget.keptBytes)
+        {
+            return context(length).receiveWhole()
+        }
+        let reserved = isSmall ? length : UploadStream.reservedBytes
         budget.reserve(reserved, on: exchange.loop) { isGranted in
             guard isGranted else {
                 return self.respond(
@@ -75,10 +87,7 @@ extension VolumeService {
                         "too many uploads at once: \(MemoryBudget.defaultBytes) bytes are in use",
                     retryAfter: 1)
             }
-            let context = UploadContext(
-                service: self, request: request, exchange: exchange, head: head, volume: volume,
-                holders: holders, reserved: reserved)
-            isSmall ? context.receiveSmall() : UploadStream.receive(context)
+            isSmall ? context(reserved).receiveWhole() : UploadStream.receive(context(reserved))
         }
     }
 
@@ -101,8 +110,8 @@ extension VolumeService {
 
 extension UploadContext {
     /// Receives a body that fits into memory, then stores the file in it.
-    func receiveSmall() {
-        let limit = UploadContext.collectedLimit(head.form)
+    func receiveWhole() {
+        let limit = UInt64(reserved)
         guard head.form == .raw, reserved > UploadContext.loopWorkLimit else {
             return exchange.readBody(limit: limit) { self.take($0) }
         }
@@ -115,11 +124,6 @@ extension UploadContext {
         exchange.readBody(limit: limit, headroom: 0, tailroom: 0, onPiece: count) {
             self.take($0, checksum: checksum)
         }
-    }
-
-    /// Bytes of a body that is collected in memory.
-    static func collectedLimit(_ form: UploadHead.Form) -> UInt64 {
-        UInt64(memoryLimit + (form == .raw ? 0 : formLimit))
     }
 
     /// Answers, if that is possible, a body that did not arrive whole.
@@ -146,7 +150,9 @@ extension UploadContext {
         }
         guard case .multipart(let boundary) = head.form else {
             return store(
-                UploadedFile(headers: head.raw, body: .bytes(body), checksum: checksum))
+                UploadedFile(
+                    headers: head.raw, body: .bytes(body), checksum: checksum,
+                    isLarge: reserved > UploadContext.memoryLimit))
         }
         do {
             let part = try WholePart.find(in: body, boundary: boundary)

@@ -67,6 +67,7 @@ final class Bench {
     let disk: any Disk
     var sync = SyncMode.always
     var bytesPerSecond = 0
+    var bypass: CacheBypass?
     /// What the clock says; `nil` for the real one.
     let clock: (@Sendable () -> UInt64)?
     private let committers = WorkerPool(name: "commit", count: 2)
@@ -99,7 +100,7 @@ final class Bench {
     var environment: VolumeEnvironment {
         VolumeEnvironment(
             disk: disk, sync: sync, committers: committers, maintainers: maintainers,
-            logger: quiet, compactionBytesPerSecond: bytesPerSecond,
+            logger: quiet, compactionBytesPerSecond: bytesPerSecond, bypass: bypass,
             onChange: {}, now: clock ?? { WallClock.nanoseconds })
     }
 

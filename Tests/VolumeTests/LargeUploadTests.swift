@@ -13,8 +13,45 @@ import Testing
         }
     }
 
-    @Test func streamsThroughASpool() async throws {
+    /// Runs `body` on a server with memory to spare for large uploads, or without; all of it comes back.
+    private func run(
+        isSpooled: Bool, _ body: @escaping @Sendable (ServiceFixture) async throws -> Void
+    ) async throws {
         try await ServiceFixture.run { server async throws in
+            let taken = isSpooled ? MemoryBudget.defaultBytes - MemoryBudget.keptBytes : 0
+            #expect(server.service.budget.take(taken))
+            try await body(server)
+            for _ in 0..<2000 where server.service.budget.used > taken {
+                try await Task.sleep(nanoseconds: 10_000_000)
+            }
+            #expect(server.service.budget.used == taken)
+        }
+    }
+
+    @Test func slowLargeUploadsLeaveMemoryToOthers() async throws {
+        try await run(isSpooled: false) { server async throws in
+            let head = "PUT /3,01637037d6 HTTP/1.1\r\nHost: x\r\nContent-Length: 8388608\r\n\r\n"
+            var connections = [try await server.connect()]
+            for _ in 1..<20 { connections.append(try await server.connect()) }
+            for connection in connections { try await connection.send(Array(head.utf8)) }
+            let expected = 8 * (8 << 20) + 12 * UploadStream.reservedBytes
+            for _ in 0..<2000 where server.service.budget.used < expected {
+                try await Task.sleep(nanoseconds: 10_000_000)
+            }
+            #expect(server.service.budget.used == expected)
+            #expect(try await server.post("/3,02637037d6", [1, 2, 3]).status == 201)
+            for connection in connections { connection.close() }
+        }
+    }
+
+    @Test(arguments: [true, false])
+    func isStoredAlikeThroughASpoolAndFromMemory(isSpooled: Bool) async throws {
+        try await run(isSpooled: isSpooled) { server async throws in
+            let text = [UInt8](repeating: 0x61, count: 2 << 20)
+            _ = try await server.send(
+                "PUT", "/3,03637037d6", [("Content-Type", "text/plain")], body: text)
+            let read = try await server.send("GET", "/3,03637037d6", [("Accept-Encoding", "gzip")])
+            #expect(read.body == text)
             let body = noise(5 << 20)
             let raw = try await server.send("PUT", "/3,01637037d6", body: body)
             #expect(raw.status == 201)
@@ -24,7 +61,6 @@ import Testing
             #expect(form.status == 201)
             #expect(form["etag"] == raw["etag"])
             #expect(try await server.send("GET", "/3,02637037d6").body == body)
-            #expect(server.service.budget.used == 0)
             #expect(server.files.allSatisfy { $0.hasPrefix("3.") || !$0.contains("spool") })
         }
     }
@@ -42,8 +78,9 @@ import Testing
         }
     }
 
-    @Test func laterNamedPartWinsWhileStreaming() async throws {
-        try await ServiceFixture.run { server async throws in
+    @Test(arguments: [true, false])
+    func laterNamedPartWins(isSpooled: Bool) async throws {
+        try await run(isSpooled: isSpooled) { server async throws in
             let first = noise(1 << 20)
             let second = Array(first.reversed())
             var body = Array("--b\r\nContent-Disposition: form-data; name=a\r\n\r\n".utf8) + first
@@ -82,9 +119,9 @@ import Testing
         }
     }
 
-    @Test(arguments: [100, 600_000, 3_000_000])
-    func clientThatDiesHalfWayLeavesNothing(_ sent: Int) async throws {
-        try await ServiceFixture.run { server async throws in
+    @Test(arguments: [100, 600_000, 3_000_000], [true, false])
+    func clientThatDiesHalfWayLeavesNothing(_ sent: Int, isSpooled: Bool) async throws {
+        try await run(isSpooled: isSpooled) { server async throws in
             let before = server.files
             let connection = try await server.connect()
             let head = "PUT /3,01637037d6 HTTP/1.1\r\nHost: x\r\nContent-Length: 4000000\r\n\r\n"
@@ -94,17 +131,14 @@ import Testing
             // back.
             #expect(
                 try await server.send("PUT", "/3,02637037d6", body: noise(4_000_000)).status == 201)
-            for _ in 0..<2000 where server.service.budget.used > 0 {
-                try await Task.sleep(nanoseconds: 10_000_000)
-            }
-            #expect(server.service.budget.used == 0)
             #expect(try await server.send("GET", "/3,01637037d6").status == 404)
             #expect(server.files == before)
         }
     }
 
-    @Test func md5OfALargeBodyIsChecked() async throws {
-        try await ServiceFixture.run { server async throws in
+    @Test(arguments: [true, false])
+    func md5OfALargeBodyIsChecked(isSpooled: Bool) async throws {
+        try await run(isSpooled: isSpooled) { server async throws in
             let body = noise(2 << 20)
             var digest = UploadDigest(isGzip: false, needsMD5: true)
             digest.update(ByteBuffer(bytes: body))

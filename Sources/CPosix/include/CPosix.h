@@ -25,6 +25,9 @@ int weed_reserve(int fd, off_t offset, off_t length);
 /// Starts write-back of a range without waiting for it.
 int weed_start_writeback(int fd, off_t offset, off_t length);
 
+/// Another descriptor of an open file, whose writes go past the page cache; -1 where there is none.
+int weed_reopen_direct(int fd);
+
 /// copy_file_range; advances both offsets.
 ssize_t weed_copy_range(int from, off_t *from_offset, int to, off_t *to_offset, size_t length);
 
@@ -37,6 +40,13 @@ int weed_thread_id(void);
 /// accept4 for TCP, close-on-exec and without blocking; the peer's address is left in `address`, 16 bytes,
 /// an IPv4 one as `::ffff:a.b.c.d`, all zeros when there is none.
 int weed_accept(int listener, uint8_t *address, uint16_t *port);
+
+/// recv without flags. Like the other calls of every request it goes past the C library's wrapper, which
+/// pays two atomic operations so that a thread can be cancelled in it; none of ours ever is.
+ssize_t weed_receive(int fd, void *buffer, size_t length);
+
+/// send.
+ssize_t weed_send(int fd, const void *bytes, size_t length, int flags);
 
 /// epoll_ctl for a descriptor whose events come with `token`.
 int weed_epoll_set(int epoll, int operation, int fd, uint32_t events, uint64_t token);

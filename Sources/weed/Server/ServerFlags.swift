@@ -166,6 +166,7 @@ struct VolumeFlags {
     let fileSizeLimitMB: Int
     let compactionMBps: Int
     let maintenanceMBps: Int
+    let cachedUploadMBps: Int
     let preStopSeconds: Int
     let minFreeSpace: FreeSpaceChoice?
     let minFreeSpacePercent: FreeSpaceChoice?
@@ -212,6 +213,12 @@ struct VolumeFlags {
             """
             Megabytes a second for compaction, copies of volumes to and from other servers and checks for \
             damage together, a quarter of it while clients are served; 0 is no limit.
+            """)
+        cachedUploadMBps = flags.value(
+            prefix + "cachedUploadMBps", default: 200,
+            """
+            Megabytes a second above which uploads of 512 KiB to 8 MiB are written past the page cache, \
+            where they would take the place of what is read; 0 is no limit.
             """)
         preStopSeconds = flags.value(
             prefix + "preStopSeconds", default: isPart ? 0 : 10,

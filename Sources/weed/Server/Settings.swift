@@ -147,6 +147,8 @@ struct VolumeSettings: Sendable {
     var compactionBytesPerSecond: Int
     /// The same for all maintenance together.
     var maintenanceBytesPerSecond: Int
+    /// Bytes a second above which large uploads are written past the page cache; 0 is no limit.
+    var cachedBytesPerSecond: Int
     /// What happens to reads of volumes elsewhere.
     var readMode: ReadModeChoice
     /// When answers may leave.
@@ -195,6 +197,8 @@ struct VolumeSettings: Sendable {
             flags.compactionMBps, "\(prefix)compactionMBps")
         maintenanceBytesPerSecond = try VolumeSettings.pace(
             flags.maintenanceMBps, "\(prefix)maintenanceMBps")
+        cachedBytesPerSecond = try VolumeSettings.pace(
+            flags.cachedUploadMBps, "\(prefix)cachedUploadMBps")
         readMode = flags.readMode
         sync = store.sync
         dataCenter = store.dataCenter

@@ -153,6 +153,7 @@ extension VolumeConfiguration {
         store.freeSpaceFloor = FreeSpaceFloor(settings.minFreeSpace)
         store.compactionBytesPerSecond = settings.compactionBytesPerSecond
         store.maintenanceBytesPerSecond = settings.maintenanceBytesPerSecond
+        store.cachedBytesPerSecond = settings.cachedBytesPerSecond
         self.init(store: store)
         isMeasured = process.metrics.port > 0
         bindHost = process.bind
