@@ -23,6 +23,15 @@ public struct UsageError: Error, CustomStringConvertible {
 
     /// An error that says `message`.
     public init(_ message: String) { self.message = message }
+
+    /// The same, with where the flags that it speaks of were set, unless that is the command line.
+    func naming(placesOf settings: [FlagSetting]) -> UsageError {
+        let words = message.split { " =:,".contains($0) }
+        let places = settings.filter {
+            ![.standard, .commandLine].contains($0.source) && words.contains("-\($0.name)")
+        }
+        return UsageError(message + places.map { " (-\($0.name) is set by \($0.source))" }.joined())
+    }
 }
 
 /// A command with flags, or one that has commands below it.
@@ -109,7 +118,11 @@ extension Command {
             if let problem = flags.problem { throw UsageError(problem) }
             if !flags.asksForHelp {
                 if let mismatch = flags.mismatch { throw UsageError(mismatch) }
-                try task.check()
+                do {
+                    try task.check()
+                } catch let error as UsageError {
+                    throw error.naming(placesOf: flags.settings())
+                }
                 return .run(task, notes: flags.notes)
             }
         } else {

@@ -42,6 +42,11 @@ struct ConfigTests {
         #expect(fields["master.port"]?["source"] as? String == "\(file):3")
         #expect(fields["volume.port.grpc"]?["value"] is NSNull)
 
+        try Data("dir = '/a'\nmetricsPort = 8000\n".utf8).write(to: URL(filePath: file))
+        let clash = try run(words)
+        #expect(clash.code == 2)
+        #expect(clash.errors.contains("the same: 8000 (-metricsPort is set by \(file):2)\n"))
+
         try Data("dir = '/a'\n[master]\nprot = 9000\n".utf8).write(to: URL(filePath: file))
         for name in ["server", "master", "volume"] {
             let wrong = try run(["config", name, "-options=\(file)"])

@@ -18,6 +18,7 @@ struct ServerConfiguration: Sendable {
         try Checked.distinct([
             ("master.port", master.ports.http), ("master.port.grpc", master.ports.grpc),
             ("volume.port", volume.ports.http), ("volume.port.grpc", volume.ports.grpc),
+            ("metricsPort", process.metrics.port),
             (
                 "volume.port.public",
                 volume.ports.readOnly == volume.ports.http ? 0 : volume.ports.readOnly
