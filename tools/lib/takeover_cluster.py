@@ -2,11 +2,20 @@
 
 import json
 import os
+import re
+import subprocess
 
 from harness import LOOPBACK, Client, fail, free_ports, say
 from masters import Server, ask, is_leader, wait_until
 
 READY_SECONDS = 60
+
+
+def known_flags(binary, command, *flags):
+    """Those of the flags that this release of the original has."""
+    usage = subprocess.run([binary, command, "-h"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    known = re.findall(r"^\s+(-[\w.]+)", usage.stdout, re.MULTILINE)
+    return [flag for flag in flags if flag.split("=")[0] in known]
 
 
 class RunningCluster:
@@ -23,7 +32,7 @@ class RunningCluster:
         master = [f"-peers={self.addresses}", "-defaultReplication=001", "-volumeSizeLimitMB=1000",
                   "-telemetry=false"]
         volume = [f"-mserver={self.addresses}", "-max=100", "-preStopSeconds=1", "-readMode=local",
-                  "-volume.allowUntrustedRemoteEndpoints"]
+                  *known_flags(original, "volume", "-volume.allowUntrustedRemoteEndpoints")]
         self.masters = [
             self.server("master", f"master-{n}", port, ["-mdir={}", *master])
             for n, port in enumerate(ports[:3], 1)]
@@ -35,7 +44,8 @@ class RunningCluster:
             "-defaultStoreDir={}", f"-master={self.addresses}", "-defaultReplicaPlacement=001", "-maxMB=1"])
         self.s3 = Server("s3", [
             original, "s3", f"-filer={LOOPBACK}:{ports[6]}", f"-ip.bind={LOOPBACK}", f"-port={ports[7]}",
-            "-port.iceberg=0", "-port.lance=0"], os.path.join(base, "s3.log"), ports[7])
+            *known_flags(original, "s3", "-port.iceberg=0", "-port.lance=0", "-iam=false")],
+            os.path.join(base, "s3.log"), ports[7])
 
     def server(self, command, name, port, flags):
         directory = os.path.join(self.base, name)
@@ -127,6 +137,7 @@ class RunningCluster:
         return self.known[max(self.known)] == [server.port]
 
     def vacuum(self):
-        status, answer = ask(self.leader().port, "/vol/vacuum?garbageThreshold=0.0001", 120)
+        # release 4.18 of the original takes minutes for it
+        status, answer = ask(self.leader().port, "/vol/vacuum?garbageThreshold=0.0001", 900)
         if status != 200:
             fail(f"vacuum: {status} {answer}")
