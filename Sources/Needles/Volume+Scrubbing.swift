@@ -31,7 +31,8 @@ extension Volume {
         return (
             last.file,
             "at offset \(last.offset) expected a needle, found \(last.found); it was the last of "
-                + "volume \(id), whose index was lost, so its upload may never have been finished"
+                + "volume \(id), whose index was lost, so its upload may never have been finished; "
+                + "an earlier version, if there is one, is served in its place"
         )
     }
 

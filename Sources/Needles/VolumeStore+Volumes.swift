@@ -88,6 +88,8 @@ extension VolumeStore {
             let free = slots(of: number, status) - counts[number, default: 0]
             if let problem = status.problem {
                 problems.append("\(directory.path): \(problem)")
+            } else if closedDirectories.contains(directoryIDs[number]) {
+                problems.append("\(directory.path): is being drained")
             } else if free <= 0 {
                 let most = directory.maxVolumes > 0 ? "its -max" : "its disk has no room for more"
                 problems.append(
@@ -117,11 +119,12 @@ extension VolumeStore {
         guard space.failures[number] == nil else { return 0 }
         let directory = configuration.directories[number]
         let most = directory.maxVolumes
-        guard status.problem != nil || most <= 0 else { return most }
+        let isOpen = status.problem == nil && !closedDirectories.contains(directoryIDs[number])
+        guard !isOpen || most <= 0 else { return most }
         let here = volumes.filter { $0.paths.directory == directory.path }.map(\.info)
         let taken = table.state.withLock { $0.slots.values.count { $0.directory == number } }
         // a master that knows it does not ask in vain, which costs a volume id each time
-        guard status.problem == nil else { return taken }
+        guard isOpen else { return taken }
         if most == StoreConfiguration.Directory.asNeeded {
             // 8 to 15 are free; in steps, for whatever changes here makes the master hear of every volume
             return (taken + 15) / 8 * 8

@@ -27,6 +27,7 @@ public final class VolumeStore: Sendable {
         var replaced: Set<VolumeID> = []
         /// Volumes found at the start in a form that only the original serves.
         var unserved: [VolumeID: UnservedVolume] = [:]
+        var closedDirectories: Set<String> = []
         var report: [String] = []
         var isClosed = false
     }
@@ -87,6 +88,12 @@ public final class VolumeStore: Sendable {
     public var volumeSizeLimit: UInt64 {
         get { sizeLimit.load(ordering: .relaxed) }
         set { sizeLimit.store(newValue, ordering: .relaxed) }
+    }
+
+    /// Those of ``directoryIDs`` that get no new volumes; the volumes that they have go on as before.
+    public var closedDirectories: Set<String> {
+        get { table.state.withLock { $0.closedDirectories } }
+        set { table.state.withLock { $0.closedDirectories = newValue } }
     }
 
     /// Locks the directories and opens every volume found.

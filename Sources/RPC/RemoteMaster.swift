@@ -37,7 +37,8 @@ public struct RemoteMaster: MasterPeer {
         let memory = heartbeat.memory
         return ReportReply(
             volumeSizeLimit: membership.volumeSizeLimit, topologyID: memory.topologyID,
-            masters: memory.masters.isEmpty ? [membership.master.http] : memory.masters)
+            masters: memory.masters.isEmpty ? [membership.master.http] : memory.masters,
+            closedDirectories: membership.closedDirectories)
     }
 
     /// Tells the leader that this server goes, and reports no more.

@@ -61,11 +61,15 @@ extension VolumeService {
         // before the others: one that is open now is in one of the lists at least
         let opening = store.openingVolumes
         let types = configuration.store.directories.map(\.diskType)
-        for (directory, type) in zip(store.directoryStatuses, types) {
+        let closed = store.closedDirectories
+        for (number, directory) in store.directoryStatuses.enumerated() {
             if let problem = directory.problem {
                 problems[directory.path] =
                     problem + (problems[directory.path].map { "; \($0)" } ?? "")
             }
+            // no move is to count on room that it would not get
+            guard !closed.contains(store.directoryIDs[number]) else { continue }
+            let type = types[number]
             let sum = space[type] ?? DiskSpace()
             space[type] = DiskSpace(
                 total: sum.total &+ directory.all, free: sum.free &+ directory.free)
@@ -88,6 +92,7 @@ extension VolumeService {
             directoryProblems: problems)
         report.directoryIDs = store.directoryIDs
         report.directoryPaths = configuration.store.directories.map(\.path)
+        report.closedDirectories = closed
         report.openingVolumes = opening
         report.heldVolumes = store.volumes.filter { $0.hold != .none }.map(\.id)
         report.diskSpace = space
@@ -123,6 +128,10 @@ extension VolumeService {
             state.volumeSizeLimit = reply.volumeSizeLimit
             state.masters = reply.masters
             state.unheard = nil
+        }
+        if reply.closedDirectories != store.closedDirectories {
+            store.closedDirectories = reply.closedDirectories
+            reportSoon()
         }
         if reply.volumeSizeLimit > 0, reply.volumeSizeLimit != store.volumeSizeLimit {
             store.volumeSizeLimit = reply.volumeSizeLimit

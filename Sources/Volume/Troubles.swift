@@ -102,11 +102,14 @@ extension VolumeService {
         // nobody is to be told to delete what there is only once
         let copied = Set(damaged.map(\.key.volume)).sorted()
             .filter { store.volume($0)?.info.replication.copies ?? 1 > 1 }
-        var remedy = "Look after the disk; `weed volume verify` finds what else is damaged. "
+        let flags =
+            "-node=\(url)" + (state.withLock { $0.masters.first }.map { " -master=\($0)" } ?? "")
+        var remedy =
+            "Look after the disk; `weed volume verify -all \(flags)` finds what else is damaged. "
         if let first = copied.first {
             remedy +=
                 "Clients get these files from other copies. Masters make a new copy of a volume here "
-                + "when the damaged one is gone: `weed volume delete -node=\(url) \(first)`"
+                + "when the damaged one is gone: `weed volume delete \(flags) \(first)`"
         } else {
             remedy += "There is no other copy of these files: upload them again."
         }

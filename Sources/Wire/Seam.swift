@@ -34,6 +34,8 @@ public struct ServerReport: Sendable, Hashable {
     public var openingVolumes: [VolumeID] = []
     /// Volumes whose changes wait for the end of a move.
     public var heldVolumes: [VolumeID] = []
+    /// Ids of the directories that get no new volumes, as a ``ReportReply`` asked.
+    public var closedDirectories: Set<String> = []
     /// Whether an operator works on it: it takes no new volumes.
     public var isInMaintenance = false
     /// How often an operator has changed that.
@@ -96,9 +98,15 @@ public struct ReportReply: Sendable, Hashable {
     public var topologyID: String
     /// Addresses of every master known.
     public var masters: [String]
+    /// Ids of the server's directories that are being drained.
+    public var closedDirectories: Set<String>
 
     /// A reply.
-    public init(volumeSizeLimit: UInt64, topologyID: String, masters: [String]) {
+    public init(
+        volumeSizeLimit: UInt64, topologyID: String, masters: [String],
+        closedDirectories: Set<String> = []
+    ) {
+        self.closedDirectories = closedDirectories
         self.volumeSizeLimit = volumeSizeLimit
         self.topologyID = topologyID
         self.masters = masters

@@ -1,5 +1,6 @@
 import Allocation
 import Model
+import Pages
 import Synchronization
 import Testing
 import Wire
@@ -67,6 +68,42 @@ import Wire
         #expect(report(next)?.rest.volumes.count == 1)
         #expect(try await next.moveNext())
         #expect(report(next)?.state == .done)
+    }
+
+    @Test(arguments: [true, false])
+    func aServerThatGoesIsMissedUnlessItWasEmptied(isEmptied: Bool) async throws {
+        let cluster = try await DrainTests.cluster([1, 0])
+        try await cluster.core.setDrained(try place(cluster, "s0:1"), true)
+        if isEmptied { #expect(try await cluster.moveNext()) }
+        #expect(report(cluster)?.state == (isEmptied ? .done : .running))
+        var farewell = cluster.servers[0].report
+        (farewell.volumes, farewell.directorySlots) = ([], [])
+        _ = try await cluster.core.report(farewell, from: cluster.servers[0])
+        #expect(report(cluster)?.state == (isEmptied ? nil : .away))
+        cluster.core.disconnected(cluster.servers[0].id)
+        #expect(report(cluster)?.rest.volumes.count == (isEmptied ? nil : 1))
+    }
+
+    @Test func aDirectoryIsFollowedWhereverItStandsAmongOthers() async throws {
+        let cluster = try await DrainTests.cluster([1, 0])
+        let server = cluster.servers[0]
+        let drained = try place(cluster, "s0:1", "/data")
+        try await cluster.core.setDrained(drained, true)
+        #expect(report(cluster)?.state == .running)
+        var told = server.report
+        told.directoryIDs.insert("new", at: 0)
+        told.directoryPaths = ["/new", "/old disk"]
+        told.volumes[0].diskID = 1
+        told.closedDirectories = try await cluster.core.report(told, from: server).closedDirectories
+        #expect(report(cluster)?.rest.volumes.count == 1)
+        #expect(cluster.core.topology.server(at: "s0:1")?.free("") == 0)
+        told.volumes = []
+        told.directoryProblems = ["volumes in /old disk": "volume 1 cannot be used"]
+        _ = try await cluster.core.report(told, from: server)
+        #expect(cluster.core.topology.server(at: "s0:1")?.free("") == 100)
+        #expect(report(cluster)?.state == .stuck)
+        let remedy = try #require(report(cluster)).trouble("m:1").remedy
+        #expect(remedy.hasSuffix("`weed drain -stop 's0:1:/old disk' -master=m:1`"))
     }
 
     @Test func whatCannotBeMovedIsNamed() async throws {

@@ -66,7 +66,7 @@ struct CopiesHolderTests {
             try await cluster.makeVolume(3, on: [0])
             let address = "127.0.0.1:\(broken.port)"
             cluster.master.set(3, [cluster[0].service.url, address])
-            for size in [1, 300_000, 3_000_000] {
+            for size in [1, 300_000, 9_000_000] {
                 let failed = try await cluster[0].post(
                     "/3,01637037d6", [UInt8](repeating: 1, count: size))
                 #expect(failed.status == 500)

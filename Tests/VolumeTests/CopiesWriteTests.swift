@@ -77,10 +77,12 @@ struct CopiesWriteTests {
         }
     }
 
-    @Test("a large file goes to all holders piece by piece")
-    func large() async throws {
+    @Test(
+        "a large file goes to all holders from memory, or piece by piece",
+        arguments: [2_000_001, 8_500_001])
+    func large(size: Int) async throws {
         var generator = ReadNoise(seed: 31)
-        let data = generator.bytes(5_000_001)
+        let data = generator.bytes(size)
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
             let stored = try await cluster[0].post("/3,01637037d6", data, filename: "big")

@@ -4,6 +4,25 @@ import Testing
 extension BlackBox {
     /// A server whose volumes go elsewhere, with a master and servers of this build.
     @Suite("Command line: an emptied server") struct EmptiedServerTests {
+        @Test("one disk is drained while the other takes volumes, and is taken away")
+        func disk() throws {
+            let cluster = try AdminCluster(servers: 0)
+            let (old, kept) = (cluster.directory(8), cluster.directory(9))
+            let server = try cluster.start(nil, "-dir=\(old),\(kept)")
+            let fid = try cluster.upload("a file")
+            try cluster.start()
+            let drained = try cluster.run("drain \(try cluster.server(0)):\(old)")
+            #expect(drained.code == 0, "\(drained)")
+            try cluster.waitUntil("grown", "volume grow -count=8 -replication=001") { $0.code == 0 }
+            let left = try FileManager.default.contentsOfDirectory(atPath: old)
+            #expect(!left.contains { $0.hasSuffix(".dat") })
+            server.signal(SIGTERM)
+            #expect(server.wait() == 0)
+            try cluster.start(9)
+            try cluster.waitUntil("all right", "cluster status") { $0.code == 0 }
+            #expect(try cluster.run("download -dir=\(cluster.url.path) \(fid)").code == 0)
+        }
+
         @Test("drained, it has nothing and every file is there; then a volume comes back to it")
         func drain() throws {
             let cluster = try AdminCluster(servers: 3)

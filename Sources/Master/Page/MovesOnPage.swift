@@ -15,12 +15,16 @@ extension DrainReport {
         let stuck = drain.stuck.sorted { $0.key < $1.key }.map { "volume \($0): \($1)" }
         let problems = (drain.error.isEmpty ? [] : [drain.error]) + rest.problems + stuck
         let seconds = Int64(WallClock.seconds) - Int64(drain.since)
-        let stop = "`weed drain -stop \(drain.node) -master=\(master)`"
+        let name = drain.directory.isEmpty ? drain.node : "\(drain.node):\(drain.directory)"
+        let stop = "`weed drain -stop \(name.shellWord) -master=\(master)`"
         switch state {
         case .done:
+            let next =
+                drain.directory.isEmpty
+                ? "Stop it and take it away" : "Start its server without it in `-dir`"
             return Trouble(
                 .note, "\(place) is empty: safe to remove", seconds: seconds,
-                remedy: "Stop it and take it away. Or use it again: \(stop)")
+                remedy: "\(next). Or use it again: \(stop)")
         case .stuck, .away:
             return Trouble(
                 .attention, "\(place) cannot be emptied now", seconds: seconds,
@@ -32,6 +36,14 @@ extension DrainReport {
                 reasons: [progress] + problems.limited,
                 remedy: "Wait for \"safe to remove\". Or use it again: \(stop)")
         }
+    }
+}
+
+extension String {
+    /// As one word that a shell takes for text.
+    fileprivate var shellWord: String {
+        if allSatisfy({ $0.isLetter || $0.isNumber || "/.:_-".contains($0) }) { return self }
+        return "'" + map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
     }
 }
 

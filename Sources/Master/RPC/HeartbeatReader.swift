@@ -47,7 +47,10 @@ struct HeartbeatReader {
         if message.hasState { beat.isInMaintenance = message.state.maintenance }
         if isFull { beat.problems = message.directoryProblems }
         if isFull { beat.opening = Set(message.openingVolumes) }
-        if isFull { beat.held = Set(message.heldVolumes) }
+        if isFull {
+            beat.held = Set(message.heldVolumes)
+            beat.closed = Set(message.closedDirectories)
+        }
         beat.paths = message.directoryPaths
         beat.topologyID = message.topologyID
         beat.isOrphaned = message.isOrphaned

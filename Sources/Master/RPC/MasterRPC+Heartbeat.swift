@@ -5,6 +5,9 @@ import Synchronization
 import WireMessages
 
 extension MasterRPC {
+    /// The id of a server that was answered, and the masters that it was told of.
+    private typealias Greeted = (server: String, masters: [String])
+
     func sendHeartbeat(
         request: RPCAsyncSequence<MasterPb_Heartbeat>,
         response: RPCWriter<MasterPb_HeartbeatResponse>, context: ServerContext
@@ -33,14 +36,14 @@ extension MasterRPC {
     ) async throws {
         let life = LifeSigns()
         let (greetings, greeted) = AsyncStream.makeStream(
-            of: [String].self, bufferingPolicy: .bufferingOldest(1))
+            of: Greeted.self, bufferingPolicy: .bufferingOldest(1))
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask {
                 try await readHeartbeats(request, response, from: host, life, greeted)
             }
             group.addTask { try await life.waitForSilence(of: core.configuration.reportPatience) }
             group.addTask {
-                for await masters in greetings { try await tellMasters(after: masters, response) }
+                for await told in greetings { try await tellMasters(after: told, response) }
             }
             defer { group.cancelAll() }
             try await group.next()
@@ -50,26 +53,23 @@ extension MasterRPC {
     /// Names the masters again whenever there are others than the server was told of: it may have
     /// been told of one that is gone by now.
     private func tellMasters(
-        after told: [String], _ response: RPCWriter<MasterPb_HeartbeatResponse>
+        after greeted: Greeted, _ response: RPCWriter<MasterPb_HeartbeatResponse>
     ) async throws {
-        var told = told
+        var told = greeted.masters
         while !Task.isCancelled {
             let known = told
             await core.standingNews.wait(within: nil) { ![known, []].contains(core.memberNames) }
             let masters = core.memberNames
             guard ![known, []].contains(masters) else { continue }
             told = masters
-            // Without a leader: whoever reads this stays where it is.
-            var news = core.greeting(core.ownAddress)
-            news.leader = ""
-            try await response.write(news)
+            try await response.write(core.news(for: greeted.server))
         }
     }
 
     private func readHeartbeats(
         _ request: RPCAsyncSequence<MasterPb_Heartbeat>,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>, from host: String, _ life: LifeSigns,
-        _ greeted: AsyncStream<[String]>.Continuation
+        _ greeted: AsyncStream<Greeted>.Continuation
     ) async throws {
         let connection = core.nextConnection()
         defer { core.disconnected(connection: connection) }
@@ -101,9 +101,15 @@ extension MasterRPC {
             }
             if !isAnswered {
                 isAnswered = true
-                let greeting = core.greeting(core.ownAddress)
+                var greeting = core.news(for: beat.server.id)
+                greeting.leader = core.ownAddress.long
                 try await response.write(greeting)
-                greeted.yield(greeting.masters)
+                greeted.yield((beat.server.id, greeting.masters))
+            }
+            if let closed = beat.closed, case let id = beat.server.id,
+                closed != core.shared.withLock({ $0.topology.drainedDirectories(of: id) })
+            {
+                try await response.write(core.news(for: id))
             }
         }
     }
@@ -154,6 +160,15 @@ extension PeerAddress {
 }
 
 extension MasterCore {
+    /// What a connected server is to know; without a leader, so that it stays where it is.
+    fileprivate func news(for server: String) -> MasterPb_HeartbeatResponse {
+        var news = greeting(ownAddress)
+        news.leader = ""
+        news.closedDirectories = shared.withLock { $0.topology.drainedDirectories(of: server) }
+            .sorted()
+        return news
+    }
+
     /// The answer to a volume server's first message, or the one that sends it to another leader.
     func greeting(_ leader: PeerAddress) -> MasterPb_HeartbeatResponse {
         .with {

@@ -7,7 +7,10 @@ import Wire
 
 /// A server or directory that volumes leave for good, as the leader that knows it has seen it.
 struct Drain: Sendable {
-    let place: DrainPlace
+    /// Where it was seen last: a server's id and the numbers of its directories change with `-dir`.
+    var place: DrainPlace
+    /// What it had then.
+    var rest = DrainRest()
     /// `host:port` of the server, and the path of the directory.
     var node: String
     var directory: String
@@ -55,8 +58,10 @@ extension MasterShared {
     /// The next volume to move off a drained place; those that cannot be moved are noted.
     mutating func nextDrained(_ now: ContinuousClock.Instant) -> MoveJob? {
         for server in topology.servers.values
-        where server.isDrained && moves.load(server.key) < MasterCore.movesPerServer {
-            for place in topology.drainMarks(server) {
+        where !server.drained.isEmpty && !server.isLeaving
+            && moves.load(server.key) < MasterCore.movesPerServer
+        {
+            for place in server.drained {
                 if let next = moves.drains[place.mark]?.nextLook, next > now { continue }
                 let rest = topology.rest(of: place)
                 note(place, server, rest)
@@ -72,6 +77,7 @@ extension MasterShared {
     private mutating func note(_ place: DrainPlace, _ server: ServerNode, _ rest: DrainRest) {
         var drain =
             moves.drains[place.mark] ?? Drain(place: place, node: server.url, directory: "")
+        (drain.place, drain.rest) = (place, rest)
         drain.node = server.url
         drain.directory = place.directory.map(server.path) ?? ""
         drain.volumes = max(drain.volumes, rest.volumes.count)
@@ -113,7 +119,7 @@ extension MasterShared {
             return
         }
         let begun = ContinuousClock.now - .seconds(WallClock.seconds - (move.begun ?? move.asked))
-        for place in topology.drainMarks(server) {
+        for place in server.drained {
             moves.drains[place.mark]?.movedBytes += move.bytes
             let first = moves.drains[place.mark]?.firstMove ?? begun
             moves.drains[place.mark]?.firstMove = min(first, begun)
@@ -122,23 +128,33 @@ extension MasterShared {
 
     /// Every drain, as far as it is known.
     mutating func drainReports(_ now: ContinuousClock.Instant) -> [DrainReport] {
-        for server in topology.servers.values where server.isDrained {
-            for place in topology.drainMarks(server) {
+        var present: [HolderMark: ServerKey] = [:]
+        for server in topology.servers.values where !server.isLeaving {
+            for place in server.drained {
+                present[place.mark] = server.key
                 note(place, server, topology.rest(of: place))
             }
         }
         let marks = topology.known.marks[VolumeHolders.drained] ?? []
-        moves.drains = moves.drains.filter { marks.contains($0.key) }
+        moves.drains = moves.drains.filter { mark, drain in
+            // what was emptied and then taken away needs nobody
+            let isEmpty = drain.rest.volumes.isEmpty && drain.rest.problems.isEmpty
+            return marks.contains(mark) && (present[mark] != nil || !isEmpty)
+        }
         return moves.drains.values.sorted { ($0.node, $0.directory) < ($1.node, $1.directory) }
-            .map { report($0, now) }
+            .map { report($0, on: present[$0.place.mark], now) }
     }
 
-    private func report(_ drain: Drain, _ now: ContinuousClock.Instant) -> DrainReport {
-        let rest = topology.rest(of: drain.place)
+    private func report(
+        _ drain: Drain, on key: ServerKey?, _ now: ContinuousClock.Instant
+    ) -> DrainReport {
+        let rest = drain.rest
         var report = DrainReport(drain: drain, state: .running, rest: rest)
-        guard let key = topology.serverKey(drain.place.server) else {
+        guard let key else {
             report.state = .away
-            report.drain.error = "the server is not connected"
+            report.drain.error =
+                topology.server(at: drain.node)?.isLeaving == false
+                ? "the server runs without that directory" : "the server is not connected"
             return report
         }
         if rest.volumes.isEmpty {
@@ -154,7 +170,9 @@ extension MasterShared {
         {
             report.rate = UInt64(Double(drain.movedBytes) / max(seconds, 1))
         }
-        if report.rate > 0, !rest.volumes.isEmpty { report.secondsLeft = rest.bytes / report.rate }
+        if report.state == .running, report.rate > 0, !rest.volumes.isEmpty {
+            report.secondsLeft = rest.bytes / report.rate
+        }
         return report
     }
 

@@ -27,7 +27,10 @@ extension MasterShared {
         else {
             let urls = holders.compactMap { topology.servers[$0]?.url }.joined(separator: ", ")
             throw MoveRefusal(
-                status: 400, text: "volume \(id) is on \(urls): say which copy with source=")
+                status: 400,
+                text:
+                    "volume \(id) is on \(urls): say which copy with source= (-from of weed volume move)"
+            )
         }
         let isKnown = moves.running[id] != nil || moves.waiting.contains { $0.volume == id }
         guard !isKnown else { throw MoveRefusal(text: "volume \(id) is being moved already") }

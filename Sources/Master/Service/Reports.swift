@@ -37,7 +37,8 @@ extension MasterCore {
         }
         return ReportReply(
             volumeSizeLimit: configuration.volumeSizeLimit, topologyID: topologyID,
-            masters: masterAddresses.map(\.http))
+            masters: masterAddresses.map(\.http),
+            closedDirectories: shared.withLock { $0.topology.drainedDirectories(of: report.id) })
     }
 
     /// Takes a server's message.

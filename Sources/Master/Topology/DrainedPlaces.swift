@@ -45,9 +45,14 @@ extension Topology {
     mutating func setDrained(_ marks: Set<HolderMark>) {
         known.set(marks, of: VolumeHolders.drained)
         for (key, server) in servers {
-            let isDrained = !drainMarks(server).isEmpty
-            withServer(key) { $0.isDrained = isDrained }
+            let places = drainMarks(server)
+            withServer(key) { $0.drained = places }
         }
+    }
+
+    /// Ids of the directories that a server is to put no new volumes into.
+    func drainedDirectories(of id: String) -> Set<String> {
+        serverKey(id).flatMap { servers[$0]?.drainedDirectories } ?? []
     }
 
     /// What a place still has.
@@ -80,8 +85,9 @@ extension Topology {
                 "shards of \(server.shards.volumes.count) erasure-coded volumes: move them with the "
                     + "original's weed shell")
         }
+        let names = place.directory.map { [server.path($0), "volumes in \(server.path($0))"] }
         for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
-        where place.directory.map({ server.path($0) == path }) ?? true {
+        where names?.contains(path) ?? true {
             // a full disk keeps nothing from being moved away
             if !problem.contains("below -minFreeSpace") {
                 rest.problems.append("\(path): \(problem)")
@@ -92,6 +98,19 @@ extension Topology {
 }
 
 extension ServerNode {
+    fileprivate var drainedDirectories: Set<String> {
+        Set(drained.compactMap { $0.directory.map { disks[$0] } })
+    }
+
+    /// Whether a drain keeps new volumes off all of it.
+    ///
+    /// The server chooses the directory, so that of one directory does until it says that it knows.
+    var isDrained: Bool {
+        guard !drained.isEmpty else { return false }
+        return drained.contains { $0.directory == nil } || !drainedDirectories.isSubset(of: closed)
+            || closed == directories
+    }
+
     /// The path of a directory; empty when the server does not tell.
     func path(_ directory: Int) -> String {
         paths.indices.contains(directory) ? paths[directory] : ""

@@ -63,6 +63,8 @@ struct Heartbeat: Sendable {
     var opening: Set<VolumeID>?
     /// Volumes whose changes wait for the end of a move; `nil` says nothing.
     var held: Set<VolumeID>?
+    /// Ids of the directories that it puts no new volumes into; `nil` says nothing.
+    var closed: Set<String>?
     /// The paths of its directories, in the order of ``ServerIdentity/disks``; empty says nothing.
     var paths: [String] = []
     /// It takes no new volumes; `nil` says nothing.
@@ -117,6 +119,7 @@ extension Heartbeat {
             disks: report.directoryIDs)
         opening = Set(report.openingVolumes)
         held = Set(report.heldVolumes)
+        closed = report.closedDirectories
         paths = report.directoryPaths
         maxVolumes = report.maxVolumes
         for (number, slots) in report.directorySlots.enumerated() {

@@ -30,8 +30,12 @@ struct ServerNode {
     private(set) var paths: [String] = []
     /// Volumes whose changes wait there for the end of a move.
     var held: Set<VolumeID> = []
-    /// Volumes leave it, or one of its directories, for good.
-    var isDrained = false
+    /// What of it volumes leave for good.
+    var drained: [DrainPlace] = []
+    /// Ids of the directories that it puts no new volumes into, as it said last.
+    private(set) var closed: Set<String> = []
+    /// It is about to stop, and names no volumes whatever it has.
+    private(set) var isLeaving = false
     /// Volumes that it had when it connected and did not serve yet.
     private(set) var opening: Set<VolumeID> = []
     /// How many volumes it may hold, by disk type.
@@ -131,6 +135,8 @@ struct ServerNode {
         if let reported = beat.problems { problems = reported }
         if let flag = beat.isInMaintenance { isInMaintenance = flag }
         if let volumes = beat.held { held = volumes }
+        if let ids = beat.closed { closed = ids.intersection(directories) }
+        if let list = beat.volumes { isLeaving = list.isEmpty && beat.maxVolumes.isEmpty }
         if !beat.paths.isEmpty { paths = beat.paths }
         if !beat.maxVolumes.isEmpty { setSlots(beat.maxVolumes) }
         if !beat.directorySlots.isEmpty { directorySlots = beat.directorySlots }

@@ -140,7 +140,7 @@ struct Topology {
         let held = server.volumes.count
         let isMoved = server.update(beat)
         own(server.directories, key)
-        server.isDrained = !drainMarks(server).isEmpty
+        server.drained = drainMarks(server)
         rememberRack(server)
         let changed = server.take(beat, now: now)
         copyCount += server.volumes.count - held

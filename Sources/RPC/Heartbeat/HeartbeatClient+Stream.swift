@@ -150,7 +150,8 @@ extension HeartbeatClient {
                 master, volumeSizeLimit: message.volumeSizeLimit,
                 metrics: MetricsGateway(
                     address: message.metricsAddress,
-                    intervalSeconds: Int(message.metricsIntervalSeconds)))
+                    intervalSeconds: Int(message.metricsIntervalSeconds)),
+                closed: Set(message.closedDirectories))
             remember(news)
         }
         return HeartbeatEnd(

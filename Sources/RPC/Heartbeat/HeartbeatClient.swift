@@ -76,6 +76,8 @@ public final class HeartbeatClient: Sendable {
         public var volumeSizeLimit: UInt64
         /// Where the leader wants metrics to be sent.
         public var metrics: MetricsGateway?
+        /// Ids of the directories that the leader drains.
+        public var closedDirectories: Set<String> = []
     }
 
     struct State {
@@ -225,13 +227,17 @@ public final class HeartbeatClient: Sendable {
     }
 
     /// The master answered: reports are taken.
-    func joined(_ master: PeerAddress, volumeSizeLimit: UInt64, metrics: MetricsGateway? = nil) {
+    func joined(
+        _ master: PeerAddress, volumeSizeLimit: UInt64, metrics: MetricsGateway? = nil,
+        closed: Set<String> = []
+    ) {
         let (isNew, waiters) = state.withLock { state in
             let isNew = state.membership?.master != master
             // only the first answer tells it
             if isNew || volumeSizeLimit > 0 {
                 state.membership = Membership(
-                    master: master, volumeSizeLimit: volumeSizeLimit, metrics: metrics)
+                    master: master, volumeSizeLimit: volumeSizeLimit, metrics: metrics,
+                    closedDirectories: closed)
             }
             defer { state.waiters = [:] }
             return (isNew, state.waiters.values)

@@ -65,6 +65,7 @@ struct HeartbeatComposer {
         message.locationUuids = isOriginal ? directories.filter { !$0.isEmpty } : directories
         message.openingVolumes = report.openingVolumes
         message.heldVolumes = report.heldVolumes
+        message.closedDirectories = report.closedDirectories.sorted()
         message.directoryPaths = report.directoryPaths
         message.state = .with {
             $0.maintenance = report.isInMaintenance

@@ -47,6 +47,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var isOrphaned = false
     public var heldVolumes: [UInt32] = []
     public var directoryPaths: [String] = []
+    public var closedDirectories: [String] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -82,6 +83,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1004: try reader.read(&isOrphaned)
         case 1005: try reader.read(&heldVolumes)
         case 1006: try reader.read(&directoryPaths)
+        case 1007: try reader.read(&closedDirectories)
         default: reader.keep()
         }
     }
@@ -117,6 +119,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1004, isOrphaned)
         writer.write(1005, heldVolumes)
         writer.write(1006, directoryPaths)
+        writer.write(1007, closedDirectories)
     }
 }
 
@@ -134,6 +137,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
     public var topologyID = ""
     public var masters: [String] = []
     public var topologyEpoch: UInt64 = 0
+    public var closedDirectories: [String] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -150,6 +154,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
         case 1001: try reader.read(&topologyID)
         case 1002: try reader.read(&masters)
         case 1003: try reader.read(&topologyEpoch)
+        case 1004: try reader.read(&closedDirectories)
         default: reader.keep()
         }
     }
@@ -166,6 +171,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
         writer.write(1001, topologyID)
         writer.write(1002, masters)
         writer.write(1003, topologyEpoch)
+        writer.write(1004, closedDirectories)
     }
 }
 

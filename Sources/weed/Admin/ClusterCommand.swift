@@ -109,7 +109,9 @@ struct ClusterReport: Decodable {
             return (lines + ["  \(trouble.remedy)"]).map(Terminal.line).joined(separator: "\n")
         }
         if troubles.allSatisfy(\.isNote) {
-            let volumes = "\(volumes ?? 0) volumes have all their copies"
+            let volumes =
+                volumes == 1
+                ? "1 volume has all its copies" : "\(volumes ?? 0) volumes have all their copies"
             parts.insert("Everything is all right: \(volumes).", at: 0)
         }
         var members = TextTable("MASTER", "ROLE", "ENTRIES BEHIND#")
