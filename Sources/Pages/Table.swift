@@ -99,17 +99,9 @@ public struct Table<Row> {
         guard let (column, isReversed) = sorting else { return Array(rows.indices) }
         let isRising = column.isRising != isReversed
         switch column.order {
-        case .number(let key): return Self.sorted(rows.map(key), isRising)
-        case .text(let key): return Self.sorted(rows.map(key), isRising)
+        case .number(let key): return places(of: rows.map(key), isRising)
+        case .text(let key): return places(of: rows.map(key), isRising)
         case nil: return Array(rows.indices)
-        }
-    }
-
-    private static func sorted<Key: Comparable>(_ keys: [Key], _ isRising: Bool) -> [Int] {
-        keys.indices.sorted { left, right in
-            let (one, other) = (keys[left], keys[right])
-            if one == other { return left < right }
-            return (one < other) == isRising
         }
     }
 
@@ -178,4 +170,11 @@ public struct Table<Row> {
             \(link("Next", first + Self.pageRows))\(link("Last", last))</nav>
             """
     }
+}
+
+/// The places of keys in their order; equal ones stay in theirs.
+///
+/// Outside of the generic table it is compiled for each kind of key, which 100,000 rows need.
+private func places<Key: Comparable>(of keys: [Key], _ isRising: Bool) -> [Int] {
+    keys.indices.sorted { isRising ? keys[$0] < keys[$1] : keys[$1] < keys[$0] }
 }

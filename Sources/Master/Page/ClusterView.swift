@@ -95,11 +95,19 @@ extension Topology {
         }
         let servers = Set(like.map(\.key))
         let collections = layouts.map { $0.key.collection.lowercased().contains(wanted) }
+        // many volumes have few states
+        var states: [String: Bool] = [:]
+        func isWanted(_ state: String) -> Bool {
+            if let known = states[state] { return known }
+            let isFound = state.lowercased().contains(wanted)
+            states[state] = isFound
+            return isFound
+        }
         return rows.filter { row in
             if row.id == number { return true }
             guard let entry = volumes[row.id] else { return false }
             return collections[entry.layout] || entry.holders.contains(where: servers.contains)
-                || entry.state.lowercased().contains(wanted)
+                || isWanted(entry.state)
         }
     }
 
