@@ -18,6 +18,10 @@ def holders(master, volume):
     return [place["url"] for place in answer.json().get("locations", [])]
 
 
+class NotDeleted(OSError):
+    """404 for a file that was there, as while the only holder of its volume is away: it has to stay as it was."""
+
+
 class MovingLoad:
     """Each file belongs to one worker, so that it is known what it has to be."""
 
@@ -100,7 +104,7 @@ class MovingLoad:
                     places[fid] = (holders_or_none(master, fid) or [url])[0]
                 with self.lock:
                     self.refused.append(f"{fid} at {url if fid else 'the master'}: {error}")
-                    if fid:
+                    if fid and not isinstance(error, NotDeleted):
                         self.unsure.add(fid)
                 time.sleep(0.05)
                 continue
@@ -118,6 +122,8 @@ class MovingLoad:
     def change(self, client, fid, kind, rng):
         if kind > 0.9:
             answer = client.request("DELETE", f"/{fid}")
+            if answer.status == 404 and (self.files[fid] is not None or fid in self.unsure):
+                raise NotDeleted("DELETE 404")
             # it may have been deleted before
             if answer.status not in (202, 404):
                 raise OSError(f"DELETE {answer.status} {answer.body[:200]!r}")

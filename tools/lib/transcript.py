@@ -124,6 +124,8 @@ class Transcript:
             (r"\((0|8000GB|30GB)[ .][^)]*\)", "(version)"),
             # how far a copy is, and how long it takes
             (r".*( processed .* bytes|has not increased yet, let's wait)\n", ""),
+            # masters of either kind list servers in no fixed order
+            (r"\[B A\]", "[A B]"),
             # which of two equal volumes goes first
             (r"(moving +volume single)_\d+", r"\1"),
         ):
