@@ -122,7 +122,7 @@ class MovingLoad:
     def change(self, client, fid, kind, rng):
         if kind > 0.9:
             answer = client.request("DELETE", f"/{fid}")
-            if answer.status == 404 and (self.files[fid] is not None or fid in self.unsure):
+            if answer.status == 404 and (self.files.get(fid) is not None or fid in self.unsure):
                 raise NotDeleted("DELETE 404")
             # it may have been deleted before
             if answer.status not in (202, 404):
