@@ -33,15 +33,18 @@ import Testing
     @Test func `a flipped bit in any byte of a stored entry is found and nothing is cut`() throws {
         let directory = try filled()
         let image = try directory.bytes(directory.data)
-        let payload = [UInt8](repeating: 13, count: 60)
-        // Copy-on-write leaves old images of a leaf behind: flip in every one.
-        let places = (18..<image.count - 60).filter {
-            image[$0] == 13 && image[$0 - 1] != 13 && Array(image[$0..<$0 + 60]) == payload
+        var entry: [UInt8] = []
+        try directory.tamper { (txn, table) throws(LMDBError) in
+            guard let log = table("log") else { return }
+            entry = try txn.reading.value(for: 13, in: log) ?? []
         }
+        try #require(entry.count > 60)
+        // Copy-on-write leaves old images of a leaf behind: flip in every one.
+        let places = image.indices.filter { image[$0...].starts(with: entry) }
         #expect(!places.isEmpty)
-        for offset in -18..<60 {
+        for offset in entry.indices {
             var damaged = image
-            for place in places { damaged[place + offset] ^= 1 << UInt8(abs(offset) % 8) }
+            for place in places { damaged[place + offset] ^= 1 << UInt8(offset % 8) }
             try directory.store(damaged, at: directory.data)
             let error = openingFailure(directory)
             guard case .damaged(directory.data, "log entry 13", _, _) = error else {
