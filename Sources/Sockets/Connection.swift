@@ -97,7 +97,12 @@ public final class Connection {
     }
 
     private func receive() {
-        if fillCount > 0 { return receiveIntoFilling() }
+        if fillCount > 0 {
+            for _ in 0..<Connection.fillsInTurn {
+                guard receiveIntoFilling(), isReading else { break }
+            }
+            return
+        }
         var input = ByteBuffer()
         swap(&input, &loop.input)
         input.clear(minimumCapacity: Loop.inputBytes)
@@ -110,7 +115,8 @@ public final class Connection {
         if count <= 0 { received(nothing: count) }
     }
 
-    private func receiveIntoFilling() {
+    /// - Returns: whether more of this body is likely to be there.
+    private func receiveIntoFilling() -> Bool {
         var buffer = ByteBuffer()
         swap(&buffer, &filling)
         let room = min(fillCount, max(buffer.writableBytes, Loop.inputBytes))
@@ -120,21 +126,26 @@ public final class Connection {
         }
         guard count > 0 else {
             filling = buffer
-            return received(nothing: count)
+            received(nothing: count)
+            return false
         }
         buffer.moveWriterIndex(to: buffer.writerIndex + count)
         fillCount -= count
         events?.filling(buffer, new: count)
-        guard !isClosed else { return }
-        if fillCount > 0 {
-            filling = buffer
-        } else {
+        guard !isClosed else { return false }
+        guard fillCount > 0 else {
             events?.filled(consume buffer)
+            return false
         }
+        filling = buffer
+        return count == Connection.fillBytes
     }
 
     /// Bytes that are received at once into a body: its checksum finds them in the cache.
     static let fillBytes = 256 << 10
+    /// Such pieces before other connections have their turn: a body that is finished soon is still in the
+    /// cache when it is used, and leaves its memory to the next.
+    static let fillsInTurn = 16
 
     private func received(nothing result: Int) {
         if result == 0 {

@@ -163,6 +163,21 @@ import Testing
         #expect(calls == 2)
     }
 
+    @Test func aLargeBodyGetsFourMebibytesATurn() {
+        let (loop, socket) = (Loops.manual().next(), ScriptedSocket())
+        var echo: Echo?
+        loop.open(socket) {
+            echo = Echo($0)
+            $0.fill(ByteBuffer(capacity: 5 << 20), count: 5 << 20)
+        }
+        socket.arrivals = Array(repeating: .bytes(Array(repeating: 7, count: 256 << 10)), count: 21)
+        loop.turn()
+        #expect(echo?.checked == 4 << 20)
+        loop.turn()
+        #expect(echo?.filledBytes == 5 << 20)
+        #expect(socket.arrivals.count == 1, "what follows it is not taken for a part of it")
+    }
+
     /// Many timers, some cancelled, against a sorted list.
     @Test func anyTimersComeInOrder() {
         let seed = Seed("timers").value
