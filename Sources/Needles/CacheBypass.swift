@@ -11,6 +11,8 @@ final class CacheBypass: Sendable {
     static let leastBytes = 512 << 10
     /// Bytes above the rate that are a burst and no flood yet.
     static let burstBytes = 64 << 20
+    /// Writes under way with which the disk counts as busy; more only wait longer.
+    static let busyWrites = 4
 
     private struct State {
         /// Bytes that came above the rate, as of `time`.
@@ -18,6 +20,8 @@ final class CacheBypass: Sendable {
         var time: ContinuousClock.Instant?
         /// At most one for each commit thread.
         var buffers: [DirectBuffer] = []
+        /// Writes that wait for the disk.
+        var writes = 0
     }
 
     private let bytesPerSecond: Double
@@ -46,9 +50,19 @@ final class CacheBypass: Sendable {
     }
 
     /// Writes parts one behind the other; blocks until the disk has taken them.
+    ///
+    /// What no sync follows does not queue for a busy disk: the cache takes what the disk cannot.
     func write(
-        _ parts: [UnsafeRawBufferPointer], to file: any DiskFile, at offset: UInt64
+        _ parts: [UnsafeRawBufferPointer], to file: any DiskFile, at offset: UInt64,
+        syncFollows: Bool
     ) throws(DiskError) {
+        let isAdmitted = state.withLock { state in
+            guard syncFollows || state.writes < CacheBypass.busyWrites else { return false }
+            state.writes += 1
+            return true
+        }
+        guard isAdmitted else { return try unsafe file.write(parts, at: offset) }
+        defer { state.withLock { $0.writes -= 1 } }
         guard let buffer = state.withLock({ $0.buffers.popLast() }) ?? DirectBuffer() else {
             return try unsafe file.write(parts, at: offset)
         }

@@ -293,7 +293,8 @@ struct CommitBatch {
             if bodies.isEmpty {
                 try data.file.write(buffer.readableBytesSpan, at: bufferStart)
             } else if isUncached, let bypass = volume.environment.bypass {
-                try unsafe bypass.write(gathered(), to: data.file, at: bufferStart)
+                try unsafe bypass.write(
+                    gathered(), to: data.file, at: bufferStart, syncFollows: mustSync)
             } else {
                 try unsafe data.file.write(gathered(), at: bufferStart)
             }

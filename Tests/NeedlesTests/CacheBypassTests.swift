@@ -1,4 +1,5 @@
 import Bytes
+import Glibc
 import Platform
 import Testing
 
@@ -57,6 +58,46 @@ import Testing
         try bench.scratch.edit("1.dat") { $0[300_000] ^= 1 }
         #expect(throws: NeedleError.self) { try volume.get(1) }
         volume.close()
+    }
+
+    @Test func aWriteThatFailsLeavesNothing() throws {
+        let disk = FaultyDisk()
+        let bench = Bench(disk: disk)
+        let volume = try flooded(bench)
+        disk.fail(.writeUncached, ".dat", number: 2, code: ENOSPC)
+        try volume.put(1, pattern(1, 600_000))
+        #expect(throws: NeedleError.self) { try volume.put(2, pattern(2, 900_000)) }
+        try volume.put(3, pattern(3, 600_000))
+        volume.abandonWithoutClosing()
+        let length = try bench.scratch.bytes("1.dat").count
+        #expect(length < 1_201_000)
+        let (again, _) = try bench.open()
+        #expect(try again.liveSet() == [1: pattern(1, 600_000), 3: pattern(3, 600_000)])
+        again.close()
+    }
+
+    @Test(arguments: [true, false])
+    func onlyWhatIsSyncedQueuesForABusyDisk(syncFollows: Bool) throws {
+        let (scratch, disk, begun) = (Scratch(), FaultyDisk(), Counter())
+        let file = try disk.open(scratch.file("f"), .create)
+        let bypass = try #require(CacheBypass(bytesPerSecond: 1))
+        @Sendable func write(_ number: Int) throws {
+            try unsafe [UInt8(number)].withUnsafeBytes {
+                try unsafe bypass.write(
+                    [$0], to: file, at: UInt64(number), syncFollows: syncFollows)
+            }
+        }
+        // five writes, each begun while all before it wait for the disk
+        disk.fail { _, _ in
+            let number = begun.next()
+            if number < 5 { try? write(number) }
+            return nil
+        }
+        try write(0)
+        disk.heal()
+        try write(5)
+        #expect(disk.count(.write, "f") == (syncFollows ? 0 : 1))
+        #expect(try scratch.bytes("f") == [0, 1, 2, 3, 4, 5])
     }
 
     @Test(arguments: [0, 1, 4095, 4096], [1, 4096, 8191, 20_000])

@@ -5,7 +5,7 @@ import Synchronization
 /// What a call on a disk is about to do.
 enum DiskCall: Sendable, Equatable {
     case open, create, read, write, sync, truncate, reserve, copy, rename, remove, syncDirectory,
-        list
+        list, writeUncached
 }
 
 /// The real file system, but calls can be made to fail.
@@ -129,6 +129,14 @@ final class FaultyFile: DiskFile {
             throw error
         }
         try inner.write(bytes, at: offset)
+    }
+
+    /// One that fails has written everything, so that there is most to undo.
+    func writeUncached(
+        _ parts: [UnsafeRawBufferPointer], at offset: UInt64, through buffer: DirectBuffer
+    ) throws(DiskError) {
+        try unsafe inner.writeUncached(parts, at: offset, through: buffer)
+        try disk.check(.writeUncached, path)
     }
 
     func sync() throws(DiskError) {
