@@ -66,7 +66,7 @@ extension VolumeStore {
         table.state.withLock { $0.unserved.values.sorted { $0.id < $1.id } }
     }
 
-    /// Which volumes are here and not served, by directory; those that cannot be used under ``volumes(in:)``.
+    /// Which volumes are here and not served, by directory; those that cannot be used under their `ProblemPlace`.
     public var unservedProblems: [String: String] {
         let unserved = Dictionary(grouping: unservedVolumes, by: \.directory).mapValues {
             "not served, as erasure-coded or in a remote tier: volumes "
@@ -76,7 +76,7 @@ extension VolumeStore {
         table.state.withLock { state in
             for (id, slot) in state.slots {
                 guard case .failed(let directory, _, let reason) = slot else { continue }
-                let place = VolumeStore.volumes(in: configuration.directories[directory].path)
+                let place = ProblemPlace.volumes(in: configuration.directories[directory].path)
                 failed[place, default: [:]][id] = reason
             }
         }
@@ -86,9 +86,6 @@ extension VolumeStore {
         }
         return unserved.merging(reasons) { first, _ in first }
     }
-
-    /// What stands for the volumes in a directory where problems are told of: the directory itself may be in order.
-    public static func volumes(in directory: String) -> String { "volumes in \(directory)" }
 
     /// The volume, if it is here in a form that only the original serves.
     public func unservedVolume(_ id: VolumeID) -> UnservedVolume? {

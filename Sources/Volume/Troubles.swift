@@ -19,7 +19,7 @@ extension VolumeService {
         for (id, files) in damaged.sorted(by: { $0.key < $1.key }) {
             guard let volume = store.volume(id) else { continue }
             let directory = configuration.store.directories[Int(volume.info.diskID)].path
-            let place = VolumeStore.volumes(in: directory)
+            let place = ProblemPlace.volumes(in: directory)
             lines[place, default: []].append(
                 "volume \(id) has \(Quantity.count(files.count, "damaged file"))")
         }

@@ -62,7 +62,7 @@ extension Topology {
         for server in sortedServers {
             for (directory, problem) in server.problems.sorted(by: { $0.key < $1.key }) {
                 let line = "\(server.url), \(directory): \(problem)"
-                if directory.hasPrefix("volumes in ") {
+                if ProblemPlace.isVolumes(directory) {
                     damages.append(line)
                 } else {
                     problems.append(line)

@@ -85,7 +85,7 @@ extension Topology {
                 "shards of \(server.shards.volumes.count) erasure-coded volumes: move them with the "
                     + "original's weed shell")
         }
-        let names = place.directory.map { [server.path($0), "volumes in \(server.path($0))"] }
+        let names = place.directory.map(server.path).map { [$0, ProblemPlace.volumes(in: $0)] }
         for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
         where names?.contains(path) ?? true {
             // a full disk keeps nothing from being moved away
