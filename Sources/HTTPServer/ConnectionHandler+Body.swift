@@ -43,6 +43,15 @@ extension ConnectionHandler {
         }
     }
 
+    func takeArrivedBody(_ id: UInt64) -> ByteBuffer? {
+        guard isCurrent(id), case .waiting = reader, case .length(let length) = framing,
+            length <= SpareBuffers.smallBytes, let body = pending.readSlice(length: Int(length))
+        else { return nil }
+        framing = .complete
+        reader = .discard
+        return shared.copyBody(body)
+    }
+
     func pauseReading(_ id: UInt64) {
         if isCurrent(id) { pauses += 1 }
     }

@@ -110,6 +110,12 @@ public final class Exchange: @unchecked Sendable {
 
     // MARK: - The request's body
 
+    /// The body, if it is small and came with the head; else `nil`, and it is still to be read.
+    public func takeArrivedBody() -> ByteBuffer? {
+        loop.preconditionCurrent()
+        return connection.takeArrivedBody(id)
+    }
+
     /// Collects the body into one buffer.
     ///
     /// Sends `100 Continue` when awaited. `completion` may be called before this returns; it is

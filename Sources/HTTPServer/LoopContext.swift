@@ -31,9 +31,10 @@ final class LoopContext {
     private(set) var dateSecond = Int64.min
 
     private var connections: [ConnectionHandler] = []
-    private var scratch = ByteBuffer()
-    private var record = ByteBuffer()
-    private var head = ByteBuffer()
+    private var scratch = SpareBuffers()
+    private var record = SpareBuffers()
+    private var heads = SpareBuffers()
+    private var bodies = SpareBuffers()
     /// The last exchange, used again when its handler has let go of it.
     private var exchange: Exchange?
     private var lastSweep = Loop.now
@@ -71,12 +72,13 @@ final class LoopContext {
         self.exchange = exchange
     }
 
-    /// The first `count` bytes in memory of their own, that of the last head when nobody has kept it.
+    /// The first `count` bytes in memory of their own, that of an earlier head which nobody has kept.
     func copyHead(_ bytes: borrowing Span<UInt8>, _ count: Int) -> ByteBuffer {
-        head.clear(minimumCapacity: max(count, 512))
-        unsafe head.writeBytes(bytes.extracting(0..<count).bytes)
-        return head
+        unsafe heads.copy(bytes.extracting(0..<count).bytes)
     }
+
+    /// Like ``copyHead(_:_:)``, for a small body.
+    func copyBody(_ body: ByteBuffer) -> ByteBuffer { bodies.copy(body.readableBytesSpan) }
 
     // MARK: - Dates
 
@@ -102,22 +104,19 @@ final class LoopContext {
 
     // MARK: - Buffers
 
-    /// Memory larger than this is not kept for the next answer.
-    private static let keptBytes = 256 << 10
-
     /// A cleared buffer for answers; the last one again when its bytes have left.
     func takeScratch(capacity: Int) -> ByteBuffer {
-        LoopContext.take(&scratch, capacity: capacity)
+        scratch.take(capacity: capacity)
     }
 
     /// Keeps a buffer for the next answer.
     func keepScratch(_ buffer: consuming ByteBuffer) {
-        if buffer.capacity <= LoopContext.keptBytes { scratch = buffer }
+        scratch.keep(buffer)
     }
 
     /// A cleared buffer for a record, with room for a head in front of it.
     func takeRecord(capacity: Int) -> ByteBuffer {
-        var buffer = LoopContext.take(&record, capacity: Limits.headRoom + capacity)
+        var buffer = record.take(capacity: Limits.headRoom + capacity)
         buffer.moveWriterIndex(to: Limits.headRoom)
         buffer.moveReaderIndex(to: Limits.headRoom)
         return buffer
@@ -125,14 +124,7 @@ final class LoopContext {
 
     /// Keeps a buffer for the next record.
     func keepRecord(_ buffer: consuming ByteBuffer) {
-        if buffer.capacity <= LoopContext.keptBytes { record = buffer }
-    }
-
-    private static func take(_ kept: inout ByteBuffer, capacity: Int) -> ByteBuffer {
-        var buffer = ByteBuffer()
-        swap(&buffer, &kept)
-        buffer.clear(minimumCapacity: capacity)
-        return buffer
+        record.keep(buffer)
     }
 
     // MARK: - Connections

@@ -27,6 +27,28 @@ import Testing
         return all + Array("0\r\n\r\n".utf8)
     }
 
+    @Test func bodiesThatCameWithTheirHeadsStayAsTheyAre() async throws {
+        let kept = Recorder<ByteBuffer?>()
+        try await withServer { _, exchange in
+            kept.add(exchange.takeArrivedBody())
+            exchange.respond(201, body: .empty)
+        } _: { server in
+            let client = try Client(port: server.port)
+            // more than a loop has spare buffers
+            let bodies = (1...200).map { [UInt8](repeating: UInt8($0), count: $0) }
+            let others = [
+                Self.post([1], isChunked: true),
+                Self.post(Array(repeating: 1, count: 9000), isChunked: false),
+                Array(Self.post([1, 2], isChunked: false).dropLast()),
+            ]
+            for request in bodies.map({ Self.post($0, isChunked: false) }) + others {
+                try client.send(request)
+                #expect(try client.readAnswer()?.status == 201)
+            }
+            #expect(kept.all == bodies.map { ByteBuffer(bytes: $0) } + [nil, nil, nil])
+        }
+    }
+
     @Test(arguments: [0, 1, 1000, 70_000, 1 << 20, 5_000_000], [false, true])
     func bodiesHaveRoomAroundThem(_ count: Int, _ isChunked: Bool) async throws {
         let seen = Recorder<Seen>()
