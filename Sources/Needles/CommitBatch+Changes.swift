@@ -12,6 +12,10 @@ extension CommitBatch {
         private var first: (key: NeedleKey, needle: Staged)?
         private var others: [NeedleKey: Staged] = [:]
 
+        init(capacity: Int) {
+            if capacity > 1 { others.reserveCapacity(capacity - 1) }
+        }
+
         subscript(key: NeedleKey) -> Staged? {
             if let first, first.key == key { return first.needle }
             return others.isEmpty ? nil : others[key]

@@ -34,7 +34,7 @@ struct CommitBatch {
     private var isUncached = false
     private var lastRecord: UInt64
     private var counts: Counts
-    private var staged = Changes()
+    private var staged: Changes
     /// Large records and their checksums, computed over the bytes that the system still holds: the
     /// next read need not do it again.
     private var verified: [(record: UInt64, checksum: UInt32)] = []
@@ -43,7 +43,7 @@ struct CommitBatch {
     private var forcesEarlier = false
     private var failure: NeedleError?
 
-    init(volume: Volume) {
+    init(volume: Volume, count: Int) {
         self.volume = volume
         let state = volume.state.withLock {
             ($0.generation, volume.refusesWrites($0), $0.end, $0.lastRecord, $0.counts)
@@ -55,6 +55,8 @@ struct CommitBatch {
         volume.spare.withLock { swap(&$0, &spare) }
         spare.clear()
         buffer = spare
+        answers.reserveCapacity(count)
+        staged = Changes(capacity: count)
     }
 
     private var data: DataFile { generation.data }
@@ -80,7 +82,7 @@ struct CommitBatch {
     private mutating func stage(_ write: Operation.Write) throws(NeedleError) {
         if let readOnly { throw .readOnly(volume.id, reason: readOnly.reason) }
         if write.key == 0, write.cookie == 0 { throw .invalid(Volume.zeroIDRefusal) }
-        let old = try existing(write.key)
+        let old = try existing(write.key, forWriting: true)
         if let cookie = old?.cookie, cookie != write.cookie {
             throw .cookieMismatch(volume.id, write.key, write.cookie)
         }
@@ -192,10 +194,12 @@ struct CommitBatch {
     /// record is damaged, so that a new write can mend it, or the original's compaction replaced
     /// it.
     private func existing(
-        _ key: NeedleKey
+        _ key: NeedleKey, forWriting: Bool = false
     ) throws(NeedleError) -> (entry: IndexEntry, cookie: UInt32?)? {
         if let known = staged[key] { return (known.entry, known.cookie) }
-        guard key <= counts.maxKey, let (_, entry) = try volume.locateRepairing(key) else {
+        guard key <= counts.maxKey,
+            let (_, entry) = try volume.locateRepairing(key, forWriting: forWriting)
+        else {
             return nil
         }
         guard let header = try data.header(at: entry.offset), header.id == key,
@@ -381,7 +385,7 @@ struct CommitBatch {
         // each by itself: the closure would copy all of the batch
         let (end, isDirty) = (position, !mustSync)
         volume.state.withLock { [staged, lastRecord, counts] state in
-            staged.forEach { state.recent[$0] = $1.entry }
+            staged.forEach { state.recent.set($0, $1.entry) }
             if let key = state.damagedLast?.file.key, staged[key] != nil { state.damagedLast = nil }
             state.end = end
             state.lastRecord = lastRecord

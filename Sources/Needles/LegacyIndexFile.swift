@@ -60,7 +60,7 @@ extension Volume {
         until deadline: ContinuousClock.Instant
     ) throws(NeedleError) -> Bool {
         let (generation, recent) = state.withLock { state in
-            (state.generation, (state.sealed ?? [:]).merging(state.recent) { _, new in new })
+            (state.generation, state.unindexed)
         }
         func isEmptyFile(_ entry: IndexEntry?) -> Bool {
             entry?.size == 0 && entry?.isDeleted == false
@@ -74,7 +74,7 @@ extension Volume {
             }
             next = page.last.flatMap { $0.0 < .max ? $0.0 + 1 : nil }
         }
-        return recent.values.contains(where: isEmptyFile)
+        return recent.entries.contains { isEmptyFile($0.entry) }
     }
 }
 

@@ -39,7 +39,7 @@ public struct LegacyIndexRows: Sendable {
         self.volume = volume
         self.entriesPerPiece = entriesPerPiece
         let (generation, newer, end, place, counts) = volume.state.withLock { state in
-            let newer = (state.sealed ?? [:]).merging(state.recent) { _, new in new }
+            let newer = state.unindexed
             return (state.generation, newer, state.end, state.lastRecord, state.counts)
         }
         self.generation = generation

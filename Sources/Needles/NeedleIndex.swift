@@ -1,6 +1,7 @@
 internal import Bytes
 internal import LMDB
 internal import Model
+internal import Synchronization
 
 /// The index of one volume: an LMDB file with an entry for every needle below a watermark.
 ///
@@ -16,6 +17,8 @@ final class NeedleIndex: Sendable {
     let environment: Environment
     let entries: Table
     private let meta: Table
+    /// Keys between two neighbouring entries, and the commits so far, each of which may put one there.
+    private let gap = Mutex<(keys: ClosedRange<NeedleKey>?, commits: Int)>((nil, 0))
 
     /// Opens or creates the file at `path`.
     init(volume: VolumeID, path: String, readOnly: Bool = false) throws(NeedleError) {
@@ -64,6 +67,48 @@ final class NeedleIndex: Sendable {
         return entry
     }
 
+    /// Like ``lookup(_:)``, for a key that is about to be written.
+    ///
+    /// Ids that were taken ahead, and copies that catch up, bring runs of new keys below the largest:
+    /// one search answers for a whole run.
+    func lookup(new key: NeedleKey) throws(NeedleError) -> IndexEntry? {
+        let known = gap.withLock { $0 }
+        if known.keys?.contains(key) == true { return nil }
+        guard let keys = try gap(around: key) else { return try lookup(key) }
+        gap.withLock { if $0.commits == known.commits { $0.keys = keys } }
+        return nil
+    }
+
+    /// `nil` when the key has an entry, or a neighbour is damaged: a wrong key would hide those between.
+    private func gap(around key: NeedleKey) throws(NeedleError) -> ClosedRange<NeedleKey>? {
+        try attempt { () throws(LMDBError) in
+            try environment.read { transaction throws(LMDBError) in
+                try transaction.withCursor(in: entries) { cursor throws(LMDBError) in
+                    var (first, last) = (NeedleKey.min, NeedleKey.max)
+                    if let next = try cursor.seek(atOrAfter: key) {
+                        guard let found = try NeedleIndex.wholeKey(next), found > key else {
+                            return nil
+                        }
+                        last = found - 1
+                    }
+                    if let below = try last == .max ? cursor.last() : cursor.previous() {
+                        guard let found = try NeedleIndex.wholeKey(below), found < key else {
+                            return nil
+                        }
+                        first = found + 1
+                    }
+                    return first...last
+                }
+            }
+        }
+    }
+
+    private static func wholeKey(_ record: borrowing LMDB.Record) throws(LMDBError) -> NeedleKey? {
+        let key = try record.key
+        let words = try record.withBytes { _, value throws(LMDBError) in NeedleIndex.words(value) }
+        return words.flatMap { IndexEntry($0, for: key) } == nil ? nil : key
+    }
+
     /// Stores entries, ascending by key, and the checkpoint if given, in one durable transaction.
     ///
     /// With a checkpoint the index is complete for a while and takes one descriptor until the next.
@@ -71,6 +116,7 @@ final class NeedleIndex: Sendable {
         _ changes: [(key: NeedleKey, entry: IndexEntry)], _ checkpoint: Checkpoint?
     ) throws(NeedleError) {
         defer { if checkpoint != nil { environment.rest() } }
+        defer { gap.withLock { $0 = (nil, $0.commits + 1) } }
         try attempt { () throws(LMDBError) in
             try environment.write { transaction throws(LMDBError) in
                 for (key, entry) in changes {

@@ -147,7 +147,7 @@ struct Recovery {
             generation: generation, end: walk.end, watermark: mark.watermark,
             counts: builder.counts, replication: generation.data.superBlock.replication,
             nextGeneration: generation.number + 1)
-        state.recent = builder.pending
+        for (key, entry) in builder.pending { state.recent.set(key, entry) }
         state.lastRecord = builder.lastRecord
         // who wrote since has written to .idx, too
         let isSame = mark.isComplete && walk.end == mark.watermark

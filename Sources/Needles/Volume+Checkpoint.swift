@@ -49,12 +49,8 @@ extension Volume {
     func checkpointLocked() throws(NeedleError) {
         let (generation, sealed, checkpoint, isDirty) = state.withLock { state in
             // an earlier attempt that failed left its needles sealed
-            if let earlier = state.sealed {
-                state.sealed = earlier.merging(state.recent) { _, new in new }
-            } else {
-                state.sealed = state.recent
-            }
-            state.recent = [:]
+            state.sealed = state.unindexed
+            state.recent = RecentMap()
             var checkpoint = Checkpoint()
             checkpoint.revision = state.generation.data.superBlock.revision
             checkpoint.watermark = state.end
@@ -64,7 +60,7 @@ extension Volume {
             checkpoint.isComplete = state.preparation?.hasForeignIndex != true
             let isDirty = state.isDirty
             state.isDirty = false
-            return (state.generation, state.sealed ?? [:], checkpoint, isDirty)
+            return (state.generation, state.sealed ?? RecentMap(), checkpoint, isDirty)
         }
         var mark = checkpoint
         // unless every batch is synced, one that another thread began may not have returned yet

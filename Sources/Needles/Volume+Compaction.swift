@@ -226,7 +226,7 @@ extension Volume {
         let replaced = state.withLock { state in
             let replaced = state.generation.number
             state.generation = target
-            state.recent = [:]
+            state.recent = RecentMap()
             state.sealed = nil
             state.largestIndexedKey = final.counts.maxKey
             state.end = final.watermark

@@ -133,7 +133,7 @@ extension Volume {
             state.end = end + UInt64(buffer.readableBytes)
             state.counts = newCounts
             state.lastRecord = newLast
-            state.recent.merge(newChanges) { _, new in new }
+            for (key, entry) in newChanges { state.recent.set(key, entry) }
         }
     }
 }

@@ -48,7 +48,9 @@ extension Volume {
     ///
     /// Recent needles are looked up before the index: a checkpoint stores them there before it
     /// forgets them here.
-    func locate(_ key: NeedleKey) throws(NeedleError) -> (Generation, IndexEntry)? {
+    func locate(_ key: NeedleKey, forWriting: Bool = false) throws(NeedleError) -> (
+        Generation, IndexEntry
+    )? {
         let (generation, entry, isClosed, mayBeIndexed) = state.withLock { state in
             (
                 state.generation, state.recent[key] ?? state.sealed?[key], state.isClosed,
@@ -57,15 +59,19 @@ extension Volume {
         }
         if isClosed { throw .closed(id) }
         if let entry { return (generation, entry) }
-        guard mayBeIndexed, let found = try generation.index.lookup(key) else { return nil }
-        return (generation, found)
+        guard mayBeIndexed else { return nil }
+        let found =
+            try forWriting ? generation.index.lookup(new: key) : generation.index.lookup(key)
+        return found.map { (generation, $0) }
     }
 
-    /// Like ``locate(_:)``; when the index is damaged it is rebuilt from the data file and asked
+    /// Like ``locate(_:forWriting:)``; when the index is damaged it is rebuilt from the data file and asked
     /// again.
-    func locateRepairing(_ key: NeedleKey) throws(NeedleError) -> (Generation, IndexEntry)? {
+    func locateRepairing(_ key: NeedleKey, forWriting: Bool = false) throws(NeedleError) -> (
+        Generation, IndexEntry
+    )? {
         do {
-            return try locate(key)
+            return try locate(key, forWriting: forWriting)
         } catch .index(_, let reason) {
             try repairIndex(reason)
             return try locate(key)

@@ -43,7 +43,7 @@ extension Volume {
     /// is left out.
     public func scrub(isReading: Bool) throws(NeedleError) -> ScrubResult {
         let (generation, recent, end, isClosed) = state.withLock { state in
-            let recent = (state.sealed ?? [:]).merging(state.recent) { _, new in new }
+            let recent = state.unindexed
             return (state.generation, recent, state.end, state.isClosed)
         }
         if isClosed { throw .closed(id) }
@@ -75,7 +75,7 @@ extension Volume {
                 "volume \(id): the entry of needle \(hex(key)) in the index has a wrong checksum; the "
                     + "next read of that file builds the index anew")
         }
-        for (key, entry) in recent { try check(key, entry) }
+        for (key, entry) in recent.entries { try check(key, entry) }
         if let last = damagedLastFile {
             result.add("volume \(id): file \(last.id) is damaged: \(last.reason)")
         }

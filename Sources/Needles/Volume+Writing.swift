@@ -26,6 +26,40 @@ extension Volume {
                     completion: completion)))
     }
 
+    /// Queues the write of a small needle for a caller that may have more at hand: those that no sync has to
+    /// follow share one call of the system.
+    ///
+    /// See ``write(_:cookie:_:forceSync:condition:completion:)``.
+    /// - Returns: whether the caller owes a ``commitGathered()``.
+    public func gather(
+        _ key: NeedleKey, cookie: UInt32, _ content: NeedleContent,
+        completion: @escaping @Sendable (Result<WriteReceipt, NeedleError>) -> Void
+    ) -> Bool {
+        let operation = Operation.write(
+            Operation.Write(
+                key: key, cookie: cookie, content: content,
+                checksum: content.checksum ?? content.body.checksum, forceSync: false,
+                condition: nil, completion: completion))
+        // nothing is scheduled, so nobody waits for this caller: whoever commits next takes it along
+        if operation.bytesInMemory <= Volume.gatheredLightBytes, isLight(operation),
+            queue.withLock({ $0.append(operation, isLight: true) })
+        {
+            return true
+        }
+        enqueue(operation)
+        return false
+    }
+
+    /// Commits what ``gather(_:cookie:_:completion:)`` has queued, unless somebody else does.
+    public func commitGathered() {
+        let isDue = queue.withLock { queue in
+            guard !queue.isScheduled, !queue.operations.isEmpty else { return false }
+            queue.isScheduled = true
+            return true
+        }
+        if isDue { runLightCommits() }
+    }
+
     /// Queues a delete.
     ///
     /// `completion` gets the size field S of the deleted record; see
@@ -85,7 +119,7 @@ extension Volume {
         }
         guard isReady, !isLargest else { return isReady }
         do {
-            return try locate(write.key) == nil
+            return try locate(write.key, forWriting: true) == nil
         } catch {
             return false
         }
@@ -179,7 +213,7 @@ extension Volume {
             for operation in operations { operation.fail(error) }
             return
         }
-        var batch = CommitBatch(volume: self)
+        var batch = CommitBatch(volume: self, count: operations.count)
         for operation in operations { batch.stage(operation) }
         batch.finish()
         checkpointIfDue()

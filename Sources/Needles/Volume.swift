@@ -64,6 +64,8 @@ public final class Volume: Sendable {
     /// Bodies up to this size may be written on the caller's thread when no sync follows: it has just
     /// received them, and copies them out of the processor's cache at half the price.
     static let lightBytes = 1 << 20
+    /// Such writes up to this size may wait for others; larger ones would leave that cache meanwhile.
+    static let gatheredLightBytes = 32 << 10
     /// Groups that a caller's thread commits, its own and what others queue meanwhile, before a
     /// commit thread takes over.
     static let lightRounds = 16
@@ -86,9 +88,9 @@ public final class Volume: Sendable {
     struct State {
         var generation: Generation
         /// Needles written since the last checkpoint began.
-        var recent: [NeedleKey: IndexEntry] = [:]
+        var recent = RecentMap()
         /// Needles that a checkpoint is bringing into the index.
-        var sealed: [NeedleKey: IndexEntry]?
+        var sealed: RecentMap?
         /// No needle above this key is in the index: those that come meanwhile, and most keys are
         /// new and large, need no look-up there.
         var largestIndexedKey: NeedleKey = .max
@@ -116,6 +118,13 @@ public final class Volume: Sendable {
         var isDamaged = false
         /// See ``Volume/damagedLastFile``.
         var damagedLast: Recovery.DamagedRecord?
+
+        /// The sealed and the recent needles together.
+        var unindexed: RecentMap {
+            guard var all = sealed else { return recent }
+            for (key, entry) in recent.entries { all.set(key, entry) }
+            return all
+        }
     }
 
     struct ReadOnlyState: Sendable, Equatable {

@@ -76,7 +76,7 @@ extension Volume {
     /// Throws when another copy has files that this one never heard of.
     fileprivate func checkIncludes(_ other: Volume) throws(NeedleError) {
         let (generation, recent) = other.state.withLock { state in
-            (state.generation, (state.sealed ?? [:]).merging(state.recent) { _, new in new })
+            (state.generation, state.unindexed)
         }
         var count = 0
         var first: NeedleKey?
@@ -88,7 +88,7 @@ extension Volume {
         try generation.index.forEach { (key, entry) throws(NeedleError) in
             if recent[key] == nil { try look(key, entry) }
         }
-        for (key, entry) in recent { try look(key, entry) }
+        for (key, entry) in recent.entries { try look(key, entry) }
         guard let first else { return }
         throw .invalid(
             "volume \(id) is here already and has \(count) files that the copy lacks, needle "

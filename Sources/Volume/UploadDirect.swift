@@ -71,9 +71,8 @@ struct PlainUpload: Sendable {
         return content
     }
 
-    /// The answer's JSON; `tag` is the entity tag with its quotation marks.
-    func json(tag: Span<UInt8>) -> ByteBuffer {
-        var json = ByteBuffer(capacity: name.utf8.count + mime.utf8.count + 80)
+    /// Writes the answer's JSON; `tag` is the entity tag with its quotation marks.
+    func answer(tag: Span<UInt8>, into json: inout ByteBuffer) {
         json.writeStaticString("{\"name\":\"")
         json.writeString(name)
         json.writeStaticString("\",\"size\":")
@@ -83,7 +82,6 @@ struct PlainUpload: Sendable {
         json.writeStaticString(",\"mime\":\"")
         json.writeString(mime)
         json.writeStaticString("\"}")
-        return json
     }
 }
 
@@ -100,50 +98,74 @@ extension VolumeService {
             budget.take(upload.length)
         else { return false }
         exchange.subject = UInt64(fileID.volume)
-        exchange.readBody(limit: UInt64(upload.length)) { result in
-            switch result {
-            case .success(let body):
-                volume.write(fileID.key, cookie: fileID.cookie, upload.content(body)) { result in
-                    // without a sync it is stored already, on this very thread
-                    if exchange.loop.isCurrent {
-                        self.finish(upload, request, exchange, volume, result)
-                    } else {
-                        exchange.enqueue { self.finish(upload, request, $0, volume, result) }
-                    }
-                }
-            case .failure(let error):
-                self.context(upload, request, exchange, volume)?.bodyFailed(error)
-            }
+        let direct = DirectUpload(self, upload, request, exchange, volume)
+        if let body = exchange.takeArrivedBody() {
+            direct.store(.success(body))
+        } else {
+            exchange.readBody(limit: UInt64(upload.length)) { direct.store($0) }
         }
         return true
     }
+}
 
-    private func finish(
-        _ upload: PlainUpload, _ request: HTTPRequest, _ exchange: Exchange, _ volume: Volume,
-        _ result: Result<WriteReceipt, NeedleError>
+/// A ``PlainUpload`` under way.
+///
+/// A class: a closure that holds one reference needs no memory of its own.
+private final class DirectUpload: Sendable {
+    private let service: VolumeService
+    private let upload: PlainUpload
+    private let request: HTTPRequest
+    private let exchange: Exchange
+    private let volume: Volume
+
+    init(
+        _ service: VolumeService, _ upload: PlainUpload, _ request: HTTPRequest,
+        _ exchange: Exchange, _ volume: Volume
     ) {
+        self.service = service
+        self.upload = upload
+        self.request = request
+        self.exchange = exchange
+        self.volume = volume
+    }
+
+    func store(_ result: Result<ByteBuffer, BodyError>) {
+        switch result {
+        case .success(let body):
+            let id = upload.fileID
+            if volume.gather(id.key, cookie: id.cookie, upload.content(body), completion: finish) {
+                exchange.loop.later(volume.commitGathered)
+            }
+        case .failure(let error): context?.bodyFailed(error)
+        }
+    }
+
+    private func finish(_ result: Result<WriteReceipt, NeedleError>) {
+        guard exchange.loop.isCurrent else {
+            return exchange.loop.execute { self.finish(result) }
+        }
         switch result {
         case .success(let receipt):
-            counters.count(counters.writes)
+            service.counters.count(service.counters.writes)
             let tag = EntityTag(receipt.checksum)
-            let json = tag.withSpan { upload.json(tag: $0) }
-            exchange.respond(201, body: .bytes(json)) { headers in
-                headers.add(lines: directLines)
+            var json = exchange.takeRecordBuffer(capacity: 256)
+            tag.withSpan { upload.answer(tag: $0, into: &json) }
+            let body = json.readerIndex..<json.writerIndex
+            exchange.respond(201, record: consume json, body: body) { headers, _ in
+                headers.add(lines: service.directLines)
                 tag.withSpan { headers.add("Etag", bytes: $0) }
                 headers.add("Content-Md5", "")
             }
-            budget.release(upload.length)
-        case .failure(let error): context(upload, request, exchange, volume)?.fail(error)
+            service.budget.release(upload.length)
+        case .failure(let error): context?.fail(error)
         }
     }
 
     /// The same upload as the longer way has it, which knows what to say when it fails.
-    private func context(
-        _ upload: PlainUpload, _ request: HTTPRequest, _ exchange: Exchange, _ volume: Volume
-    ) -> UploadContext? {
+    private var context: UploadContext? {
         guard let head = try? UploadHead(request, fileID: upload.fileID) else { return nil }
         return UploadContext(
-            service: self, request: request, exchange: exchange, head: head, volume: volume,
+            service: service, request: request, exchange: exchange, head: head, volume: volume,
             holders: [], reserved: upload.length)
     }
 }

@@ -162,7 +162,7 @@ import Testing
         #expect(throws: NeedleError.notFound(1, 5000)) { try volume.drop(5000) }
         try volume.repairIndex("it was closed")
         try volume.checkpoint()
-        #expect(volume.state.withLock { $0.sealed == nil && $0.recent.isEmpty })
+        #expect(volume.state.withLock { $0.sealed == nil && $0.recent.count == 0 })
         try check(volume)
         volume.close()
         let (again, report) = try bench.open()

@@ -223,7 +223,7 @@ import Testing
         let (generation, recent) = volume.state.withLock { ($0.generation, $0.recent) }
         var entries: [NeedleKey: IndexEntry] = [:]
         try? generation.index.forEach { key, entry in entries[key] = entry }
-        entries.merge(recent) { _, new in new }
+        for (key, entry) in recent.entries { entries[key] = entry }
         for (key, entry) in entries where !entry.isDeleted {
             guard let needle = try? generation.data.read(key, entry),
                 !needle.isExpired(at: WallClock.seconds)

@@ -176,9 +176,8 @@ extension Volume {
     func liveSet() throws -> [NeedleKey: [UInt8]] {
         var entries: [NeedleKey: IndexEntry] = [:]
         try state.withLock { $0.generation }.index.forEach { key, entry in entries[key] = entry }
-        let (sealed, recent) = state.withLock { ($0.sealed ?? [:], $0.recent) }
-        entries.merge(sealed) { _, new in new }
-        entries.merge(recent) { _, new in new }
+        let recent = state.withLock { $0.unindexed }
+        for (key, entry) in recent.entries { entries[key] = entry }
         var live: [NeedleKey: [UInt8]] = [:]
         let data = state.withLock { $0.generation.data }
         for (key, entry) in entries where !entry.isDeleted {

@@ -191,13 +191,12 @@ extension StoredNeedle {
 extension Volume {
     /// Everything live, by walking index and recent needles.
     func liveSet(without rotten: Set<NeedleKey>) throws -> [NeedleKey: Observed] {
-        let (generation, sealed, recent) = state.withLock {
-            ($0.generation, $0.sealed ?? [:], $0.recent)
+        let (generation, recent) = state.withLock {
+            ($0.generation, $0.unindexed)
         }
         var entries: [NeedleKey: IndexEntry] = [:]
         try generation.index.forEach { key, entry in entries[key] = entry }
-        entries.merge(sealed) { _, new in new }
-        entries.merge(recent) { _, new in new }
+        for (key, entry) in recent.entries { entries[key] = entry }
         var live: [NeedleKey: Observed] = [:]
         for (key, entry) in entries where !entry.isDeleted && !rotten.contains(key) {
             live[key] = try generation.data.read(key, entry).observed()

@@ -1,0 +1,82 @@
+import Bytes
+import Model
+import Platform
+import TestSupport
+import Testing
+
+@testable import Needles
+
+/// What makes new needles cheap must not lose one, nor take an old one for new.
+@Suite struct NewKeysTests {
+    @Test func theRecentMapAgreesWithADictionary() {
+        var seed = Seed("recent map")
+        var (map, model) = (RecentMap(), [NeedleKey: IndexEntry]())
+        for size in UInt32(1)...20_000 {
+            let small = seed.next() % 3000
+            let key = [small, small << 40, .max - small][Int(size % 3)]
+            #expect(map[key] == model[key])
+            model[key] = IndexEntry(offset: 8, size: size)
+            map.set(key, IndexEntry(offset: 8, size: size))
+        }
+        #expect(map.ascending.elementsEqual(model.ascending, by: ==))
+    }
+
+    @Test func aKeyBetweenOthersIsKnownOnceItIsInTheIndex() throws {
+        let bench = Bench()
+        let volume = try bench.create()
+        for key: NeedleKey in [10, 100, 50, 11, 49, 1, 99] {
+            try volume.put(key, [1])
+            try volume.checkpoint()
+            #expect(throws: NeedleError.self) { try volume.put(key, [2], cookie: 7) }
+        }
+        try volume.put(30, [1])
+        for key: NeedleKey in [11, 49] {
+            #expect(throws: NeedleError.self) { try volume.put(key, [2], cookie: 7) }
+        }
+        volume.close()
+    }
+
+    private func gather(
+        _ key: NeedleKey, cookie: UInt32 = 0xc0ffee, in volume: Volume
+    ) -> (isOwed: Bool, done: Completion<Bool>) {
+        let done = Completion<Bool>()
+        let content = NeedleContent(body: .bytes(ByteBuffer(bytes: pattern(key, 100))))
+        let isOwed = volume.gather(key, cookie: cookie, content) {
+            done.complete((try? $0.get()) != nil)
+        }
+        return (isOwed, done)
+    }
+
+    @Test func gatheredNeedlesShareOneWrite() throws {
+        let disk = FaultyDisk()
+        let bench = Bench(disk: disk)
+        bench.sync = .none
+        let volume = try bench.create()
+        let before = disk.count(.write, "1.dat")
+        let writes = [1, 3, 2].map { gather($0, in: volume) } + [gather(3, cookie: 7, in: volume)]
+        #expect(writes.allSatisfy { $0.isOwed })
+        #expect(try volume.get(1) == nil)
+        volume.commitGathered()
+        #expect(writes.map { $0.done.wait() } == [true, true, true, false])
+        #expect(disk.count(.write, "1.dat") == before + 1)
+        #expect(try volume.get(3) == pattern(3, 100))
+        volume.close()
+    }
+
+    @Test(arguments: [SyncMode.always, .none])
+    func nobodyWaitsForWhoGathers(_ sync: SyncMode) throws {
+        let bench = Bench()
+        bench.sync = sync
+        let volume = try bench.create()
+        #expect(gather(1, in: volume).isOwed == (sync == .none))
+        try volume.drop(1)
+        let last = gather(2, in: volume)
+        volume.close()
+        #expect(last.done.wait())
+        volume.commitGathered()
+        #expect(!gather(3, in: volume).done.wait())
+        let (again, _) = try bench.open()
+        #expect(try again.liveSet() == [2: pattern(2, 100)])
+        again.close()
+    }
+}
