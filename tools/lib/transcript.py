@@ -103,6 +103,9 @@ class Transcript:
         )
         told = []
         for command in DAY:
+            if command == "collection.list":
+                # the original counts no files in a copy that was just mounted, until its next full report
+                cluster.wait("both copies counted", lambda: self.counted(master, 1) == [10, 10])
             try:
                 words = cluster.shell(command.format(a=a, b=b))
             except Fault as fault:
@@ -111,6 +114,12 @@ class Transcript:
             # servers report what changed
             time.sleep(0.5)
         return told
+
+    def counted(self, master, number):
+        """Files in each copy of a volume, as the master knows them."""
+        centers = master.request("GET", "/vol/status").json()["Volumes"]["DataCenters"]
+        servers = [held for racks in centers.values() for rack in racks.values() for held in rack.values()]
+        return [copy["FileCount"] for held in servers for copy in held or [] if copy["Id"] == number]
 
     def plain(self, words, *addresses):
         """Without what is different each time."""
