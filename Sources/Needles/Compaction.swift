@@ -44,8 +44,6 @@ struct CompactionCopier {
     /// Needles whose bytes did not verify; they are copied as they are.
     private(set) var damagedNeedles = 0
     private var pacer: Pacer
-    /// Writes wait for it: there are no pauses any more.
-    var isHurried = false
     private let isOver: @Sendable () -> Bool
 
     init(
@@ -77,10 +75,13 @@ struct CompactionCopier {
             guard case .damaged = error else { throw error }
             damagedNeedles += 1
         }
+        pacer.pay(Int(length), unless: isOver)
         try append(key, entry.size, from: entry.offset, length: length, time: time, isDelete: false)
     }
 
     /// Copies a record that was appended while the compaction ran.
+    ///
+    /// Without pauses: slower than clients write, it would leave ever more for the time in which they wait.
     mutating func copyLater(_ record: ScannedRecord) throws(NeedleError) {
         let isDelete = record.header.size == 0 && !record.isMarkedEmpty
         // a delete of something that was not copied has nothing to delete
@@ -94,7 +95,6 @@ struct CompactionCopier {
         _ key: NeedleKey, _ size: UInt32, from offset: UInt64, length: UInt64, time: UInt64,
         isDelete: Bool
     ) throws(NeedleError) {
-        if !isHurried { pacer.pay(Int(length), unless: isOver) }
         let place = end
         if length > UInt64(CompactionCopier.piece) {
             try flush()

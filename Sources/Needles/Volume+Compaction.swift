@@ -205,7 +205,6 @@ extension Volume {
         // what is written at the stop describes the file that is there
         if queue.withLock({ $0.isClosed }) { throw .closed(id) }
         let end = state.withLock { $0.end }
-        progress.copier.isHurried = true
         try catchUp(progress, to: end)
         try disk { () throws(DiskError) in try target.data.file.sync() }
         var counts = progress.copier.builder.counts

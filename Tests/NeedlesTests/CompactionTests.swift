@@ -203,6 +203,21 @@ import Testing
         volume.close()
     }
 
+    @Test func whatIsWrittenMeanwhileIsCopiedOutsideTheBudget() throws {
+        let (bench, payments) = (Bench(), Counter())
+        bench.maintenance = MaintenanceBudget()
+        bench.maintenance?.giveWay { UInt64(payments.next()) }
+        let volume = try bench.create()
+        let bytes = pattern(1, 300_000)
+        try volume.put(1, bytes)
+        try volume.compact()
+        try volume.put(2, bytes)
+        try volume.commitCompaction()
+        #expect(payments.next() == 2, "one was made, for the first file")
+        #expect(try volume.liveSet() == [1: bytes, 2: bytes])
+        volume.close()
+    }
+
     @Test func offlineCompactionLocksAndReports() throws {
         let bench = Bench()
         let volume = try bench.create()

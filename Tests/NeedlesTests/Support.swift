@@ -67,6 +67,7 @@ final class Bench {
     let disk: any Disk
     var sync = SyncMode.always
     var bytesPerSecond = 0
+    var maintenance: MaintenanceBudget?
     var bypass: CacheBypass?
     /// What the clock says; `nil` for the real one.
     let clock: (@Sendable () -> UInt64)?
@@ -100,7 +101,8 @@ final class Bench {
     var environment: VolumeEnvironment {
         VolumeEnvironment(
             disk: disk, sync: sync, committers: committers, maintainers: maintainers,
-            logger: quiet, compactionBytesPerSecond: bytesPerSecond, bypass: bypass,
+            logger: quiet, compactionBytesPerSecond: bytesPerSecond, maintenance: maintenance,
+            bypass: bypass,
             onChange: {}, now: clock ?? { WallClock.nanoseconds })
     }
 

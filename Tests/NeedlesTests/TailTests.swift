@@ -14,7 +14,8 @@ import Testing
 
     /// A volume of three needles and what its last record is.
     private func prepared(last: (Volume) throws -> Void) throws -> (Bench, start: Int, end: Int) {
-        let bench = Bench()
+        // a short seal is right by chance at one time in 65,536
+        let bench = Bench(clock: { 1_790_000_000_123_456_789 })
         let volume = try bench.create()
         try volume.put(1, pattern(1, 100))
         try volume.put(2, pattern(2, 33)) { $0.name = "two" }

@@ -51,7 +51,7 @@ extension VolumeRPCService {
             service.copies.beginCopy(id, to: request.holder)
             defer { service.copies.endCopy(id, to: request.holder) }
             let start = request.startOffset
-            var pacer = Pacer(service.store.maintenance)
+            var pacer = Pacer(budget(from: start))
             try await response.write(head)
             try await send(data, start..<max(start, min(request.stopOffset, data.length))) {
                 bytes in

@@ -50,7 +50,7 @@ extension VolumeRPCService {
                 $0.holder = order.isMoving ? "" : service.url
             }
             let problem = try await client.serverStreaming(Pb.copyFile, wanted) {
-                try await take($0, order, incoming.write)
+                try await take($0, from: wanted.startOffset, order, incoming.write)
             }
             if let problem { return .failure(problem) }
             copied = end
@@ -82,14 +82,21 @@ extension VolumeRPCService {
                     + "source and copy it again"))
     }
 
+    /// What slows the copying of a file from an offset on.
+    ///
+    /// Nothing for what was appended meanwhile: a copy that is slower than clients never catches up.
+    func budget(from offset: UInt64) -> MaintenanceBudget? {
+        offset == 0 ? service.store.maintenance : nil
+    }
+
     /// Writes the pieces of a file as they come; what went wrong here, or `nil`.
     func take(
-        _ pieces: RPCAsyncSequence<VolumeServerPb_CopyFileResponse>,
+        _ pieces: RPCAsyncSequence<VolumeServerPb_CopyFileResponse>, from offset: UInt64 = 0,
         _ order: CopyOrder, _ write: @escaping @Sendable ([UInt8], UInt64) throws -> Void
     ) async throws -> RPCError? {
         var written: UInt64 = 0
         var pacer = Pacer(
-            service.store.maintenance, bytesPerSecond: Int(clamping: order.bytesPerSecond))
+            budget(from: offset), bytesPerSecond: Int(clamping: order.bytesPerSecond))
         for try await piece in pieces where !piece.fileContent.isEmpty {
             let bytes = piece.fileContent
             // a source that does not know where to begin sends all of it again
