@@ -102,7 +102,7 @@ private struct Follower {
         guard !piece.needleHeader.isEmpty || !piece.needleBody.isEmpty else { return nil }
         do {
             let (volume, before) = (volume, receiver)
-            let (after, record) = try await service.run(on: service.service.diskPool) { _ in
+            @Sendable func parse() throws -> (RecordReceiver, ReceivedRecord?) {
                 // the original repeats the header with every piece, and did not always tell the version
                 var receiver =
                     try before
@@ -113,12 +113,22 @@ private struct Follower {
                 let record = try piece.isLastChunk ? receiver.finish() : nil
                 return (receiver, record)
             }
+            // a small record stays in memory, and costs less than the way to another thread
+            let isSmall =
+                before == nil && piece.isLastChunk
+                && piece.needleBody.count <= VolumeRPCService.pieceBytes
+            let (after, record) =
+                isSmall
+                ? try parse()
+                : try await service.run(on: service.service.diskPool) { _ in try parse() }
             receiver = record == nil ? after : nil
             guard let record else { return nil }
             waiting.append(try await settled(record))
             if case .write(let content) = record.change, case .bytes(let bytes) = content.body {
                 waitingBytes += bytes.readableBytes
             }
+        } catch let error as NeedleError {
+            return VolumeRPCService.status(error)
         } catch {
             return RPCError(thrown: error)
         }

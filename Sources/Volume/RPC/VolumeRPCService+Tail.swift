@@ -37,9 +37,7 @@ extension VolumeRPCService {
                 return (try tail.next(), tail)
             }
             tail = after
-            for record in batch.records {
-                try await send(record, of: batch.data, version: version, response)
-            }
+            try await send(batch.records, of: batch.data, version: version, response)
             if !batch.records.isEmpty { idle = 0 }
             guard batch.isLast else { continue }
             if batch.records.isEmpty {
@@ -68,9 +66,7 @@ extension VolumeRPCService {
             let batch = try await run(on: service.diskPool) { _ in
                 try volume.records(from: start, revision: request.compactionRevision)
             }
-            for record in batch.records {
-                try await send(record, of: batch.data, version: version, response)
-            }
+            try await send(batch.records, of: batch.data, version: version, response)
             offset = batch.end
             guard batch.isLast else { continue }
             return try await response.write(
@@ -82,7 +78,36 @@ extension VolumeRPCService {
         }
     }
 
-    /// Sends a record: its header with every piece of the rest.
+    /// Sends records, which ascend; neighbours that fit into one piece are read together.
+    private func send(
+        _ records: [Range<UInt64>], of data: DataSnapshot, version: UInt32,
+        _ response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>
+    ) async throws {
+        var rest = records[...]
+        while let first = rest.first {
+            let start = first.lowerBound
+            let near = rest.prefix { $0.upperBound - start <= VolumeRPCService.pieceBytes }
+            rest = rest.dropFirst(max(1, near.count))
+            guard let end = near.last?.upperBound else {
+                try await send(first, of: data, version: version, response)
+                continue
+            }
+            try await send(data, start..<end) { piece in
+                for record in near {
+                    let bytes = piece.dropFirst(Int(record.lowerBound - start)).prefix(record.count)
+                    try await response.write(
+                        .with {
+                            $0.needleHeader = Array(bytes.prefix(DataSnapshot.headerBytes))
+                            $0.needleBody = Array(bytes.dropFirst(DataSnapshot.headerBytes))
+                            $0.isLastChunk = true
+                            $0.version = version
+                        })
+                }
+            }
+        }
+    }
+
+    /// Sends a large record: its header with every piece of the rest.
     private func send(
         _ record: Range<UInt64>, of data: DataSnapshot, version: UInt32,
         _ response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>
