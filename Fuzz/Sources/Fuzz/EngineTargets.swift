@@ -221,7 +221,8 @@ extension Volume {
         let (generation, recent) = state.withLock { ($0.generation, $0.recent) }
         var entries: [NeedleKey: IndexEntry] = [:]
         try? generation.index.forEach { key, entry in entries[key] = entry }
-        return entries.merging(recent) { _, new in new }
+        for (key, entry) in recent.entries { entries[key] = entry }
+        return entries
     }
 
     func put(_ key: NeedleKey, _ bytes: [UInt8], name: String? = nil) {
