@@ -50,7 +50,7 @@ extension VolumeRPCService {
                 $0.holder = order.isMoving ? "" : service.url
             }
             let problem = try await client.serverStreaming(Pb.copyFile, wanted) {
-                try await take($0, from: wanted.startOffset, order, incoming.write)
+                try await take($0, order, incoming.write)
             }
             if let problem { return .failure(problem) }
             copied = end
@@ -91,16 +91,19 @@ extension VolumeRPCService {
 
     /// Writes the pieces of a file as they come; what went wrong here, or `nil`.
     func take(
-        _ pieces: RPCAsyncSequence<VolumeServerPb_CopyFileResponse>, from offset: UInt64 = 0,
+        _ pieces: RPCAsyncSequence<VolumeServerPb_CopyFileResponse>,
         _ order: CopyOrder, _ write: @escaping @Sendable ([UInt8], UInt64) throws -> Void
     ) async throws -> RPCError? {
         var written: UInt64 = 0
-        var pacer = Pacer(
-            budget(from: offset), bytesPerSecond: Int(clamping: order.bytesPerSecond))
+        var pacer: Pacer?
         for try await piece in pieces where !piece.fileContent.isEmpty {
             let bytes = piece.fileContent
             // a source that does not know where to begin sends all of it again
             let start = written + min(piece.startOffset, .max - written)
+            if written == 0 {
+                pacer = Pacer(
+                    budget(from: start), bytesPerSecond: Int(clamping: order.bytesPerSecond))
+            }
             do {
                 try await run(on: service.diskPool) { _ in try write(bytes, start) }
             } catch let error as RPCError {
@@ -108,7 +111,7 @@ extension VolumeRPCService {
             }
             written += UInt64(bytes.count)
             order.copied.add(bytes.count, ordering: .relaxed)
-            let pause = pacer.pause(after: bytes.count)
+            let pause = pacer?.pause(after: bytes.count) ?? .zero
             if pause > .zero { try await Task.sleep(for: pause) }
         }
         return nil

@@ -67,14 +67,14 @@ struct VolumeCopyRoundsTests {
     ///
     /// `body` also gets the length of the data file after each change.
     private func run(
-        _ changes: [Int], isOriginal: Bool = false,
+        _ changes: [Int], isOriginal: Bool = false, content: [UInt8] = [1],
         _ body: (VolumeCopyTests.Remote, PeerAddress, Growing, [UInt64]) async throws -> Void
     ) async throws {
         try await VolumeRPCTests.run { writer in
             let volume = try #require(writer.fixture.service.store.volume(3))
             var lengths = [volume.info.size]
             for key in 10...20 {
-                #expect(try await writer.fixture.post("/3,\(key)aabbccdd", [1]).status == 201)
+                #expect(try await writer.fixture.post("/3,\(key)aabbccdd", content).status == 201)
                 lengths.append(volume.info.size)
             }
             #expect(try await writer.fixture.send("DELETE", "/3,10aabbccdd").status == 202)
@@ -106,6 +106,22 @@ struct VolumeCopyRoundsTests {
             let ends = [lengths[9], lengths[11], lengths[12]]
             let starts = isOriginal ? [0, 0, 0] : [0, lengths[9], lengths[11]]
             #expect(source.ranges == zip(starts, ends).map { $0..<$1 })
+        }
+    }
+
+    @Test(
+        "What a source sends again from its begin is within the budget", arguments: [false, true])
+    func budget(isOriginal: Bool) async throws {
+        let content = [UInt8](repeating: 0, count: 300_000)
+        try await run([1, 2, 3], isOriginal: isOriginal, content: content) {
+            target, address, _, _ in
+            let payments = Atomic<UInt64>(0)
+            target.fixture.service.store.maintenance.giveWay {
+                payments.add(1, ordering: .relaxed).newValue
+            }
+            _ = try await VolumeCopyTests.copy(from: address.long, to: target)
+            let paid = payments.load(ordering: .relaxed)
+            #expect(paid == (isOriginal ? 3 : 1))
         }
     }
 
