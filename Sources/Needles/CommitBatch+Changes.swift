@@ -7,30 +7,32 @@ extension CommitBatch {
         var cookie: UInt32
     }
 
-    /// What the batch changes, by key; the first, mostly the only one, needs no table.
+    /// What the batch changes, by key.
     struct Changes {
-        private var first: (key: NeedleKey, needle: Staged)?
+        /// Keys that are found sooner by looking at each than in a table; few batches have more.
+        private static let listed = 32
+
+        private var first: [(key: NeedleKey, needle: Staged)] = []
         private var others: [NeedleKey: Staged] = [:]
 
-        init(capacity: Int) {
-            if capacity > 1 { others.reserveCapacity(capacity - 1) }
-        }
+        init(capacity: Int) { first.reserveCapacity(min(capacity, Changes.listed)) }
 
         subscript(key: NeedleKey) -> Staged? {
-            if let first, first.key == key { return first.needle }
-            return others.isEmpty ? nil : others[key]
+            first.first { $0.key == key }?.needle ?? others[key]
         }
 
         mutating func set(_ key: NeedleKey, _ needle: Staged) {
-            if first.map({ $0.key == key }) ?? true {
-                first = (key, needle)
+            if let place = first.firstIndex(where: { $0.key == key }) {
+                first[place].needle = needle
+            } else if first.count < Changes.listed {
+                first.append((key, needle))
             } else {
                 others[key] = needle
             }
         }
 
         func forEach(_ body: (NeedleKey, Staged) -> Void) {
-            if let first { body(first.key, first.needle) }
+            for (key, needle) in first { body(key, needle) }
             for (key, needle) in others { body(key, needle) }
         }
     }

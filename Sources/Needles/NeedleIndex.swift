@@ -74,7 +74,8 @@ final class NeedleIndex: Sendable {
     func lookup(new key: NeedleKey) throws(NeedleError) -> IndexEntry? {
         let known = gap.withLock { $0 }
         if known.keys?.contains(key) == true { return nil }
-        guard let keys = try gap(around: key) else { return try lookup(key) }
+        if let entry = try lookup(key) { return entry }
+        let keys = try gap(around: key)
         gap.withLock { if $0.commits == known.commits { $0.keys = keys } }
         return nil
     }

@@ -40,13 +40,14 @@ extension Volume {
                 key: key, cookie: cookie, content: content,
                 checksum: content.checksum ?? content.body.checksum, forceSync: false,
                 condition: nil, completion: completion))
+        let isLight = isLight(operation)
         // nothing is scheduled, so nobody waits for this caller: whoever commits next takes it along
-        if operation.bytesInMemory <= Volume.gatheredLightBytes, isLight(operation),
+        if operation.bytesInMemory <= Volume.gatheredLightBytes, isLight,
             queue.withLock({ $0.append(operation, isLight: true) })
         {
             return true
         }
-        enqueue(operation)
+        enqueue(operation, isLight: isLight)
         return false
     }
 
@@ -84,8 +85,9 @@ extension Volume {
             }, closers: environment.maintainers)
     }
 
-    func enqueue(_ operation: Operation) {
-        let isLight = isLight(operation)
+    func enqueue(_ operation: Operation) { enqueue(operation, isLight: isLight(operation)) }
+
+    private func enqueue(_ operation: Operation, isLight: Bool) {
         let (accepted, schedule, isClosed) = queue.withLock { queue in
             guard queue.append(operation, isLight: isLight) else {
                 return (false, false, queue.isClosed)

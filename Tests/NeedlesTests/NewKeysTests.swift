@@ -1,4 +1,5 @@
 import Bytes
+import LMDB
 import Model
 import Platform
 import TestSupport
@@ -36,6 +37,25 @@ import Testing
         volume.close()
     }
 
+    @Test(arguments: [NeedleKey(20), 40])
+    func aDamagedNeighbourVouchesForNoKeys(_ damaged: NeedleKey) throws {
+        let scratch = Scratch()
+        let index = try NeedleIndex(volume: 1, path: scratch.file("index"))
+        defer { index.close() }
+        // not by a commit, which would have the index forget what it knows
+        func put(_ key: NeedleKey, checksumOf other: NeedleKey) throws {
+            let words = IndexEntry(offset: 8, size: 1).words(for: other)
+            try index.environment.write { transaction throws(LMDBError) in
+                try transaction.put16(words.0, words.1, for: key, in: index.entries)
+            }
+        }
+        try put(damaged, checksumOf: 7)
+        #expect(try index.lookup(new: 30) == nil)
+        try put(31, checksumOf: 31)
+        #expect(try index.lookup(new: 31) != nil)
+        #expect(throws: NeedleError.self) { try index.lookup(new: damaged) }
+    }
+
     private func gather(
         _ key: NeedleKey, cookie: UInt32 = 0xc0ffee, in volume: Volume
     ) -> (isOwed: Bool, done: Completion<Bool>) {
@@ -60,6 +80,19 @@ import Testing
         #expect(writes.map { $0.done.wait() } == [true, true, true, false])
         #expect(disk.count(.write, "1.dat") == before + 1)
         #expect(try volume.get(3) == pattern(3, 100))
+        volume.close()
+    }
+
+    @Test func aLargeBatchKnowsEachOfItsKeys() throws {
+        let bench = Bench()
+        bench.sync = .none
+        let volume = try bench.create()
+        let keys = NeedleKey(1)...80
+        let own = (Array(keys) + keys).map { gather($0, in: volume) }
+        let foreign = keys.map { gather($0, cookie: 7, in: volume) }
+        try volume.drop(1)
+        #expect(own.allSatisfy { $0.done.wait() } && foreign.allSatisfy { !$0.done.wait() })
+        for key in keys { #expect(try volume.get(key) == (key == 1 ? nil : pattern(key, 100))) }
         volume.close()
     }
 
