@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 
 // ASCII bytes by name, and the few byte questions that parsing asks.
 
@@ -173,7 +173,7 @@ enum Decimal {
 
 extension ByteBuffer {
     /// Writes a number in decimal digits.
-    mutating func writeDecimal(_ number: UInt64) {
+    public mutating func writeDecimal(_ number: UInt64) {
         let count = Decimal.digits(number)
         unsafe writeWithUnsafeMutableBytes(minimumWritableBytes: count) { bytes in
             // at least `count` bytes were reserved

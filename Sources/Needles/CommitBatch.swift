@@ -10,7 +10,7 @@ internal import Synchronization
 ///
 /// Nothing of a batch is visible before all of it is as durable as asked; if any part fails, all of
 /// it does.
-struct CommitBatch {
+struct CommitBatch: ~Copyable {
     /// Bytes in memory after which a batch is closed.
     static let bytes = 4 << 20
     /// Size of the largest record that is read to find out whether a write would change it.

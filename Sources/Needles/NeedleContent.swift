@@ -47,9 +47,11 @@ public struct NeedleContent: Sendable {
     /// JSON object of strings, below 64 KiB; larger ones are dropped.
     public var pairs: String?
 
-    /// Content with a body and nothing else.
-    public init(body: Body) {
+    /// Content with a body, and perhaps its name and type.
+    public init(body: Body, name: String? = nil, mime: String? = nil) {
         self.body = body
+        self.name = name
+        self.mime = mime
     }
 }
 

@@ -120,6 +120,7 @@ final class NeedleIndex: Sendable {
         defer { gap.withLock { $0 = (nil, $0.commits + 1) } }
         try attempt { () throws(LMDBError) in
             try environment.write { transaction throws(LMDBError) in
+                // never appended: behind a last key that damage has lowered, entries would be out of order
                 for (key, entry) in changes {
                     let words = entry.words(for: key)
                     try transaction.put16(words.0, words.1, for: key, in: entries)

@@ -39,19 +39,21 @@ struct OperationQueue {
     mutating func takeAll() -> [Operation] {
         bytes = 0
         heavyCount = 0
+        // or the look that ends each round would give away the room for the next
+        guard !operations.isEmpty else { return [] }
         let taken = operations
         operations = []
-        operations.reserveCapacity(min(taken.count, 256))
+        operations.reserveCapacity(16)
         return taken
     }
 }
 
-/// One thing for the commit thread to do.
+/// One thing for the commit thread to do; one word.
 enum Operation: Sendable {
     case write(Write)
-    case delete(Delete)
+    indirect case delete(Delete)
     /// Runs with no write under way.
-    case exclusive(@Sendable () -> Void)
+    indirect case exclusive(@Sendable () -> Void)
 
     /// A class: operations are moved through arrays and batches, and one reference costs less than a
     /// copy of every field.
@@ -59,6 +61,7 @@ enum Operation: Sendable {
         let key: NeedleKey
         let cookie: UInt32
         let content: NeedleContent
+        let bytesInMemory: Int
         let checksum: UInt32
         let forceSync: Bool
         /// See ``CacheBypass``.
@@ -73,6 +76,8 @@ enum Operation: Sendable {
         ) {
             self.key = key
             self.cookie = cookie
+            bytesInMemory =
+                if case .bytes(let buffer) = content.body { buffer.readableBytes + 256 } else { 64 }
             self.content = content
             self.checksum = checksum
             self.forceSync = forceSync
@@ -90,10 +95,7 @@ enum Operation: Sendable {
     }
 
     var bytesInMemory: Int {
-        guard case .write(let write) = self, case .bytes(let buffer) = write.content.body else {
-            return 64
-        }
-        return buffer.readableBytes + 256
+        if case .write(let write) = self { write.bytesInMemory } else { 64 }
     }
 
     /// Answers with an error.

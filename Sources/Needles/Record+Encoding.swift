@@ -26,7 +26,10 @@ extension Record {
         }
         let start = buffer.writerIndex
         let hasFields = version >= 2 && dataLength > 0
-        buffer.writeMultipleIntegers(header.cookie, header.key, UInt32(dataLength))
+        // one by one: the types of a pack are looked up while the program runs
+        buffer.writeInteger(header.cookie)
+        buffer.writeInteger(header.key)
+        buffer.writeInteger(UInt32(dataLength))
         if hasFields { buffer.writeInteger(UInt32(dataLength)) }
         let headLength = buffer.writerIndex - start
         if hasData, case .bytes(let bytes) = content.body { buffer.writeImmutableBuffer(bytes) }

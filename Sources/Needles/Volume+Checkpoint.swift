@@ -50,7 +50,7 @@ extension Volume {
         let (generation, sealed, checkpoint, isDirty) = state.withLock { state in
             // an earlier attempt that failed left its needles sealed
             state.sealed = state.unindexed
-            state.recent = RecentMap()
+            state.recent = state.recent.successor
             var checkpoint = Checkpoint()
             checkpoint.revision = state.generation.data.superBlock.revision
             checkpoint.watermark = state.end

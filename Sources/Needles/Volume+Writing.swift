@@ -32,13 +32,14 @@ extension Volume {
     /// See ``write(_:cookie:_:forceSync:condition:completion:)``.
     /// - Returns: whether the caller owes a ``commitGathered()``.
     public func gather(
-        _ key: NeedleKey, cookie: UInt32, _ content: NeedleContent,
+        _ key: NeedleKey, cookie: UInt32, _ content: consuming NeedleContent,
         completion: @escaping @Sendable (Result<WriteReceipt, NeedleError>) -> Void
     ) -> Bool {
+        let checksum = content.checksum ?? content.body.checksum
         let operation = Operation.write(
             Operation.Write(
                 key: key, cookie: cookie, content: content,
-                checksum: content.checksum ?? content.body.checksum, forceSync: false,
+                checksum: checksum, forceSync: false,
                 condition: nil, completion: completion))
         let isLight = isLight(operation)
         // nothing is scheduled, so nobody waits for this caller: whoever commits next takes it along

@@ -81,6 +81,7 @@ extension Loop {
         if !laterWork.isEmpty {
             let works = laterWork
             laterWork = []
+            laterWork.reserveCapacity(32)
             for work in works { work() }
         }
         let jobs = inbox.withLock { inbox in

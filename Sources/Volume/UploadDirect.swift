@@ -65,10 +65,7 @@ struct PlainUpload: Sendable {
 
     /// What goes to the volume.
     func content(_ body: consuming ByteBuffer) -> NeedleContent {
-        var content = NeedleContent(body: .bytes(body))
-        content.name = name
-        content.mime = mime
-        return content
+        NeedleContent(body: .bytes(body), name: name, mime: mime)
     }
 
     /// Writes the answer's JSON; `tag` is the entity tag with its quotation marks.
@@ -76,7 +73,7 @@ struct PlainUpload: Sendable {
         json.writeStaticString("{\"name\":\"")
         json.writeString(name)
         json.writeStaticString("\",\"size\":")
-        json.writeString(String(length))
+        json.writeDecimal(UInt64(length))
         json.writeStaticString(",\"eTag\":")
         unsafe json.writeBytes(tag.bytes)
         json.writeStaticString(",\"mime\":\"")

@@ -13,6 +13,7 @@ import Testing
         var seed = Seed("recent map")
         var (map, model) = (RecentMap(), [NeedleKey: IndexEntry]())
         for size in UInt32(1)...20_000 {
+            if size == 500 { (map, model) = (map.successor, [:]) }
             let small = seed.next() % 3000
             let key = [small, small << 40, .max - small][Int(size % 3)]
             #expect(map[key] == model[key])
@@ -54,6 +55,21 @@ import Testing
         try put(31, checksumOf: 31)
         #expect(try index.lookup(new: 31) != nil)
         #expect(throws: NeedleError.self) { try index.lookup(new: damaged) }
+    }
+
+    @Test func aDamagedLastKeyMisplacesNoOther() throws {
+        let scratch = Scratch()
+        let (old, new) = (IndexEntry(offset: 8, size: 1), IndexEntry(offset: 16, size: 2))
+        var index = try NeedleIndex(volume: 1, path: scratch.file("index"))
+        try index.commit((0x550001...0x5507d0).map { ($0, old) }, nil)
+        index.close()
+        let last: [UInt8] = [0, 0, 0, 0, 0, 0x55, 0x07, 0xd0]
+        let place = try #require(try scratch.bytes("index").firstRange(of: last))
+        try scratch.edit("index") { $0[place.upperBound - 2] ^= 4 }
+        index = try NeedleIndex(volume: 1, path: scratch.file("index"))
+        try index.commit([(0x5504b0, new)], nil)
+        #expect(try index.lookup(0x5504b0) == new)
+        index.close()
     }
 
     private func gather(
