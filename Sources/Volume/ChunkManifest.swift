@@ -1,5 +1,4 @@
 internal import Bytes
-internal import FoundationEssentials
 internal import Model
 
 /// A large file stored as chunks: which files they are and where each begins.
@@ -44,39 +43,47 @@ struct ChunkManifest: Sendable, Equatable {
         -> ChunkManifest?
     {
         guard json.readableBytes <= maxBytes else { throw .tooLarge(bytes: json.readableBytes) }
-        let data = unsafe json.withUnsafeReadableBytes { unsafe Data($0) }
-        guard let wire = try? JSONDecoder().decode(WireManifest?.self, from: data) else {
-            return data.elementsEqual("null".utf8) ? try ChunkManifest(WireManifest(), of: id) : nil
-        }
-        return try ChunkManifest(wire, of: id)
-    }
-
-    private init(_ wire: WireManifest, of id: FileID) throws(ChunkManifestError) {
-        let list = wire.chunks ?? []
-        guard list.count <= ChunkManifest.maxChunks else { throw .tooMany(list.count) }
         var chunks: [Chunk] = []
-        chunks.reserveCapacity(list.count)
-        for (i, item) in list.enumerated() {
-            let chunk = try ChunkManifest.chunk(item, at: i)
-            if chunk.fileID.volume == id.volume, chunk.fileID.key == id.key { throw .cycle(id) }
-            if chunk.size > 0 { chunks.append(chunk) }
+        var count = 0
+        // kept until the end: bytes that turn out to be no manifest are no error
+        var problem: ChunkManifestError?
+        let fields: ManifestJSON
+        do {
+            fields = try ManifestJSON(json) { item in
+                guard count < maxChunks else { throw ChunkManifestError.tooMany }
+                defer { count += 1 }
+                guard problem == nil else { return }
+                do throws(ChunkManifestError) {
+                    let chunk = try chunk(item, at: count)
+                    if chunk.fileID.volume == id.volume, chunk.fileID.key == id.key {
+                        throw .cycle(id)
+                    }
+                    if chunk.size > 0 { chunks.append(chunk) }
+                } catch {
+                    problem = error
+                }
+            }
+        } catch let error as ChunkManifestError {
+            throw error
+        } catch {
+            return nil
         }
+        if let problem { throw problem }
         chunks.sort { $0.offset < $1.offset }
         for (i, chunk) in chunks.enumerated().dropFirst() where chunk.offset < chunks[i - 1].end {
             throw .overlap(chunk.fileID, chunks[i - 1].fileID)
         }
-        self.name = wire.name ?? ""
-        self.mime = wire.mime ?? ""
-        self.chunks = chunks
-        self.length = chunks.last?.end ?? 0
+        return ChunkManifest(
+            name: fields.name, mime: fields.mime, chunks: chunks, length: chunks.last?.end ?? 0)
     }
 
-    private static func chunk(_ wire: WireChunk, at i: Int) throws(ChunkManifestError) -> Chunk {
-        guard let id = try? FileID(wire.fid ?? "") else { throw .badFileID(i, wire.fid ?? "") }
-        guard let offset = UInt64(exactly: wire.offset ?? 0),
-            let size = UInt64(exactly: wire.size ?? 0),
+    private static func chunk(
+        _ item: ManifestJSON.Chunk, at i: Int
+    ) throws(ChunkManifestError) -> Chunk {
+        guard let id = try? FileID(item.fid) else { throw .badFileID(i, item.fid) }
+        guard let offset = UInt64(exactly: item.offset), let size = UInt64(exactly: item.size),
             offset <= maxLength, size <= maxLength - offset
-        else { throw .badPlace(i, offset: wire.offset ?? 0, size: wire.size ?? 0) }
+        else { throw .badPlace(i, offset: item.offset, size: item.size) }
         return Chunk(fileID: id, offset: offset, size: size)
     }
 
@@ -108,7 +115,7 @@ struct ChunkManifest: Sendable, Equatable {
 /// Why a manifest cannot be followed.
 enum ChunkManifestError: Error, Equatable, CustomStringConvertible {
     case tooLarge(bytes: Int)
-    case tooMany(Int)
+    case tooMany
     case badFileID(Int, String)
     case badPlace(Int, offset: Int64, size: Int64)
     case overlap(FileID, FileID)
@@ -119,8 +126,8 @@ enum ChunkManifestError: Error, Equatable, CustomStringConvertible {
         switch self {
         case .tooLarge(let bytes):
             "chunk manifest of \(bytes) bytes, at most \(ChunkManifest.maxBytes) can be read"
-        case .tooMany(let count):
-            "chunk manifest with \(count) chunks, at most \(ChunkManifest.maxChunks) can be read"
+        case .tooMany:
+            "chunk manifest with more than \(ChunkManifest.maxChunks) chunks: use larger chunks"
         case .badFileID(let i, let text):
             "chunk \(i) of the manifest has no valid fid: \(text.prefix(64))"
         case .badPlace(let i, let offset, let size):
@@ -131,17 +138,4 @@ enum ChunkManifestError: Error, Equatable, CustomStringConvertible {
         case .cycle(let id): "chunk manifest \(id) names itself as a chunk"
         }
     }
-}
-
-/// The manifest as it is written; every field may be missing.
-private struct WireManifest: Decodable {
-    var name: String?
-    var mime: String?
-    var chunks: [WireChunk]?
-}
-
-private struct WireChunk: Decodable {
-    var fid: String?
-    var offset: Int64?
-    var size: Int64?
 }

@@ -1,5 +1,4 @@
 import Bytes
-import FoundationEssentials
 import Model
 import Needles
 import Platform
@@ -41,18 +40,8 @@ struct ChunksAnywhere: ChunkResolver {
 
 /// Deletes the chunks that a manifest names.
 enum ManifestDeletion {
-    /// Bytes of a manifest, inside its compression; larger ones are not read.
-    static let manifestLimit = 64 << 20
     /// Chunks being deleted at a time.
     static let width = 16
-
-    private struct Manifest: Decodable {
-        struct Chunk: Decodable {
-            var fid: String
-        }
-        var size: UInt64?
-        var chunks: [Chunk]?
-    }
 
     /// Deletes every chunk; returns the size that the manifest tells of the whole file.
     static func run(
@@ -83,41 +72,26 @@ enum ManifestDeletion {
     ///
     /// Blocks.
     static func parse(_ needle: StoredNeedle) throws -> (size: UInt64, chunks: [FileID]) {
-        let bytes = try content(of: needle)
-        let manifest: Manifest
         do {
-            manifest = try JSONDecoder().decode(Manifest.self, from: Data(bytes.readableBytesView))
-        } catch {
+            return try ManifestJSON.withBytes(of: needle) { try parse(json: $0) }
+        } catch is InflateError {
+            throw ChunkDeletionError.manifest("the manifest is marked as gzip and is none")
+        } catch is ChunkManifestError {
+            throw ChunkDeletionError.manifest("larger than \(ChunkManifest.maxBytes) bytes")
+        } catch is JSONScanner.Invalid {
             throw ChunkDeletionError.manifest("invalid JSON")
         }
-        let ids = try (manifest.chunks ?? []).map { chunk in
+    }
+
+    private static func parse(json: ByteBuffer) throws -> (size: UInt64, chunks: [FileID]) {
+        var ids: [FileID] = []
+        let fields = try ManifestJSON(json) { chunk in
             do {
-                return try FileID(chunk.fid)
+                ids.append(try FileID(chunk.fid))
             } catch {
-                throw ChunkDeletionError.chunk("chunk \(chunk.fid): \(error)")
+                throw ChunkDeletionError.chunk("chunk \(chunk.fid.prefix(64)): \(error)")
             }
         }
-        return (manifest.size ?? 0, ids)
+        return (UInt64(clamping: fields.size), ids)
     }
-
-    private static func content(of needle: StoredNeedle) throws -> ByteBuffer {
-        let stored: ByteBuffer
-        switch needle.body {
-        case .bytes(let bytes): stored = bytes
-        case .file(let file):
-            guard file.length <= UInt64(manifestLimit) else { throw tooLarge }
-            stored = try file.read(at: 0, count: Int(file.length))
-        }
-        guard needle.isCompressed else { return stored }
-        let plain: ByteBuffer
-        do {
-            plain = try Inflater(.bytes(stored)).next(limit: manifestLimit + 1)
-        } catch {
-            throw ChunkDeletionError.manifest("the manifest is marked as gzip and is none")
-        }
-        guard plain.readableBytes <= manifestLimit else { throw tooLarge }
-        return plain
-    }
-
-    private static let tooLarge = ChunkDeletionError.manifest("larger than \(manifestLimit) bytes")
 }

@@ -53,14 +53,7 @@ extension ReadPlan {
         private static func manifest(
             in needle: StoredNeedle, id: FileID
         ) throws -> ChunkManifest? {
-            guard needle.body.length <= UInt64(ChunkManifest.maxBytes) else {
-                throw ChunkManifestError.tooLarge(bytes: Int(clamping: needle.body.length))
-            }
-            var json = try needle.body.read(at: 0, count: ChunkManifest.maxBytes)
-            if needle.isCompressed, Inflater.isGzip(json.readableBytesUInt8Span) {
-                json = try Inflater(.bytes(json)).next(limit: ChunkManifest.maxBytes + 1)
-            }
-            return try ChunkManifest.parse(json, of: id)
+            try ManifestJSON.withBytes(of: needle) { try ChunkManifest.parse($0, of: id) }
         }
 
         private static func unpack(
