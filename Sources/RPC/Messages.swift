@@ -57,14 +57,16 @@ extension WireMessage {
     /// Reads a message that came with a call.
     init(call bytes: [UInt8], limit: FieldLimit? = nil) throws(RPCError) {
         do throws(WireError) {
-            try self.init(serializedBytes: bytes, fieldLimit: limit?.count ?? .max)
+            try self.init(
+                serializedBytes: bytes, fieldLimit: limit?.count ?? .max,
+                memoryLimit: RPCSettings.decodedBytes)
         } catch {
             switch error {
             case .tooManyFields:
                 throw RPCError(code: .resourceExhausted, message: limit?.refusal ?? "\(error)")
             case .tooDeep:
                 throw RPCError(code: .resourceExhausted, message: "\(error)")
-            case .tooLarge:
+            case .tooLarge, .exceedsMemory:
                 throw RPCError(code: .resourceExhausted, message: "\(error): send less at once")
             case .truncated, .malformed, .invalidText:
                 throw RPCError(

@@ -9,6 +9,8 @@ public enum RPCSettings {
     public static let requestBytes = 8 << 20
     /// Bytes of the largest request that brings a file.
     public static let fileBytes = 128 << 20
+    /// Bytes of memory that the lists of one decoded request may take.
+    static let decodedBytes = 128 << 20
     /// How long the rest of a message that has begun may take.
     static let messageSeconds: Int64 = 60
     /// Bytes of a method's path that errors show.

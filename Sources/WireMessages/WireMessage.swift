@@ -32,9 +32,12 @@ extension WireMessage {
     /// Reads a whole message; one with more than `fieldLimit` fields is refused.
     ///
     /// Every entry of a list counts as a field, what is inside of entries does not.
-    public init(serializedBytes bytes: [UInt8], fieldLimit: Int = .max) throws(WireError) {
+    /// `memoryLimit` bounds the bytes that lists take at any depth.
+    public init(
+        serializedBytes bytes: [UInt8], fieldLimit: Int = .max, memoryLimit: Int = .max
+    ) throws(WireError) {
         self.init()
-        var reader = WireReader(bytes)
+        var reader = WireReader(bytes, memoryLimit: memoryLimit)
         var left = fieldLimit
         while let field = try reader.nextField() {
             left -= 1
@@ -82,6 +85,8 @@ public enum WireError: Error, Hashable, CustomStringConvertible {
     case tooDeep(limit: Int)
     /// Unpacked, the message would take more memory than its length allows.
     case tooLarge(length: Int)
+    /// Decoded, the message would take more memory than the caller allows.
+    case exceedsMemory(limit: Int)
     /// The message has more fields than the caller takes.
     case tooManyFields(limit: Int)
 
@@ -95,6 +100,7 @@ public enum WireError: Error, Hashable, CustomStringConvertible {
         case .tooLarge(let length):
             "a message of \(length) bytes would take more than \(WireReader.growth) times as much "
                 + "memory"
+        case .exceedsMemory(let limit): "the decoded message would take more than \(limit) bytes"
         case .tooManyFields(let limit): "the message has more than \(limit) fields"
         }
     }

@@ -18,14 +18,15 @@ public struct WireReader {
     private var field = 0
     private var kind = WireKind.varint
     private var depth = 0
-    private var memoryLeft: Int
+    private var memoryUsed = 0
+    private let memoryLimit: Int
     /// Whether nobody has read the present field.
     private(set) var isUnread = false
 
-    init(_ bytes: [UInt8]) {
+    init(_ bytes: [UInt8], memoryLimit: Int = .max) {
         self.bytes = bytes
         end = bytes.count
-        memoryLeft = bytes.count * WireReader.growth + WireReader.allowance
+        self.memoryLimit = memoryLimit
     }
 
     // MARK: Fields
@@ -151,8 +152,11 @@ public struct WireReader {
 
     /// Takes memory that is about to be used off what the message may take.
     private mutating func charge(_ count: Int) throws(WireError) {
-        memoryLeft -= count
-        guard memoryLeft >= 0 else { throw .tooLarge(length: bytes.count) }
+        memoryUsed += count
+        guard memoryUsed <= bytes.count * WireReader.growth + WireReader.allowance else {
+            throw .tooLarge(length: bytes.count)
+        }
+        guard memoryUsed <= memoryLimit else { throw .exceedsMemory(limit: memoryLimit) }
     }
 
     /// Reads what has a length as fields or values of their own.
@@ -189,10 +193,14 @@ public struct WireReader {
     @inline(never)
     mutating func read<Value: WireValue>(_ values: inout [Value]) throws(WireError) {
         if kind == Value.kind {
+            try charge(MemoryLayout<Value>.stride)
             values.append(try Value(from: &self))
         } else if kind == .bytes {
             try within { reader throws(WireError) in
-                while reader.place < reader.end { values.append(try Value(from: &reader)) }
+                while reader.place < reader.end {
+                    try reader.charge(MemoryLayout<Value>.stride)
+                    values.append(try Value(from: &reader))
+                }
             }
         } else {
             keep()

@@ -15,12 +15,12 @@ import WireMessages
         private let socket = ScriptedSocket()
         let rules: ServerRules
 
-        init(_ service: SmallMaster = SmallMaster()) {
+        init(_ service: SmallMaster = SmallMaster(), isAdmitted: Bool = true) {
             var routes = RPCRoutes()
             service.register(in: &routes)
             let rules = ServerRules(
-                handlers: routes.handlers, fast: FastPath(), messageBytes: 1 << 20, admits: nil,
-                admitsAfterLook: { _ in true })
+                handlers: routes.handlers, fast: FastPath(), messageBytes: 1 << 20,
+                admits: { _ in isAdmitted }, admitsAfterLook: { _ in false })
             self.rules = rules
             loop.open(socket) { $0.events = ServerConnection($0, rules: rules) }
             exchange()
@@ -132,6 +132,44 @@ import WireMessages
                 "no message came in 60 seconds",
             ])
         #expect(!pair.isClosed)
+    }
+
+    @Test("A complete message whose stream stays open is timed and counted")
+    func leftOpen() throws {
+        let pair = Pair()
+        let message = RawCaller.framed(Array(repeating: 0, count: 5000))
+        let first = try pair.call([], message)
+        pair.pass(60)
+        #expect(
+            first.answer.message
+                == "the request did not end within 60 seconds: close the stream after its message")
+        // other connections hold the rest, each less than this one
+        let others = (0..<MessageRoom.limit / 4096).map { _ in Flag() }
+        for other in others.map(ObjectIdentifier.init) {
+            #expect(pair.rules.room.hold(4096, of: other, on: other) {})
+        }
+        #expect(try pair.call([], message).answer.message == MessageRoom.refusal.message)
+        withExtendedLifetime(others) {}
+    }
+
+    @Test("A caller that is not admitted is refused before its request ends")
+    func refusedAtTheHead() throws {
+        let pair = Pair(isAdmitted: false)
+        let call = try pair.call([], RawCaller.framed([1, 2, 3], length: 10))
+        pair.pass(1)
+        #expect(call.answer.status == 7)
+    }
+
+    @Test("The lists of a request take limited memory, at any depth")
+    func decodedSize() throws {
+        let ids = MasterPb_LookupVolumeRequest.with {
+            $0.volumeOrFileIds = Array(repeating: "", count: 1000)
+        }.serializedBytes()
+        #expect(throws: WireError.exceedsMemory(limit: 15_000)) {
+            try MasterPb_LookupVolumeRequest(serializedBytes: ids, memoryLimit: 15_000)
+        }
+        let whole = try MasterPb_LookupVolumeRequest(serializedBytes: ids, memoryLimit: 16_000)
+        #expect(whole.volumeOrFileIds.count == 1000)
     }
 
     @Test("A message that is too long is refused as soon as it says so")

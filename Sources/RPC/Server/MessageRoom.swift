@@ -1,7 +1,7 @@
 internal import Synchronization
 
-/// Bytes of all requests of one server that came in parts: until the rest is there, and a request of one
-/// message until it is answered.
+/// Bytes of all buffered requests of one server: a message of a stream until it is complete, the request
+/// of any other method until it is answered.
 ///
 /// When they are too many, the connection that holds the most loses its calls.
 final class MessageRoom: Sendable {

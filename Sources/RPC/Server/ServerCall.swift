@@ -3,6 +3,9 @@ internal import Sockets
 
 /// A call that came in.
 final class ServerCall: HTTP2Stream {
+    /// Bytes that an open call is counted with at least; about what its own state takes.
+    private static let overhead = 2048
+
     private let rules: ServerRules
     private let context: ServerContext
     private let loop: Loop
@@ -100,19 +103,38 @@ final class ServerCall: HTTP2Stream {
             }
         }
         if case .stream(let answer) = handler { begin(answer) }
-        if !isLast { connection?.unfinished.append(self) }
+        if !isLast {
+            connection?.unfinished.append(self)
+            if inbox == nil { admitEarly() }
+        }
+    }
+
+    /// Refuses a caller that is not admitted before its request is buffered.
+    private func admitEarly() {
+        guard rules.admits?(context.address) == false else { return }
+        let box = OnLoop(self, on: loop)
+        let (rules, address) = (rules, context.address)
+        Task(executorPreference: loop) {
+            do {
+                try await rules.admit(address)
+            } catch {
+                let error = RPCError(thrown: error)
+                box.run { $0.refuse(error) }
+            }
+        }
     }
 
     // MARK: Messages
 
     override func received(_ message: [UInt8]) {
         hasMessage = true
-        stopWaiting()
         if let inbox {
+            stopWaiting()
             letGo()
             inbox.add(message)
         } else if request == nil {
             request = message
+            if message.count > ServerCall.overhead { connection?.unfinished.append(self) }
         } else {
             refuse(wrongCount("more came"))
         }
@@ -129,22 +151,23 @@ final class ServerCall: HTTP2Stream {
         if inbox?.mayReplace(count) != false { super.consumed(count) }
     }
 
-    /// Keeps account of a message of which a part is missing.
+    /// Counts the memory of a request that is not answered yet, and limits the wait for its end.
     func waitForRest() {
-        guard !isAnswered, !hasInputEnded, incoming.hasBegun || !hasMessage, let connection else {
-            return
-        }
-        if patience == nil {
+        guard !isAnswered, let connection else { return }
+        let isWaiting = !hasInputEnded && (inbox == nil || incoming.hasBegun || !hasMessage)
+        let bytes = (request?.count ?? 0) + (incoming.hasBegun ? incoming.count : 0)
+        guard isWaiting || bytes > ServerCall.overhead else { return }
+        if isWaiting, patience == nil {
             patience = loop.after(.seconds(RPCSettings.messageSeconds)) { [weak self] in
                 self?.outOfPatience()
             }
         }
-        guard incoming.hasBegun else { return }
         isHeld = true
         let box = OnLoop(self, on: loop)
         let refusal = MessageRoom.refusal
         let isTaken = rules.room.hold(
-            incoming.count, of: ObjectIdentifier(self), on: ObjectIdentifier(connection)
+            max(bytes, ServerCall.overhead), of: ObjectIdentifier(self),
+            on: ObjectIdentifier(connection)
         ) {
             box.run { $0.refuse(refusal) }
         }
@@ -159,7 +182,9 @@ final class ServerCall: HTTP2Stream {
                 message: incoming.hasBegun
                     ? "\(incoming.count) of \(incoming.length) bytes of a message came in \(time): "
                         + "send it again, whole"
-                    : "no message came in \(time)"))
+                    : hasMessage
+                        ? "the request did not end within \(time): close the stream after its message"
+                        : "no message came in \(time)"))
     }
 
     /// Nothing is missing any more.

@@ -8,7 +8,7 @@ final class ServerConnection: HTTP2Connection {
 
     let rules: ServerRules
     let context: ServerContext
-    /// Calls of which a part of a message came with the last bytes, or nothing but the head.
+    /// Calls whose request began or grew with the last bytes.
     var unfinished: [ServerCall] = []
 
     init(_ connection: Connection, rules: ServerRules) {
