@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import weed
@@ -31,6 +32,11 @@ import Testing
         ("[jwt.signing.read]\r\n  key='secret' # why\r\n", ["jwt.signing.read.key"]),
         ("[jwt]\nsigning = { key = \"\"\"\nsecret\"\"\" }", ["jwt.signing.key"]),
         ("jwt.signing.key = \"a\"\n[grpc]\nca = \"/ca.crt\"", ["jwt.signing.key", "grpc.ca"]),
+        ("[Jwt.Signing]\nKEY = \"secret\"", ["jwt.signing.key"]),
+        ("[jwt.signing]\nkey = 31337", ["jwt.signing.key"]),
+        ("[jwt.signing]\nkey = false", ["jwt.signing.key"]),
+        ("[jwt.signing]\nkey = 2020-01-01", ["jwt.signing.key"]),
+        ("[[HTTPS.volume]]\nkey = [\"a\"]", ["https.volume.key"]),
     ]) func whatClosesSomethingIsNamed(text: String, asked: [String]) throws {
         #expect(try SecurityFile.protection(asked: text, "s") == asked)
     }
@@ -44,6 +50,41 @@ import Testing
                 == "s.toml:2: expected a value, found secret: a text stands in quotes, "
                 + "\"secret\"; it may ask for protection that is not here")
         #expect(error?.exitCode == 78)
+    }
+
+    @Test(arguments: [
+        ("security.yml", "GRPC:\n  ca: /ca.crt\n", true),
+        ("security.json", #"{"\u006awt":{"signing":{"key":"k"}}}"#, true),
+        ("security.env", "guard.white_list=10.0.0.1\n", true),
+        ("security.yaml", "contact: somebody\n", false),
+    ]) func otherFormatsStopTheStart(name: String, text: String, isRefused: Bool) throws {
+        let directory = try TemporaryDirectory("security")
+        try Data(text.utf8).write(to: URL(filePath: "\(directory.path)/\(name)"))
+        let refusal = SecurityFile.refusal(in: [directory.path])?.description
+        #expect(
+            (refusal?.hasPrefix("\(directory.path)/\(name) may configure") == true) == isRefused)
+    }
+
+    @Test(arguments: [
+        "[Guard]\nWhite_List = \"10.0.0.1,10.0.0.2\"",
+        "guard.white_list = [\"10.0.0.1\", \"10.0.0.2\"]",
+    ]) func theWhiteListCountsInAnySpelling(text: String) throws {
+        let directory = try TemporaryDirectory("security")
+        try Data(text.utf8).write(to: URL(filePath: directory.path + "/security.toml"))
+        #expect(try SecurityFile.whiteList(in: [directory.path]) == "10.0.0.1,10.0.0.2")
+    }
+
+    @Test func whatCannotBeReadIsNotTakenForAbsent() throws {
+        let directory = try TemporaryDirectory("security")
+        let (file, loop) = (directory.path + "/security.toml", directory.path + "/loop")
+        try FileManager.default.createSymbolicLink(atPath: file, withDestinationPath: "unmounted")
+        try FileManager.default.createSymbolicLink(atPath: loop, withDestinationPath: "loop")
+        #expect(SecurityFile.refusal(in: [directory.path])?.exitCode == 78)
+        #expect(SecurityFile.refusal(in: [loop])?.exitCode == 78)
+        var warnings: [String] = []
+        let refusal = SecurityFile.refusal(in: [loop + "/below"], warn: { warnings.append($0) })
+        #expect(refusal?.description == nil)
+        #expect(warnings.map { $0.hasPrefix("cannot look for security.toml in \(loop)") } == [true])
     }
 
     @Test func theFirstFileCounts() throws {

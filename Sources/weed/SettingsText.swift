@@ -1,0 +1,38 @@
+internal import Glibc
+internal import Platform
+internal import Synchronization
+
+/// Reads settings files, which may be pipes or other files that report no length.
+enum SettingsText {
+    /// Bytes of the largest settings file.
+    static let limit = 1 << 20
+
+    /// A pipe can be read once; without this a reload would take it for an empty file.
+    private static let pipes = Mutex<[String: String]>([:])
+
+    /// The whole text of a file.
+    static func read(_ path: String) throws(DiskError) -> String {
+        if let text = pipes.withLock({ $0[path] }) { return text }
+        let descriptor = unsafe open(PathText.path(path), O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw DiskError(call: "open", path: path, code: errno) }
+        defer { close(descriptor) }
+        var bytes: [UInt8] = []
+        var piece = [UInt8](repeating: 0, count: 16 << 10)
+        while true {
+            let count = unsafe Glibc.read(descriptor, &piece, 16 << 10)
+            if count == 0 { break }
+            if count < 0, errno == EINTR { continue }
+            guard count > 0 else { throw DiskError(call: "read", path: path, code: errno) }
+            bytes += piece.prefix(count)
+            guard bytes.count <= limit else {
+                throw DiskError(call: "read", path: path, code: EFBIG)
+            }
+        }
+        let text = String(decoding: bytes, as: UTF8.self)
+        var status = stat()
+        if unsafe fstat(descriptor, &status) == 0, status.st_mode & S_IFMT != S_IFREG {
+            pipes.withLock { $0[path] = text }
+        }
+        return text
+    }
+}
