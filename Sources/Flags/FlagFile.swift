@@ -7,6 +7,8 @@ struct FlagFile {
         let text: String
         /// Where, from 1.
         let line: Int
+        /// Whether the name stands alone on its line, as a switch may.
+        var isBare = false
     }
 
     /// Where it is; empty without one.
@@ -32,6 +34,7 @@ struct FlagFile {
             }
             return
         }
+        let text = text.trimmingPrefix("\u{FEFF}")
         for (index, line) in text.split(
             omittingEmptySubsequences: false, whereSeparator: \.isNewline
         )
@@ -45,7 +48,7 @@ struct FlagFile {
             values[name] = Value(
                 text: FlagFile.trimmed(
                     rest.first.map { "=:".contains($0) } == true ? rest.dropFirst() : rest),
-                line: index + 1)
+                line: index + 1, isBare: rest.isEmpty)
         }
     }
 

@@ -35,17 +35,19 @@ public final class FlagReader {
     private var refusals: [(place: Int, text: String)] = []
     private var wrongValues: [(place: Int, text: String)] = []
     private var missing: [String] = []
-    private let sources: FlagSources
-    private var file = FlagFile.none
+    let sources: FlagSources
+    private(set) var file = FlagFile.none
     /// Names that were asked for.
-    private var asked: Set<String> = []
+    private(set) var asked: Set<String> = []
     /// The table of a TOML file that is for this command, and flags that are called otherwise there.
-    private var table: (name: String, spellings: [String: String]) = ("", [:])
+    private(set) var table: (name: String, spellings: [String: String]) = ("", [:])
     /// What a TOML file may call the flags that were asked for.
     private(set) var fileNames: [String] = []
     /// The table's name; empty without one.
     var tableName: String { table.name }
     private var isFileClosed = false
+    /// Whether flags are read without the environment, and whether that named the options file.
+    private var isLocal = false, isFileInherited = false
 
     /// A reader of the words behind the command, and of what `sources` have beside them.
     init(_ arguments: [String], _ sources: FlagSources = .none) {
@@ -63,6 +65,7 @@ public final class FlagReader {
         }
         for found in take(["options"], alone: nil) {
             let path = found.value ?? ""
+            isFileInherited = found.source != .commandLine
             let text: String
             do {
                 text = try sources.text(path)
@@ -110,6 +113,14 @@ extension FlagReader {
     public func settings() -> [FlagSetting] {
         isFileClosed = true
         return entries.compactMap(FlagSetting.init)
+    }
+
+    /// Reads flags that must not be inherited, because servers give their names another meaning: only the
+    /// command line and an options file that it names count.
+    public func local<Value>(_ read: (FlagReader) -> Value) -> Value {
+        isLocal = true
+        defer { isLocal = false }
+        return read(self)
     }
 
     /// A flag that has a value when it is not given.
@@ -268,17 +279,17 @@ extension FlagReader {
 
     /// A flag that the command line does not have, from the environment or the file of flags.
     ///
-    /// One that is set to nothing is not given, unless it may stand alone.
+    /// An empty value is not given: an unset template variable must not turn a switch on.
     private func takeElsewhere(_ names: [String], inFile keys: [String], alone: String?) -> Found? {
-        func given(_ text: String?) -> String? { text.flatMap { $0.isEmpty ? alone : $0 } }
-        for name in names {
+        for name in names where !isLocal {
             let variable = FlagSources.variableName(name)
-            if let value = given(sources.variable(variable)) {
+            if let value = sources.variable(variable), !value.isEmpty {
                 return Found(name: name, value: value, source: .variable(variable))
             }
         }
-        for key in keys {
-            if let found = file.values[key], let value = given(found.text) {
+        for key in keys where !(isLocal && isFileInherited) {
+            guard let found = file.values[key] else { continue }
+            if let value = found.isBare ? alone : found.text.isEmpty ? nil : found.text {
                 return Found(name: key, value: value, source: .file(file.path, line: found.line))
             }
         }
@@ -317,55 +328,6 @@ extension FlagReader {
             notes.append("these variables have no effect here: \(idle.joined(separator: ", "))")
         }
         return notes
-    }
-
-    /// What a file of flags has that this command did not ask for, in the order of the file.
-    ///
-    /// A TOML file may serve several commands: what is for others is left to them, a name that none of them knows is
-    /// wrong.
-    private var strangers: [(text: String, isWrong: Bool)] {
-        let names = file.isStrict ? fileNames : Array(asked)
-        let unknown = file.values.filter { !names.contains($0.key) }.sorted {
-            $0.value.line < $1.value.line
-        }
-        guard file.isStrict, !unknown.isEmpty else {
-            return unknown.map {
-                ("\(file.path):\($0.value.line): -\($0.key) is no flag of this command", false)
-            }
-        }
-        let others = sources.shared.map(\.flags)
-        let known = others.flatMap(\.namesForOthers)
-        return unknown.compactMap { name, value in
-            let place = "\(file.path):\(value.line):"
-            guard known.contains(name) else {
-                let hint = Spelling.hint(
-                    unknown: name, known: names + known.filter { !names.contains($0) })
-                return ("\(place) \(hint)", true)
-            }
-            // a part of this command, which has less to say when it is one
-            guard
-                let part = others.first(where: { part in
-                    !part.table.name.isEmpty && name.hasPrefix(part.table.name + ".")
-                        && part.table.name != table.name
-                        && asked.contains { $0.hasPrefix(part.table.name + ".") }
-                })?.table.name
-            else { return nil }
-            let plain = String(name.dropFirst(part.count + 1))
-            return asked.contains(plain)
-                ? (
-                    "\(place) the whole process has one -\(plain): write it above the first table",
-                    true
-                )
-                : (
-                    "\(place) -\(plain) has no effect: it is for `\(part)` in a process of its own",
-                    false
-                )
-        }
-    }
-
-    /// What a TOML file may have for this command that others have to leave alone.
-    private var namesForOthers: [String] {
-        table.name.isEmpty ? fileNames : fileNames.filter { $0.hasPrefix(table.name + ".") }
     }
 
     /// What is wrong with the flags that were given.

@@ -62,7 +62,7 @@ enum Weed {
             arguments, columns: Terminal.columns,
             sources: FlagSources(
                 variable: variable,
-                text: { String(decoding: try PosixDisk().readFile($0), as: UTF8.self) },
+                text: { try SettingsText.read($0) },
                 names: { settings },
                 shared: [ServerCommand.command, MasterCommand.command, VolumeCommand.command]))
     }

@@ -57,10 +57,18 @@ struct SourceTests {
         #expect(serve.mode == .slow)
     }
 
-    @Test("a variable without a value is a switch, or nothing")
+    @Test("an empty value is not given, so it turns no switch on")
     func empty() throws {
         let serve = try read("serve", ["WEED_OPEN": "", "WEED_MAIN_PORT": "", "WEED_DIR": ""]).serve
-        #expect((serve.dir, serve.port, serve.isOpen) == (nil, 80, true))
+        #expect((serve.dir, serve.port, serve.isOpen) == (nil, 80, false))
+        for line in ["open=", "open: ", "open =  "] {
+            #expect(try !read("serve -options=flags", file: line).serve.isOpen, "\(line)")
+        }
+    }
+
+    @Test("a byte order mark does not hide the first setting")
+    func byteOrderMark() throws {
+        #expect(try read("serve -options=flags", file: "\u{FEFF}dir=/a\n").serve.dir == "/a")
     }
 
     @Test("messages say where a value comes from")

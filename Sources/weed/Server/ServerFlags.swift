@@ -19,8 +19,11 @@ struct ProcessFlags {
             The address told to clients. Default: that of -ip.bind, else the first IPv4 address that \
             is not loopback, else 127.0.0.1.
             """)
+        // an empty address would mean every address
         bind = flags.optional(
-            "ip.bind", "The address to listen on. Default: the value of -ip, else every address.")
+            "ip.bind", as: String.self,
+            "The address to listen on. Default: the value of -ip, else every address."
+        ).flatMap { $0.isEmpty ? nil : $0 }
         whiteList = flags.value(
             "whiteList", default: "",
             "Addresses and networks (CIDR), separated by commas, that may write. Default: this machine."
@@ -39,7 +42,8 @@ struct ProcessFlags {
             "metricsPort", default: 0,
             "A port that answers /metrics for Prometheus. Default: none.")
         metricsIP = flags.optional(
-            "metricsIp", "The address of that port. Default: the one listened on.")
+            "metricsIp", as: String.self, "The address of that port. Default: the one listened on."
+        ).flatMap { $0.isEmpty ? nil : $0 }
         isLogJSON = flags.isOn(
             "log_json", "Log a JSON object on each line, with the time in UTC.")
         flags.takeForeignServerFlags()
