@@ -43,6 +43,13 @@ public enum PathText {
         bytes(text).map { CChar(bitPattern: $0) } + [0]
     }
 
+    /// The components of a path, split at the byte `/` as the kernel splits it.
+    ///
+    /// To `String`, a slash followed by a combining mark is one character and no separator.
+    package static func components(_ path: String) -> [String] {
+        path.utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
+    }
+
     /// The text as it can be shown: a byte that is no text as U+FFFD.
     public static func shown(_ text: String) -> String {
         isEscaped(text) ? String(decoding: bytes(text), as: UTF8.self) : text

@@ -36,7 +36,8 @@ struct CommandLineClientTests {
         ])
     func parameters(name: String, parameter: String) {
         #expect(UploadBody.parameter(name) == parameter)
-        #expect(DispositionName.parse("x; \(parameter)") == (name == "a\\b" ? "b" : name))
+        let saved = ["a\\b": "b", "a\nb": "a_b"][name] ?? name
+        #expect(DispositionName.parse("x; \(parameter)") == saved)
     }
 
     @Test("results are printed as the Go original prints them")

@@ -8,11 +8,11 @@ enum DispositionName {
     /// The name, safe to use in a directory; `nil` when there is none.
     static func parse(_ header: String) -> String? {
         var plain: String?
-        var rest = Substring(header)
+        var rest = Substring(header).unicodeScalars
         while let semicolon = rest.firstIndex(of: ";") {
             rest = rest[rest.index(after: semicolon)...].drop { $0 == " " }
             guard let equals = rest.firstIndex(of: "=") else { break }
-            let name = rest[..<equals].lowercased()
+            let name = String(rest[..<equals]).lowercased()
             rest = rest[rest.index(after: equals)...]
             let value = takeValue(&rest)
             if name == "filename*", let text = extended(value) { return safe(text) }
@@ -22,7 +22,7 @@ enum DispositionName {
     }
 
     /// A quoted text or a token, from the front of `rest`.
-    private static func takeValue(_ rest: inout Substring) -> String {
+    private static func takeValue(_ rest: inout Substring.UnicodeScalarView) -> String {
         guard rest.first == "\"" else {
             let value = rest.prefix { $0 != ";" }
             rest = rest[value.endIndex...]
@@ -32,9 +32,9 @@ enum DispositionName {
         var value = ""
         while let character = rest.popFirst(), character != "\"" {
             if character == "\\", let escaped = rest.popFirst() {
-                value.append(escaped)
+                value.unicodeScalars.append(escaped)
             } else {
-                value.append(character)
+                value.unicodeScalars.append(character)
             }
         }
         return value
@@ -59,12 +59,15 @@ enum DispositionName {
         return PathText.text(bytes)
     }
 
-    /// The last part of a path, when it is the name of a file.
+    /// The last component of a path, with `_` for control characters; `nil` if it names no file.
     private static func safe(_ name: String) -> String? {
-        let base = name.split(whereSeparator: { $0 == "/" || $0 == "\\" }).last ?? ""
-        guard !base.isEmpty, base != ".", base != "..", PathText.bytes(String(base)).count <= limit,
-            !base.utf8.contains(0)
+        let parts = PathText.bytes(name).split { $0 == 0x2f || $0 == 0x5c }
+        guard let base = parts.last, base != [0x2e], base != [0x2e, 0x2e], base.count <= limit,
+            !base.contains(0)
         else { return nil }
-        return String(base)
+        let scalars = PathText.text(Array(base)).unicodeScalars.map {
+            $0.properties.generalCategory == .control ? "_" : $0
+        }
+        return String(String.UnicodeScalarView(scalars))
     }
 }

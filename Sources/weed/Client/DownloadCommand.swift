@@ -22,7 +22,7 @@ struct DownloadCommand: Runnable {
 
     init(_ flags: FlagReader) {
         master = MasterList(flags)
-        dir = flags.value("dir", default: ".", "The directory to put the files in.")
+        dir = flags.local { $0.value("dir", default: ".", "The directory to put the files in.") }
         isVerbose = flags.isOn("debug", "Tell every request on standard error.")
         fids = flags.arguments("fids", isRequired: true, "Ids of files.")
     }
@@ -102,10 +102,22 @@ final class Downloader: Sendable {
         try file.finish(as: claim(DispositionName.parse(disposition) ?? fid, fid))
     }
 
-    /// A name no other file of this run has.
+    /// Whether a server that keeps its data in the directory could mistake a file for its own.
+    private func isReserved(_ name: String) -> Bool {
+        let disk = PosixDisk()
+        guard disk.exists("\(directory)/vol_dir.uuid") else { return false }
+        let extensions = "dat|idx|vif|cp[cdx]|held|note|incoming|ec[0-9a-z]+|\\d+\\.lmdb(-lock)?"
+        let own = "(.*_)?\\d+\\.(\(extensions))|cluster\\.json|state\\.pb|copies\\..*|security\\..*"
+        let pattern = try? Regex(own).matchingSemantics(.unicodeScalar)
+        return disk.exists("\(directory)/\(name)")
+            || pattern.flatMap { name.wholeMatch(of: $0) } != nil
+    }
+
+    /// A name that no other file of this run has, and no file of a server.
     private func claim(_ name: String, _ fid: String) -> String {
-        names.withLock { names in
-            let chosen = names.contains(name) ? "\(name)-\(fid)" : name
+        let isReserved = isReserved(name)
+        return names.withLock { names in
+            let chosen = isReserved || names.contains(name) ? "\(name)-\(fid)" : name
             names.insert(chosen)
             return chosen
         }

@@ -72,7 +72,7 @@ struct FileTree: Sequence, IteratorProtocol, Sendable {
 
     private func matches(_ path: String) -> Bool {
         guard !pattern.isEmpty else { return true }
-        let name = path.split(separator: "/").last.map(String.init) ?? path
+        let name = PathText.components(path).last ?? path
         return unsafe fnmatch(PathText.path(pattern), PathText.path(name), 0) == 0
     }
 

@@ -22,7 +22,7 @@ struct SourceFile: Sendable {
     /// Opens a regular file.
     init(_ path: String) throws(ClusterError) {
         self.path = path
-        name = String(path.split(separator: "/").last ?? "file")
+        name = PathText.components(path).last ?? "file"
         let status = try SourceFile.check(path)
         size = UInt64(max(0, status.st_size))
         modified = status.st_mtim.tv_sec

@@ -1,4 +1,5 @@
 internal import Flags
+internal import Platform
 
 /// `weed upload`: stores files and prints where.
 struct UploadCommand: Runnable {
@@ -23,7 +24,7 @@ struct UploadCommand: Runnable {
 
     init(_ flags: FlagReader) {
         master = MasterList(flags)
-        dir = flags.optional("dir", "Store every file below this directory.")
+        dir = flags.local { $0.optional("dir", "Store every file below this directory.") }
         include = flags.value(
             "include", default: "",
             "With -dir: only files whose names match, as in *.pdf or ab?d.txt.")
@@ -137,7 +138,7 @@ struct UploadCommand: Runnable {
         do throws(ClusterError) {
             return await uploader.store(try SourceFile(path), at: place)
         } catch {
-            let name = path.split(separator: "/").last.map(String.init) ?? path
+            let name = PathText.components(path).last ?? path
             return UploadResult(fileName: name, error: error.description)
         }
     }
