@@ -141,7 +141,7 @@ final class MovingCluster: Sendable {
         try cluster.ask(3)
         cluster.core.shared.withLock { shared in
             _ = try? shared.adminLocks.lease(
-                "admin", token: 0, time: 0, client: "shell", message: "", now: UnixTime.nanoseconds,
+                "admin", token: 0, time: 0, client: "shell", message: "", now: AdminLocks.now,
                 random: &shared.picks)
         }
         #expect(try await !cluster.moveNext())

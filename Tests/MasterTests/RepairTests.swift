@@ -68,7 +68,7 @@ import Wire
         let core = cluster.core
         core.shared.withLock { shared in
             _ = try? shared.adminLocks.lease(
-                "admin", token: 0, time: 0, client: "shell", message: "", now: UnixTime.nanoseconds,
+                "admin", token: 0, time: 0, client: "shell", message: "", now: AdminLocks.now,
                 random: &shared.picks)
         }
         await cluster.repair()

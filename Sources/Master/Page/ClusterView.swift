@@ -36,7 +36,7 @@ extension MasterCore {
                 masters: view, topology: shared.topology, foreigner: shared.foreigner,
                 secondsLeft: shared.warmUp.secondsLeft(now: .now),
                 awaited: shared.warmUp.awaited ?? [],
-                lockHolders: shared.adminLocks.clients(now: UnixTime.nanoseconds),
+                lockHolders: shared.adminLocks.clients(now: AdminLocks.now),
                 repaired: Set(shared.repairs.running.keys), moves: shared.moves.all,
                 drains: shared.drainReports(.now))
         }

@@ -14,7 +14,7 @@ extension DrainReport {
             "\(all - left) of \(Quantity.count(all, "volume")) moved, \(Quantity.size(rest.bytes)) left\(time)"
         let stuck = drain.stuck.sorted { $0.key < $1.key }.map { "volume \($0): \($1)" }
         let problems = (drain.error.isEmpty ? [] : [drain.error]) + rest.problems + stuck
-        let seconds = Int64(WallClock.seconds) - Int64(drain.since)
+        let seconds = max(0, Int64(WallClock.seconds) - Int64(drain.since))
         let name = drain.directory.isEmpty ? drain.node : "\(drain.node):\(drain.directory)"
         let stop = "`weed drain -stop \(name.shellWord) -master=\(master)`"
         switch state {

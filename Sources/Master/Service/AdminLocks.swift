@@ -1,7 +1,17 @@
 /// Locks that tools hold while they change the cluster, by name.
 ///
-/// Times are unix nanoseconds.
+/// Times are nanoseconds of ``now``.
 struct AdminLocks: Sendable {
+    private static let origin = (unix: UnixTime.nanoseconds, instant: ContinuousClock.now)
+
+    /// Close to unix time, which clients expect, but monotonic: setting the clock neither ends nor
+    /// extends a lease.
+    static var now: Int64 {
+        let origin = origin
+        let (seconds, attoseconds) = (ContinuousClock.now - origin.instant).components
+        return origin.unix + seconds * 1_000_000_000 + attoseconds / 1_000_000_000
+    }
+
     /// How long a lock is held without being renewed.
     static let lease: Int64 = 10_000_000_000
     /// Names remembered.

@@ -118,7 +118,7 @@ extension MasterShared {
         guard isDone, let source = move.source, let server = topology.servers[source] else {
             return
         }
-        let begun = ContinuousClock.now - .seconds(WallClock.seconds - (move.begun ?? move.asked))
+        let begun = move.begunAt ?? .now
         for place in server.drained {
             moves.drains[place.mark]?.movedBytes += move.bytes
             let first = moves.drains[place.mark]?.firstMove ?? begun

@@ -23,7 +23,7 @@ extension MasterCore {
         guard isLeading else { return }
         let (clients, facts) = shared.withLock { shared in
             (
-                shared.adminLocks.clients(now: Int64(WallClock.nanoseconds)),
+                shared.adminLocks.clients(now: AdminLocks.now),
                 shared.topology.facts(now: .now)
             )
         }

@@ -183,7 +183,7 @@ extension MasterCore {
 
     /// Waits until nobody holds the lock of the original's shell: whoever does may be moving the volume.
     private func waitForLock(_ job: MoveJob) async throws(PeerError) {
-        while shared.withLock({ $0.adminLocks.isAnyHeld(now: UnixTime.nanoseconds) }) {
+        while shared.withLock({ $0.adminLocks.isAnyHeld(now: AdminLocks.now) }) {
             try checkWanted(job)
             try? await Task.sleep(for: .seconds(1))
         }

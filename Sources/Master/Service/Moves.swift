@@ -47,9 +47,11 @@ struct VolumeMove: Sendable {
     var state = State.waiting
     var bytes: UInt64 = 0
     let control = MoveControl()
-    /// Unix seconds.
+    /// Unix seconds, for display.
     let asked = WallClock.seconds
     var begun, ended: UInt64?
+    /// The same moments on the monotonic clock, for durations.
+    var begunAt, endedAt: ContinuousClock.Instant?
     /// Why it failed, or waits.
     var error = ""
 
@@ -65,7 +67,7 @@ struct Moves {
     static let endedLimit = 1000
     /// The last ones, which servers may not have reported yet, and for how long.
     private static let justEnded = 50
-    private static let reportSeconds: UInt64 = 10
+    private static let reportTime = Duration.seconds(10)
 
     /// Asked for and not begun, oldest first.
     var waiting: [VolumeMove] = []
@@ -96,15 +98,16 @@ struct Moves {
 
     /// Whether a move of a volume has ended a moment ago: its servers may not have reported since.
     func hasJustEnded(_ id: VolumeID) -> Bool {
-        let now = WallClock.seconds
+        let earliest = ContinuousClock.now - Moves.reportTime
         return ended.suffix(Moves.justEnded).contains {
-            $0.volume == id && now < ($0.ended ?? 0) + Moves.reportSeconds
+            $0.volume == id && $0.endedAt ?? earliest > earliest
         }
     }
 
     mutating func end(_ move: VolumeMove, _ state: VolumeMove.State, _ error: String = "") {
         var move = move
         (move.state, move.error, move.ended) = (state, error, WallClock.seconds)
+        move.endedAt = .now
         if ended.count >= Moves.endedLimit { ended.removeFirst() }
         ended.append(move)
     }
@@ -162,7 +165,7 @@ extension MasterShared {
     mutating func nextMove(now: ContinuousClock.Instant) -> MoveJob? {
         guard reign != nil, warmUp.secondsLeft(now: now) == nil else { return nil }
         // whoever has locked the cluster may be moving volumes
-        if let client = adminLocks.clients(now: UnixTime.nanoseconds).first {
+        if let client = adminLocks.clients(now: AdminLocks.now).first {
             let why = "\(client) holds the lock of the shell"
             for index in moves.waiting.indices { moves.waiting[index].error = why }
             for mark in moves.drains.keys { moves.drains[mark]?.error = why }
@@ -276,6 +279,7 @@ extension MasterShared {
         (move.target, move.targetURL) = (target, to.url)
         (move.collection, move.bytes) = (info.collection, info.size)
         (move.state, move.begun, move.error) = (.copying, WallClock.seconds, "")
+        move.begunAt = .now
         let others = topology.current(entry).holders.filter { $0 != source }
             .compactMap { topology.servers[$0] }
         let wasKnown = topology.known.marks[id] != nil

@@ -40,7 +40,7 @@ extension MasterShared {
         after grace: Duration, now: ContinuousClock.Instant, refused: (String) -> Void
     ) -> RepairJob? {
         // whoever has locked the cluster may be moving volumes, or making these copies
-        guard reign != nil, !adminLocks.isAnyHeld(now: UnixTime.nanoseconds) else { return nil }
+        guard reign != nil, !adminLocks.isAnyHeld(now: AdminLocks.now) else { return nil }
         let short = topology.lacking(after: grace, now: now)
         repairs.failures = repairs.failures.filter { short[$0.key] != nil }
         repairs.unplaced = repairs.unplaced.filter { short[$0] != nil }
