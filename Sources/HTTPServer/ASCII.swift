@@ -97,6 +97,13 @@ func decodingPercents(
         break
     }
     guard needed else { return text(bytes, range) }
+    return String(decoding: percentDecoded(bytes, range, plusIsBlank: plusIsBlank), as: UTF8.self)
+}
+
+/// The bytes that a range with percent escapes stands for.
+func percentDecoded(
+    _ bytes: borrowing Span<UInt8>, _ range: Range<Int>, plusIsBlank: Bool
+) -> [UInt8] {
     var decoded: [UInt8] = []
     decoded.reserveCapacity(range.count)
     var index = range.lowerBound
@@ -112,7 +119,7 @@ func decodingPercents(
         decoded.append(plusIsBlank && byte == 0x2b ? blank : byte)
         index += 1
     }
-    return String(decoding: decoded, as: UTF8.self)
+    return decoded
 }
 
 extension String {

@@ -8,6 +8,9 @@ public struct Query: Sendable {
     /// Name and value pairs.
     public var items: [(name: String, value: String)]
 
+    /// Names with a value that is not UTF-8; ``items`` has U+FFFD for the invalid bytes.
+    public var malformed: [String] = []
+
     /// Parses `a=b&c=d`; limited to 1,000 items, the rest is dropped.
     public init(parsing text: String) {
         let bytes = Array(text.utf8)
@@ -28,11 +31,16 @@ public struct Query: Sendable {
             if end > start {
                 let nameEnd = equals ?? end
                 let valueStart = equals.map { $0 + 1 } ?? end
-                items.append(
-                    (
-                        decodingPercents(bytes, start..<nameEnd, plusIsBlank: true),
-                        decodingPercents(bytes, valueStart..<end, plusIsBlank: true)
-                    ))
+                let name = decodingPercents(bytes, start..<nameEnd, plusIsBlank: true)
+                let value = decodingPercents(bytes, valueStart..<end, plusIsBlank: true)
+                items.append((name, value))
+                // U+FFFD begins with this byte
+                if value.utf8.contains(0xEF),
+                    !percentDecoded(bytes, valueStart..<end, plusIsBlank: true)
+                        .elementsEqual(value.utf8)
+                {
+                    malformed.append(name)
+                }
             }
             start = end + 1
         }

@@ -15,10 +15,10 @@ public struct VolumeName: Sendable, Hashable, CustomStringConvertible {
     /// starts with it has no collection to name and is refused, as is a number with zeros in front.
     public init?(baseName: String) {
         let digits: Substring
-        if let underscore = baseName.lastIndex(of: "_") {
+        if let underscore = baseName.utf8.lastIndex(of: UInt8(ascii: "_")) {
             guard underscore > baseName.startIndex else { return nil }
-            collection = String(baseName[..<underscore])
-            digits = baseName[baseName.index(after: underscore)...]
+            collection = String(decoding: baseName.utf8[..<underscore], as: UTF8.self)
+            digits = Substring(baseName.utf8[baseName.utf8.index(after: underscore)...])
         } else {
             collection = ""
             digits = baseName[...]
@@ -26,6 +26,11 @@ public struct VolumeName: Sendable, Hashable, CustomStringConvertible {
         // as it is written: `007` names no file of volume 7
         guard let id = VolumeID(digits), "\(id)" == digits else { return nil }
         self.id = id
+    }
+
+    /// Whether both name the same files: collections are compared by their bytes.
+    public static func == (left: Self, right: Self) -> Bool {
+        left.id == right.id && left.collection.isExactly(right.collection)
     }
 
     /// The base name.
@@ -38,5 +43,13 @@ public struct VolumeName: Sendable, Hashable, CustomStringConvertible {
             && collection.unicodeScalars.allSatisfy {
                 $0.value >= 0x20 && $0.value != 0x7f && $0 != "/" && $0 != "\\"
             }
+    }
+
+    /// Whether a client may create volumes in a collection.
+    ///
+    /// ``isValid(collection:)`` also accepts a leading dot with a combining mark, so that such volumes
+    /// of earlier releases keep opening.
+    package static func isCreatable(collection: String) -> Bool {
+        isValid(collection: collection) && collection.utf8.first != UInt8(ascii: ".")
     }
 }

@@ -9,7 +9,7 @@ extension VolumeStore {
     ) throws(NeedleError) -> IncomingVolume {
         let number = Int(older.diskID)
         let wanted = diskType == "hdd" ? "" : diskType
-        guard older.collection == collection, older.diskType == wanted else {
+        guard older.collection.isExactly(collection), older.diskType == wanted else {
             throw .exists(older.id)
         }
         let status = directoryStatuses[number]

@@ -189,7 +189,7 @@ extension VolumeStore {
     /// Blocks. What cannot be deleted does not stop the others; the error names it.
     public func deleteCollection(_ name: String) throws(NeedleError) -> [VolumeID] {
         let ids = table.state.withLock { state in
-            state.slots.filter { $0.value.name.collection == name }.keys.sorted()
+            state.slots.filter { $0.value.name.collection.isExactly(name) }.keys.sorted()
         }
         var problems: [String] = []
         for id in ids {

@@ -192,9 +192,9 @@ public final class VolumeStore: Sendable {
 
     /// Makes a directory and those above it.
     static func makeDirectories(_ path: String) throws(NeedleError) {
-        var made = path.hasPrefix("/") ? "/" : ""
-        for part in path.split(separator: "/") {
-            made += made.isEmpty || made.hasSuffix("/") ? String(part) : "/" + part
+        var made = path.utf8.first == UInt8(ascii: "/") ? "/" : ""
+        for part in PathText.components(path) {
+            made += made.isEmpty || made == "/" ? part : "/" + part
             guard unsafe mkdir(made, 0o755) == 0 || errno == EEXIST || errno == EISDIR else {
                 throw NeedleError(DiskError(call: "mkdir", path: made, code: errno))
             }

@@ -56,8 +56,10 @@ extension VolumeService {
     }
 
     private func writeVolumes(to text: inout MetricsText) {
-        let collections = Dictionary(grouping: store.volumes.map(\.info), by: \.collection)
-            .sorted { $0.key < $1.key }
+        let collections = Dictionary(grouping: store.volumes.map(\.info)) {
+            ExactName($0.collection)
+        }
+        .sorted { $0.key < $1.key }.map { (key: $0.key.text, value: $0.value) }
         text.gauge("SeaweedFS_volumeServer_volumes", "Volumes by collection.") {
             for (name, volumes) in collections {
                 $0.add(["collection": name, "type": "volume"], volumes.count)

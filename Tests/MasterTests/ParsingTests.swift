@@ -47,7 +47,9 @@ import Testing
     }
 
     private func fields(_ text: String) -> [String] {
-        MultipartForm.fields(Array(text.utf8), boundary: "b").map { "\($0.name)=\($0.value)" }
+        MultipartForm.fields(Array(text.utf8), boundary: "b").map {
+            "\($0.name)=\(String(decoding: $0.value, as: UTF8.self))"
+        }
     }
 
     @Test func fieldsWithoutFileNames() {

@@ -120,7 +120,7 @@ extension MasterHandler {
         if name.isEmpty { return .error(400, "collection is required", pretty: pretty) }
         let version = core.configuration.version
         let topology = core.topology
-        let layouts = topology.shownLayouts.filter { $0.key.collection == name }
+        let layouts = topology.shownLayouts.filter { $0.key.collection.isExactly(name) }
         guard !layouts.isEmpty else {
             return .error(400, "collection \(name) does not exist", pretty: pretty)
         }
@@ -228,7 +228,9 @@ extension MasterCore {
             for entry in topology.volumes(ofCollection: name) {
                 for holder in entry.holders { volumes[holder, default: []].append(entry.id) }
             }
-            let coded = topology.servers.values.filter { $0.shards.collections.contains(name) }
+            let coded = topology.servers.values.filter {
+                $0.shards.collections.contains(where: name.isExactly)
+            }
             let servers = Set(volumes.keys).union(coded.map(\.key)).sorted()
                 .compactMap { topology.servers[$0] }
                 .map { (key: $0.key, url: $0.url, peer: $0.peer, volumes: volumes[$0.key] ?? []) }

@@ -98,12 +98,16 @@ struct MasterHandler: RequestHandler {
     func withParameters(
         _ request: HTTPRequest, _ exchange: Exchange, _ body: @escaping (Parameters) -> Void
     ) {
+        func check(_ parameters: Parameters) {
+            guard let refusal = parameters.encodingError else { return body(parameters) }
+            refusal.send(request, exchange)
+        }
         let parameters = Parameters(query: request.query)
-        guard let form = Parameters.Form(request) else { return body(parameters) }
+        guard let form = Parameters.Form(request) else { return check(parameters) }
         readForm(request, exchange) { bytes in
             var parameters = parameters
             parameters.prepend(form.items(bytes))
-            body(parameters)
+            check(parameters)
         }
     }
 

@@ -23,8 +23,16 @@ struct Parameters: Sendable {
     var isPretty: Bool { !self["pretty"].isEmpty }
 
     /// Puts the parameters of a body in front.
-    mutating func prepend(_ items: [(name: String, value: String)]) {
-        query.items = items + query.items
+    mutating func prepend(_ form: Query) {
+        query.items = form.items + query.items
+        query.malformed += form.malformed
+    }
+
+    /// The refusal of a collection name that is not UTF-8: decoded, it would equal other such names.
+    var encodingError: Reply? {
+        guard query.malformed.contains("collection") else { return nil }
+        return .error(
+            400, "collection is not valid UTF-8: encode the name as UTF-8", pretty: isPretty)
     }
 
     /// How a request's body carries parameters; `nil` when it carries none.
@@ -49,12 +57,16 @@ struct Parameters: Sendable {
         }
 
         /// The parameters in a body.
-        func items(_ body: ByteBuffer) -> [(name: String, value: String)] {
-            switch self {
-            case .urlencoded: Query(parsing: String(buffer: body)).items
-            case .multipart(let boundary):
-                MultipartForm.fields(Array(body.readableBytesView), boundary: boundary)
+        func items(_ body: ByteBuffer) -> Query {
+            let bytes = Array(body.readableBytesView)
+            guard case .multipart(let boundary) = self else { return Query(bytes: bytes.span) }
+            var form = Query(parsing: "")
+            for (name, value) in MultipartForm.fields(bytes, boundary: boundary) {
+                let text = String(decoding: value, as: UTF8.self)
+                form.items.append((name, text))
+                if !text.utf8.elementsEqual(value) { form.malformed.append(name) }
             }
+            return form
         }
     }
 }
@@ -78,9 +90,9 @@ enum MultipartForm {
     }
 
     /// Parts that have a name and no file name.
-    static func fields(_ body: [UInt8], boundary: String) -> [(name: String, value: String)] {
+    static func fields(_ body: [UInt8], boundary: String) -> [(name: String, value: [UInt8])] {
         let delimiter = Array("--\(boundary)".utf8)
-        var fields: [(name: String, value: String)] = []
+        var fields: [(name: String, value: [UInt8])] = []
         var starts = find(delimiter, in: body, from: 0)
         while let start = starts, fields.count < Parameters.partLimit {
             let content = start + delimiter.count
@@ -92,7 +104,7 @@ enum MultipartForm {
     }
 
     /// One part, from behind its delimiter to the next.
-    private static func field(_ part: ArraySlice<UInt8>) -> (name: String, value: String)? {
+    private static func field(_ part: ArraySlice<UInt8>) -> (name: String, value: [UInt8])? {
         guard let blank = find(Array("\r\n\r\n".utf8), in: Array(part), from: 0) else { return nil }
         let head = String(decoding: part.prefix(blank), as: UTF8.self)
         var value = part.dropFirst(blank + 4)
@@ -107,7 +119,7 @@ enum MultipartForm {
                 let pair = attribute.split(separator: "=", maxSplits: 1)
                 guard pair.count == 2, trim(pair[0]).lowercased() == "name" else { continue }
                 let name = trim(pair[1]).filter { $0 != "\"" }
-                return (name, String(decoding: value, as: UTF8.self))
+                return (name, Array(value))
             }
         }
         return nil

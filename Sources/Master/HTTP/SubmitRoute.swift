@@ -40,6 +40,7 @@ extension MasterHandler {
             return Reply.error(405, "Only submit via POST!").send(request, exchange)
         }
         let parameters = Parameters(query: request.query)
+        if let refusal = parameters.encodingError { return refusal.send(request, exchange) }
         let pretty = parameters.isPretty
         let wish: AssignRequest
         do throws(ParameterError) {

@@ -14,12 +14,14 @@ extension MasterRPC {
         let topology = core.topology
         // Without either flag both kinds are meant.
         let isAll = request.includeNormalVolumes == request.includeEcVolumes
-        var names: Set<String> = []
+        var names: [String] = []
         if isAll || request.includeNormalVolumes {
-            names.formUnion(topology.shownLayouts.map(\.key.collection))
+            names += topology.shownLayouts.map(\.key.collection)
         }
-        if isAll || request.includeEcVolumes { names.formUnion(topology.shardCollections) }
-        return .with { $0.collections = names.sorted().map { name in .with { $0.name = name } } }
+        if isAll || request.includeEcVolumes { names += topology.shardCollections }
+        return .with {
+            $0.collections = ExactName.distinct(names).map { name in .with { $0.name = name } }
+        }
     }
 
     func collectionDelete(
@@ -63,9 +65,9 @@ extension MasterRPC {
     ) async throws -> MasterPb_CollectionStatisticsResponse {
         try core.requireLeadership()
         let topology = core.topology
-        let names = Set(topology.shownLayouts.map(\.key.collection))
+        let names = ExactName.distinct(topology.shownLayouts.map(\.key.collection))
         return .with {
-            $0.collections = names.sorted().map { name in
+            $0.collections = names.map { name in
                 let usage = topology.usage(ofCollection: name, isExact: true)
                 return .with {
                     $0.collection = name
@@ -198,7 +200,7 @@ extension MasterRPC {
                     try shared.adminLocks.lease(
                         request.lockName, token: request.previousToken,
                         time: request.previousLockTime, client: request.clientName,
-                        message: request.message, now: UnixTime.nanoseconds, random: &system))
+                        message: request.message, now: AdminLocks.now, random: &system))
             } catch {
                 return .failure(error)
             }
@@ -226,7 +228,7 @@ extension MasterRPC {
     ) async throws -> MasterPb_GetAdminLockStatusResponse {
         try core.requireLeadership()
         let held = core.shared.withLock {
-            $0.adminLocks.status(request.lockName, now: UnixTime.nanoseconds)
+            $0.adminLocks.status(request.lockName, now: AdminLocks.now)
         }
         return .with {
             $0.isLocked = held != nil

@@ -35,7 +35,8 @@ struct VolumeFilter: Sendable {
     }
 
     func takes(_ id: VolumeID, of name: String) -> Bool {
-        (collection.isEmpty || name == collection) && (!isDefaultCollectionOnly || name.isEmpty)
+        (collection.isEmpty || name.isExactly(collection))
+            && (!isDefaultCollectionOnly || name.isEmpty)
             && (volumes.isEmpty || volumes.contains(id)) && tier.isEmpty
     }
 }
@@ -58,7 +59,7 @@ extension Topology {
     func usage(ofCollection name: String, isExact: Bool = false) -> CollectionUsage {
         var usage = CollectionUsage()
         for entry in volumes.values {
-            guard name.isEmpty && !isExact || layouts[entry.layout].key.collection == name
+            guard name.isEmpty && !isExact || layouts[entry.layout].key.collection.isExactly(name)
             else { continue }
             let copies = copies(entry)
             guard let largest = copies.max(by: { $0.size < $1.size }) else { continue }
@@ -75,8 +76,8 @@ extension Topology {
     }
 
     /// Collections of which there are erasure-coded volumes.
-    var shardCollections: Set<String> {
-        servers.values.reduce(into: []) { $0.formUnion($1.shards.collections) }
+    var shardCollections: [String] {
+        ExactName.distinct(servers.values.flatMap(\.shards.collections))
     }
 
     /// Everything as `VolumeList` answers it.

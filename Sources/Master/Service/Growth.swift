@@ -113,7 +113,7 @@ extension MasterCore {
                 (waiter: CheckedContinuation<GrowthOutcome, Never>) in
                 let isWaiting = shared.withLock { shared in
                     let growth = shared.growths.first {
-                        $0.key.collection == collection && !$0.value.isOverdue
+                        $0.key.collection.isExactly(collection) && !$0.value.isOverdue
                     }
                     guard let layout = growth?.key else { return false }
                     shared.growths[layout]?.waiters.append(waiter)

@@ -118,7 +118,7 @@ extension MasterShared {
                 // a report may be older than what somebody who asks has just written
                 !wish.isAutomatic || copies.allSatisfy({ $0.fileCount > 0 }),
                 wish.volume == nil || wish.volume == entry.id,
-                wish.collection == nil || wish.collection == first.collection
+                wish.collection?.isExactly(first.collection) ?? true
             else { return false }
             guard wish.isAutomatic, let failure = vacuumFailures[entry.id] else { return true }
             return failure.retryAt <= now

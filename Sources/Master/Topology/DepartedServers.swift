@@ -87,7 +87,7 @@ struct DepartedServers: Sendable {
     mutating func condemn(_ collection: String) -> [String] {
         var urls: Set<String> = []
         for (id, server) in servers {
-            let volumes = server.volumes.filter { $0.value.info.collection == collection }
+            let volumes = server.volumes.filter { $0.value.info.collection.isExactly(collection) }
             if volumes.isEmpty { continue }
             urls.insert(server.url)
             condemned.append(
@@ -106,7 +106,7 @@ struct DepartedServers: Sendable {
         if here.isEmpty { return [] }
         return beat.lists.flatMap { list in
             list.filter { volume in
-                here.contains { $0.volumes[volume.id] == volume.collection }
+                here.contains { $0.volumes[volume.id]?.isExactly(volume.collection) == true }
             }.map(\.id)
         }
     }

@@ -29,7 +29,7 @@ struct LayoutKey: Sendable, Hashable {
         collection: String, replication: String, ttl: String, diskType: String,
         defaultReplication: ReplicaPlacement
     ) throws(ParameterError) {
-        guard VolumeName.isValid(collection: collection) else {
+        guard VolumeName.isCreatable(collection: collection) else {
             throw ParameterError(
                 description: "collection \"\(collection.prefix(255))\" cannot be part of a file "
                     + "name: use at most 200 bytes without / \\ and control characters, not "
@@ -46,6 +46,11 @@ struct LayoutKey: Sendable, Hashable {
         }
     }
 
+    static func == (left: Self, right: Self) -> Bool {
+        left.replication == right.replication && left.ttl == right.ttl
+            && left.diskType == right.diskType && left.collection.isExactly(right.collection)
+    }
+
     /// A disk type as it is compared: `hdd` and "" are the same, and so are `SSD` and `ssd`.
     static func canonical(_ diskType: String) -> String {
         diskType.isEmpty ? diskType : DiskTypeName.inner(diskType)
@@ -56,7 +61,9 @@ struct LayoutKey: Sendable, Hashable {
 
     /// Whether `self` is shown before `other`.
     func isBefore(_ other: LayoutKey) -> Bool {
-        if collection != other.collection { return collection < other.collection }
+        if !collection.isExactly(other.collection) {
+            return ExactName(collection) < ExactName(other.collection)
+        }
         if replication != other.replication { return replication.stored < other.replication.stored }
         if ttl != other.ttl {
             return (ttl.seconds, ttl.count) < (other.ttl.seconds, other.ttl.count)

@@ -260,7 +260,7 @@ struct ServerNode {
 
     /// A short message about a volume, with what is known of its size.
     private func merged(_ short: VolumeInfo) -> VolumeInfo {
-        guard var info = volumes[short.id]?.info, info.collection == short.collection else {
+        guard var info = volumes[short.id]?.info, info.collection.isExactly(short.collection) else {
             return short
         }
         info.replication = short.replication

@@ -56,7 +56,7 @@ struct HeldShards: Sendable {
     var entries: Int { places.count }
 
     /// The collections that they belong to.
-    var collections: Set<String> { Set(places.values.map(\.collection)) }
+    var collections: [String] { ExactName.distinct(places.values.map(\.collection)) }
 
     /// The collection of a volume.
     func collection(of id: VolumeID) -> String? {

@@ -46,10 +46,14 @@ extension Topology {
         guard let entry = volumes[id] else {
             // Whoever has a shard can read the volume.
             return shardServers(id)
-                .filter { collection.isEmpty || $0.shards.collection(of: id) == collection }
+                .filter {
+                    collection.isEmpty
+                        || $0.shards.collection(of: id)?.isExactly(collection) == true
+                }
                 .map(\.location)
         }
-        let isWanted = collection.isEmpty || layouts[entry.layout].key.collection == collection
+        let isWanted =
+            collection.isEmpty || layouts[entry.layout].key.collection.isExactly(collection)
         return isWanted ? places(entry) : []
     }
 
@@ -120,7 +124,9 @@ extension Topology {
 
     /// The volumes of a collection, ascending.
     func volumes(ofCollection name: String) -> [VolumeEntry] {
-        volumes.values.filter { layouts[$0.layout].key.collection == name }.sorted { $0.id < $1.id }
+        volumes.values.filter { layouts[$0.layout].key.collection.isExactly(name) }.sorted {
+            $0.id < $1.id
+        }
     }
 
     /// Checks that the parts agree; for tests.

@@ -77,7 +77,7 @@ extension Cluster {
         let wanted = Set(ids)
         return found.values.filter {
             (wanted.isEmpty || wanted.contains($0.id))
-                && (collection ?? $0.info.collection) == $0.info.collection
+                && collection?.isExactly($0.info.collection) ?? true
         }.map { volume in
             var volume = volume
             volume.copies.sort { $0.node.http < $1.node.http }

@@ -83,7 +83,7 @@ struct CompareCommand: Runnable {
 
     private func wanted(_ volumes: [VolumeName: UInt64]) -> [VolumeName: UInt64] {
         volumes.filter { volume, _ in
-            (collection ?? volume.collection) == volume.collection
+            collection?.isExactly(volume.collection) ?? true
                 && (volumeID ?? volume.id) == volume.id
         }
     }
