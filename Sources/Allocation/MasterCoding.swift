@@ -29,7 +29,7 @@ package enum MasterCodingError: Error, Sendable, Hashable, CustomStringConvertib
     }
 }
 
-/// The errors of a master's state and log entries; their layout is in `docs/format.md`.
+/// The errors of a master's state and log entries; their layout is in `docs/reference/format.md`.
 struct MasterFaults: ByteFaults {
     func truncated(at position: Int, wanted: Int, length: Int) -> MasterCodingError {
         .truncated(at: position, wanted: wanted, length: length)

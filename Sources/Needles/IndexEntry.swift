@@ -16,7 +16,7 @@ struct IndexEntry: Equatable {
     /// The 16 bytes of an index value as two words: offset ÷ 8 (5 bytes), flags (1), zeros (2);
     /// size (4), CRC-32C over the key and the first twelve bytes (4).
     ///
-    /// All big-endian (`docs/format.md`, index).
+    /// All big-endian (`docs/reference/format.md`, index).
     func words(for key: NeedleKey) -> (UInt64, UInt64) {
         let first = (offset >> 3) << 24 | (isDeleted ? 1 << 16 : 0)
         let crc = IndexEntry.checksum(key, first, size)

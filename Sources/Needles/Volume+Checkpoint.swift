@@ -37,7 +37,7 @@ extension Volume {
     /// Blocks.
     ///
     /// Order: data file synced, then entries and watermark in one transaction, then the recent
-    /// needles are forgotten (`docs/ARCHITECTURE.md`, write path).
+    /// needles are forgotten (`docs/design/storage.md`, write path).
     public func checkpoint() throws(NeedleError) {
         let result = maintenance.withLock { _ in
             Result { () throws(NeedleError) in try checkpointLocked() }

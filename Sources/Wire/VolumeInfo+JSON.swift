@@ -1,7 +1,7 @@
 public import Model
 
 extension JSONWriter {
-    /// Writes a volume as both servers' status pages show it; keys as in `docs/http.md`.
+    /// Writes a volume as both servers' status pages show it; keys as in `docs/reference/http.md`.
     public mutating func value(_ volume: VolumeInfo) {
         object {
             $0.field("Collection", volume.collection)
