@@ -1,5 +1,5 @@
 # Scrapes masters and volume servers that were started with -metricsPort=9327.
-# Put your own hosts in; a `weed server` belongs into both lists.
+# Replace the hosts with yours. List a `weed server` in one job only, or sums count it twice.
 global:
   scrape_interval: 15s
 rule_files: [alerts.yml]
