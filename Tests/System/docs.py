@@ -1,0 +1,245 @@
+#!/usr/bin/env python3
+"""Checks the documentation: links, generated pages, the quickstart and the README's cluster listings.
+
+The binary is WEED_BINARY. The commands use the default ports, so they run in a network namespace of
+their own. Where that is not permitted they run on loopback, and the ports must be free.
+"""
+
+import contextlib
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+import urllib.parse
+import urllib.request
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(ROOT / "tools/lib"))
+import private_network  # noqa: E402
+
+BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
+PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "tools/README.md"]
+PAGES += sorted((ROOT / "docs").rglob("*.md"))
+PORTS = [port + grpc for port in (8080, 8081, 8082, 8083, 9333, 9334, 9335) for grpc in (0, 10000)]
+TIMEOUT = 120
+ENVIRONMENT = {
+    name: value
+    for name, value in os.environ.items()
+    if not name.startswith("WEED_") and not name.lower().endswith("_proxy")
+}
+
+
+def without_code_blocks(page):
+    return re.sub(r"^ *```.*?^ *```", "", page.read_text(encoding="utf-8"), flags=re.M | re.S)
+
+
+def anchors(page):
+    """The anchors that GitHub gives the page's headings."""
+    found = []
+    for heading in re.findall(r"^#+ (.*)", without_code_blocks(page), re.M):
+        base = anchor = re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
+        repeats = 0
+        while anchor in found:
+            repeats += 1
+            anchor = f"{base}-{repeats}"
+        found.append(anchor)
+    return found
+
+
+def links(page):
+    """The page's local links, as (text of the link, file, anchor)."""
+    text = re.sub(r"`[^`\n]*`", "", without_code_blocks(page))
+    for link in re.findall(r"\]\(([^)\s]+)\)", text):
+        url = urllib.parse.urlsplit(link)
+        if not url.scheme:
+            yield link, (page.parent / url.path).resolve() if url.path else page, url.fragment
+
+
+class Links(unittest.TestCase):
+    def test_links_resolve(self):
+        broken = [
+            f"{page.relative_to(ROOT)}: {link}"
+            for page in PAGES
+            for link, target, anchor in links(page)
+            if not target.exists() or (anchor and anchor not in anchors(target))
+        ]
+        self.assertEqual(broken, [])
+
+    def test_readme_lists_every_page(self):
+        listed = {target for _, target, _ in links(PAGES[0])}
+        self.assertEqual([str(page.relative_to(ROOT)) for page in PAGES[1:] if page not in listed], [])
+
+    def test_pages_named_in_code_exist(self):
+        missing = []
+        for folder in ("Sources", "Tests", "deploy", "tools"):
+            for path in (path for path in (ROOT / folder).rglob("*") if path.is_file()):
+                for name in re.findall(r"\bdocs/[\w/-]+\.md", path.read_text("utf-8", "replace")):
+                    if not (ROOT / name).exists():
+                        missing.append(f"{path.relative_to(ROOT)}: {name}")
+        self.assertEqual(missing, [])
+
+
+class GeneratedPages(unittest.TestCase):
+    def check(self, tool):
+        result = subprocess.run(
+            [ROOT / "tools" / tool, "--check"],
+            env={**ENVIRONMENT, "WEED_BINARY": BINARY},
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        self.assertEqual(result.returncode, 0, "\n" + result.stdout + result.stderr)
+
+    def test_reference_is_current(self):
+        self.check("generate-docs")
+
+    def test_benchmarks_are_current(self):
+        self.check("bench-compare")
+
+
+class Shell:
+    """Runs commands in an empty directory with `weed` on the PATH, and kills what they leave running."""
+
+    def __init__(self, test):
+        scratch = tempfile.TemporaryDirectory()
+        test.addCleanup(scratch.cleanup)
+        test.addCleanup(self.kill)
+        self.directory = Path(scratch.name)
+        self.processes = []
+        (self.directory / "bin").mkdir()
+        (self.directory / "bin/weed").symlink_to(BINARY)
+
+    def start(self, script, log):
+        environment = {**ENVIRONMENT, "PATH": f"{self.directory}/bin:{os.environ['PATH']}"}
+        with open(self.directory / log, "ab") as output:
+            process = subprocess.Popen(
+                ["bash", "-c", script],
+                cwd=self.directory,
+                env=environment,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                start_new_session=True,
+            )
+        self.processes.append(process)
+        return process
+
+    def kill(self):
+        for process in self.processes:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
+        self.processes = []
+        eventually(lambda: not ports_in_use(), lambda: f"ports still in use: {ports_in_use()}")
+
+    def logs(self):
+        return "".join(
+            f"\n--- {log.name}\n{log.read_text('utf-8', 'replace')[-2000:]}"
+            for log in sorted(self.directory.glob("*.log"))
+        )
+
+
+def ports_in_use():
+    used = []
+    for port in PORTS:
+        with socket.socket() as probe:
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            try:
+                probe.bind(("127.0.0.1", port))
+            except OSError:
+                used.append(port)
+    return used
+
+
+def eventually(condition, describe):
+    deadline = time.monotonic() + TIMEOUT
+    while time.monotonic() < deadline:
+        with contextlib.suppress(OSError):
+            if result := condition():
+                return result
+        time.sleep(0.1)
+    raise AssertionError(describe())
+
+
+def request(url, body=None):
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    headers = {"Content-Type": "application/octet-stream"} if body else {}
+    with opener.open(urllib.request.Request(url, body, headers), timeout=10) as response:
+        return response.read()
+
+
+class Quickstart(unittest.TestCase):
+    def test_commands_succeed_and_print_what_is_shown(self):
+        """Output is compared where the page shows any; `...` there stands for any text."""
+        page = (ROOT / "docs/quickstart.md").read_text(encoding="utf-8")
+        session = "".join(re.findall(r"^```console\n(.*?)^```", page, re.M | re.S))
+        steps = re.findall(r"^\$ (.*)\n((?:(?!\$ ).*\n)*)", session, re.M)
+        self.assertGreater(len(steps), 10)
+        script = ["set -e -o pipefail"]
+        for number, (command, _) in enumerate(steps):
+            script += [f"echo {number} > step", f"exec > {number}.out", command]
+        shell = Shell(self)
+        try:
+            status = shell.start("\n".join(script), "shell.log").wait(TIMEOUT)
+        except subprocess.TimeoutExpired:
+            status = "timeout"
+        last = steps[int((shell.directory / "step").read_text())][0]
+        self.assertEqual(status, 0, f"$ {last}{shell.logs()}")
+        for number, (command, shown) in enumerate(steps):
+            if shown:
+                pattern = ".*".join(map(re.escape, shown.strip().split("...")))
+                output = (shell.directory / f"{number}.out").read_text().strip()
+                self.assertRegex(output, f"^{pattern}$", f"$ {command}")
+
+
+class ReadmeListings(unittest.TestCase):
+    def listing(self, number):
+        readme = (ROOT / "README.md").read_text(encoding="utf-8")
+        listings = re.findall(r"^    \$ weed master .*\n(?:    \$ .*\n)*", readme, re.M)
+        self.assertEqual(len(listings), 2)
+        return re.findall(r"\$ (.*)", listings[number])
+
+    def start(self, shell, commands):
+        for number, command in enumerate(commands):
+            shell.start(command, f"{number}.log")
+        eventually(self.is_one_cluster, lambda: "the masters formed no cluster of three" + shell.logs())
+
+    def is_one_cluster(self):
+        views = [json.loads(request(f"http://localhost:{port}/cluster/status")) for port in (9333, 9334, 9335)]
+        return (
+            len({view.get("TopologyId") for view in views}) == 1
+            and sum(view.get("IsLeader", False) for view in views) == 1
+            and all([member["Role"] for member in view.get("Members", [])] == ["voter"] * 3 for view in views)
+        )
+
+    def test_full_peer_list_and_restart_without_it(self):
+        shell, commands = Shell(self), self.listing(0)
+        self.start(shell, commands)
+        shell.kill()
+        self.start(shell, [re.sub(r" -peers=\S+", "", command) for command in commands])
+
+    def test_joining_one_by_one_with_volume_servers(self):
+        shell = Shell(self)
+        self.start(shell, self.listing(1))
+        # Two replicas need both volume servers.
+        assign = "http://localhost:9335/dir/assign?replication=001"
+        target = json.loads(eventually(lambda: request(assign), lambda: "no file id" + shell.logs()))
+        request(f"http://{target['url']}/{target['fid']}", b"hello")
+        for port in (8080, 8081):
+            self.assertEqual(request(f"http://localhost:{port}/{target['fid']}?proxied=true"), b"hello")
+
+
+if __name__ == "__main__":
+    if not private_network.enter():
+        if ports_in_use():
+            sys.exit(f"docs: cannot create a network namespace, and these ports are in use: {ports_in_use()}")
+        ENVIRONMENT["WEED_IP"] = "127.0.0.1"
+    unittest.main()
