@@ -38,13 +38,13 @@ ENVIRONMENT = {
 
 
 def without_code_blocks(page):
-    return re.sub(r"^ *```.*?^ *```", "", page.read_text(encoding="utf-8"), flags=re.M | re.S)
+    return re.sub(r"^ *```.*?^ *```", "", page.read_text(encoding="utf-8"), flags=re.MULTILINE | re.DOTALL)
 
 
 def anchors(page):
     """The anchors that GitHub gives the page's headings."""
     found = []
-    for heading in re.findall(r"^#+ (.*)", without_code_blocks(page), re.M):
+    for heading in re.findall(r"^#+ (.*)", without_code_blocks(page), re.MULTILINE):
         base = anchor = re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
         repeats = 0
         while anchor in found:
@@ -180,8 +180,8 @@ class Quickstart(unittest.TestCase):
     def test_commands_succeed_and_print_what_is_shown(self):
         """Output is compared where the page shows any; `...` there stands for any text."""
         page = (ROOT / "docs/quickstart.md").read_text(encoding="utf-8")
-        session = "".join(re.findall(r"^```console\n(.*?)^```", page, re.M | re.S))
-        steps = re.findall(r"^\$ (.*)\n((?:(?!\$ ).*\n)*)", session, re.M)
+        session = "".join(re.findall(r"^```console\n(.*?)^```", page, re.MULTILINE | re.DOTALL))
+        steps = re.findall(r"^\$ (.*)\n((?:(?!\$ ).*\n)*)", session, re.MULTILINE)
         self.assertGreater(len(steps), 10)
         script = ["set -e -o pipefail"]
         for number, (command, _) in enumerate(steps):
@@ -203,7 +203,7 @@ class Quickstart(unittest.TestCase):
 class ReadmeListings(unittest.TestCase):
     def listing(self, number):
         readme = (ROOT / "README.md").read_text(encoding="utf-8")
-        listings = re.findall(r"^    \$ weed master .*\n(?:    \$ .*\n)*", readme, re.M)
+        listings = re.findall(r"^    \$ weed master .*\n(?:    \$ .*\n)*", readme, re.MULTILINE)
         self.assertEqual(len(listings), 2)
         return re.findall(r"\$ (.*)", listings[number])
 

@@ -7,6 +7,7 @@ from html import escape
 WIDTH, LABELS, PLOT = 820, 350, 410
 TOP, ROW = 56, 26
 FASTER, SLOWER = "#2b6cb0", "#c05621"
+LEGEND = "Bars: ratio of medians. Lines: lowest to highest ratio of any two samples."
 
 
 @dataclass
@@ -28,12 +29,12 @@ def svg(title: str, bars: list[Bar]) -> str:
     def x(ratio: float) -> int:
         return LABELS + round(ratio / limit * PLOT)
 
+    size = f'width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}"'
     parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" '
-        f'viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="13" fill="#1a202c">',
+        f'<svg xmlns="http://www.w3.org/2000/svg" {size} font-family="sans-serif" font-size="13" fill="#1a202c">',
         f'<rect width="{WIDTH}" height="{height}" fill="#fff"/>',
         f'<text x="12" y="22" font-size="15" font-weight="bold">{escape(title)}</text>',
-        '<text x="12" y="41" fill="#4a5568">Bars: ratio of medians. Lines: lowest to highest ratio of any two samples.</text>',
+        f'<text x="12" y="41" fill="#4a5568">{LEGEND}</text>',
     ]
     for tick in range(0, limit + 1, math.ceil(limit / 10)):
         parts.append(f'<path d="M{x(tick)} {TOP}V{bottom}" stroke="#e2e8f0"/>')
@@ -41,9 +42,10 @@ def svg(title: str, bars: list[Bar]) -> str:
     for number, bar in enumerate(bars):
         y = TOP + ROW * number + ROW // 2
         colour = FASTER if bar.ratio >= 1 else SLOWER
+        length = x(bar.ratio) - LABELS
         parts += [
             f'<text x="{LABELS - 10}" y="{y + 4}" text-anchor="end">{escape(bar.title)}</text>',
-            f'<rect x="{LABELS}" y="{y - 8}" width="{x(bar.ratio) - LABELS}" height="16" fill="{colour}" opacity="0.75"/>',
+            f'<rect x="{LABELS}" y="{y - 8}" width="{length}" height="16" fill="{colour}" opacity="0.75"/>',
             f'<path d="M{x(bar.low)} {y}H{x(bar.high)}" stroke="#1a202c"/>',
             f'<text x="{WIDTH - 12}" y="{y + 4}" text-anchor="end">{bar.ratio:.1f}×</text>',
         ]

@@ -75,7 +75,7 @@ def machine(directory):
 
 def record(rows, servers, options, base):
     """One run as it is stored. `servers` are weed, weed with -sync=none, and SeaweedFS."""
-    ours, unsynced, theirs = servers
+    ours, _, theirs = servers
     return {
         "rounds": options.rounds, "seconds": options.seconds, "files": options.files,
         "separate": options.separate, "machine": machine(base),
