@@ -15,6 +15,23 @@ public enum SystemThread {
 
     /// Starts a thread named `name`, cut to 15 bytes, that takes no signals of the process.
     public static func start(name: String, _ body: @escaping @Sendable () -> Void) -> Handle {
+        let (thread, result) = create(name: name, body)
+        precondition(result == 0, "no thread could be started: errno \(result)")
+        return Handle(thread: thread)
+    }
+
+    /// Starts a thread that nobody waits for; false if the system has none to spare.
+    package static func detachIfPossible(
+        name: String, _ body: @escaping @Sendable () -> Void
+    ) -> Bool {
+        let (thread, result) = create(name: name, body)
+        if result == 0 { pthread_detach(thread) }
+        return result == 0
+    }
+
+    private static func create(
+        name: String, _ body: @escaping @Sendable () -> Void
+    ) -> (thread: pthread_t, result: CInt) {
         final class Start {
             let name: String
             let body: @Sendable () -> Void
@@ -35,8 +52,8 @@ public enum SystemThread {
                 start.body()
                 return nil
             }, argument)
-        precondition(result == 0, "no thread could be started: errno \(result)")
-        return Handle(thread: thread)
+        if result != 0 { unsafe Unmanaged<Start>.fromOpaque(argument).release() }
+        return (thread, result)
     }
 
     /// Starts a thread that nobody waits for.

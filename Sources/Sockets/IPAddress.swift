@@ -58,6 +58,14 @@ public struct IPNetwork: Sendable, Hashable {
         self.bits = 128 - length + bits
     }
 
+    /// Whether this is a loopback network with 127.0.0.1 and the address is `::1`.
+    ///
+    /// Both are `localhost`, and a client of that name does not choose which one it comes from.
+    func isLocalhost(as address: IPAddress) -> Bool {
+        address.isLoopback && !address.isIPv4 && first.isLoopback
+            && contains(IPAddress(high: 0, low: 0xffff_7f00_0001))
+    }
+
     /// Whether an address lies inside; no IPv4 address lies in a network of IPv6.
     public func contains(_ address: IPAddress) -> Bool {
         let high = ~(UInt64.max >> min(bits, 64))

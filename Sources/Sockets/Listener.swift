@@ -1,6 +1,5 @@
 internal import CPosix
 internal import Glibc
-internal import Platform
 internal import Synchronization
 
 /// A port that connections come in by.
@@ -11,18 +10,18 @@ internal import Synchronization
 public final class Listener: Sendable {
     /// The port bound.
     public let port: Int
-    private let state: LoopConfined<Accepting>
-    private let loop: Loop
+    private let state: LoopConfined<[Accepting]>
+    private let loops: Loops
 
-    private init(port: Int, loop: Loop, accepting: Accepting) {
+    private init(port: Int, loops: Loops, accepting: [Accepting]) {
         self.port = port
-        self.loop = loop
+        self.loops = loops
         state = LoopConfined(accepting)
     }
 
     /// Binds `host:port` (port 0 picks a free one) and accepts until ``close()``.
     ///
-    /// A host that is no number is looked up, and its first address bound; `::` takes IPv4 connections, too.
+    /// Of a name, every address that this machine has is bound; `::` takes IPv4 connections, too.
     /// `accept` is called on the connection's loop and sets its `events`. `refused` is told, at most once a
     /// second, why connections could not be taken in: out of descriptors, mostly.
     public static func start(
@@ -30,43 +29,22 @@ public final class Listener: Sendable {
         refused: @escaping @Sendable (SocketError) -> Void = { _ in },
         accept: @escaping @Sendable (Connection) -> Void
     ) async throws(SocketError) -> Listener {
-        let found = try? await Names.pool.run {
-            Names.socketAddresses(of: host, port: port, isPassive: true).first
+        // All ports of a process get the same addresses, and only the first waits for a lookup.
+        var hosts = Resolver.shared.known(host)
+        if hosts.isEmpty { hosts = try await Resolver.shared.addresses(of: host).get() }
+        let sockets = try ListeningSockets.open(hosts, port: port).map(\.descriptor)
+        let accepting = sockets.map {
+            Accepting(
+                descriptor: $0, pacing: Pacing.stop(on: $0), loops: loops, refused: refused,
+                accept: accept)
         }
-        guard let address = found ?? nil else { throw .noSuchHost }
-        let descriptor = try bind(address)
-        let loop = loops.all[0]
-        let accepting = Accepting(
-            descriptor: descriptor, pacing: Pacing.stop(on: descriptor), loops: loops,
-            refused: refused, accept: accept)
         let listener = Listener(
-            port: Int(PeerName(localOf: descriptor).port), loop: loop, accepting: accepting)
-        loop.execute { [state = listener.state] in state.value.begin(on: loop) }
+            port: Int(PeerName(localOf: sockets[0]).port), loops: loops, accepting: accepting)
+        let loop = loops.all[0]
+        loop.execute { [state = listener.state] in
+            for socket in state.value { socket.begin(on: loop) }
+        }
         return listener
-    }
-
-    /// Connections that the system keeps until they are accepted.
-    private static let backlog: CInt = 4096
-
-    private static func bind(_ address: SocketAddress) throws(SocketError) -> CInt {
-        let descriptor = socket(
-            address.family,
-            CInt(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue), 0)
-        guard descriptor >= 0 else { throw SocketError(code: errno) }
-        var (on, off) = (CInt(1), CInt(0))
-        let size = socklen_t(MemoryLayout<CInt>.size)
-        _ = unsafe setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, size)
-        if address.family == AF_INET6 {
-            _ = unsafe setsockopt(descriptor, CInt(IPPROTO_IPV6), IPV6_V6ONLY, &off, size)
-        }
-        guard unsafe address.withAddress({ unsafe Glibc.bind(descriptor, $0, $1) }) == 0,
-            listen(descriptor, backlog) == 0
-        else {
-            let code = errno
-            Glibc.close(descriptor)
-            throw SocketError(code: code)
-        }
-        return descriptor
     }
 
     /// Stops listening.
@@ -75,11 +53,11 @@ public final class Listener: Sendable {
     /// requests.
     public func close() async {
         await withCheckedContinuation { continuation in
-            loop.execute { [state] in
-                state.value.end()
+            loops.all[0].execute { [state, loops] in
+                for socket in state.value { socket.end() }
                 // each loop has been given its last connections before this
-                let last = LastOnes(count: state.value.loops.all.count) { continuation.resume() }
-                for loop in state.value.loops.all { loop.execute { last.leave() } }
+                let last = LastOnes(count: loops.all.count) { continuation.resume() }
+                for loop in loops.all { loop.execute { last.leave() } }
             }
         }
     }
@@ -109,7 +87,7 @@ private final class LastOnes: Sendable {
 
 /// Takes connections in, on the listener's loop.
 private final class Accepting {
-    let loops: Loops
+    private let loops: Loops
     private let descriptor: CInt
     private let pacing: Pacing?
     private let refused: @Sendable (SocketError) -> Void

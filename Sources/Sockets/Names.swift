@@ -1,21 +1,27 @@
 internal import Glibc
-internal import Platform
 
-/// Hosts and the addresses that sockets reach them by.
+/// The system's functions for host names and numeric addresses.
 enum Names {
-    /// Threads that wait for name servers: few, as few names are asked for at a time.
-    static let pool = WorkerPool(name: "names", count: 4)
+    /// Asks the system for the numeric addresses of a host; blocks.
+    static func lookUp(_ host: String) -> Resolver.Answer {
+        query(host, port: 0, flags: 0).map { found in
+            var seen: Set<String> = []
+            return found.map(\.host).filter { seen.insert($0).inserted }
+        }
+    }
 
-    /// Addresses to connect or bind to.
-    static func socketAddresses(
-        of host: String, port: Int, isPassive: Bool = false, isNumber: Bool = false
-    ) -> [SocketAddress] {
+    /// Whether a host is an address and needs no lookup.
+    static func isNumeric(_ host: String) -> Bool { SocketAddress(host, port: 0) != nil }
+
+    fileprivate static func query(
+        _ host: String, port: Int, flags: CInt
+    ) -> Result<[SocketAddress], SocketError> {
         var hints = unsafe addrinfo()
         unsafe hints.ai_socktype = CInt(SOCK_STREAM.rawValue)
-        unsafe hints.ai_flags =
-            AI_NUMERICSERV | (isPassive ? AI_PASSIVE : 0) | (isNumber ? AI_NUMERICHOST : 0)
+        unsafe hints.ai_flags = AI_NUMERICSERV | flags
         var list: UnsafeMutablePointer<addrinfo>?
-        guard unsafe getaddrinfo(host, String(port), &hints, &list) == 0 else { return [] }
+        let code = unsafe getaddrinfo(host, String(port), &hints, &list)
+        guard code == 0 else { return .failure(SocketError(lookup: code)) }
         defer { unsafe freeaddrinfo(list) }
         var found: [SocketAddress] = []
         var next = unsafe list
@@ -25,7 +31,7 @@ enum Names {
             }
             unsafe next = entry.pointee.ai_next
         }
-        return found
+        return .success(found)
     }
 }
 
@@ -41,7 +47,24 @@ struct SocketAddress: Sendable {
         }
     }
 
+    /// Reads a numeric host; `nil` for a name.
+    init?(_ host: String, port: Int) {
+        guard let found = try? Names.query(host, port: port, flags: AI_NUMERICHOST).get().first
+        else { return nil }
+        self = found
+    }
+
     var family: CInt { CInt(storage.ss_family) }
+
+    var address: IPAddress { PeerName(storage).address }
+
+    /// The numeric host, with its interface if it is link-local.
+    var host: String {
+        var text = [CChar](repeating: 0, count: 128)
+        let size = socklen_t(text.count)
+        _ = unsafe withAddress { unsafe getnameinfo($0, $1, &text, size, nil, 0, NI_NUMERICHOST) }
+        return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
+    }
 
     /// Lends the address to a call.
     func withAddress(_ call: (UnsafePointer<sockaddr>, socklen_t) -> CInt) -> CInt {

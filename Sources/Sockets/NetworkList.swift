@@ -15,7 +15,7 @@ public final class NetworkList: Sendable {
         networks.withLock { networks in
             guard !networks.isEmpty else { return nil }
             guard let address = IPAddress(text) else { return false }
-            return networks.contains { $0.contains(address) }
+            return networks.contains { $0.contains(address) || $0.isLocalhost(as: address) }
         }
     }
 

@@ -2,22 +2,36 @@ internal import Glibc
 
 /// Why a socket could not be opened, or ended.
 public struct SocketError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// The `errno` value; 0 for a host that nobody knows.
+    /// The `errno` value; 0 for an unknown host, a negative `EAI_` value for another failed lookup.
     public let code: CInt
 
     /// A failure with an `errno` value.
     public init(code: CInt) { self.code = code }
 
+    /// A failure of `getaddrinfo`.
+    init(lookup code: CInt) {
+        // EAI_NODATA, a GNU extension: the name exists and has no address.
+        let noData: CInt = -5
+        self.code = code == EAI_NONAME || code == noData ? 0 : code
+    }
+
     /// No name server knows the host.
     public static let noSuchHost = SocketError(code: 0)
+    /// No name server answered; a later lookup may succeed.
+    public static let lookupFailed = SocketError(code: EAI_AGAIN)
     /// Nothing came in the time given.
     public static let timedOut = SocketError(code: ETIMEDOUT)
 
     /// Whether time ran out.
     public var isTimeout: Bool { code == ETIMEDOUT }
 
+    /// Whether a name could not be resolved.
+    public var isLookupFailure: Bool { code <= 0 }
+
     /// The reason as the system words it, `Connection refused`.
     public var description: String {
-        code == 0 ? "no such host" : unsafe String(cString: strerror(code))
+        if code == 0 { return "no such host" }
+        if code < 0 { return unsafe String(cString: gai_strerror(code)) }
+        return unsafe String(cString: strerror(code))
     }
 }

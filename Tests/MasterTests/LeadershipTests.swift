@@ -186,18 +186,17 @@ import Wire
         let cluster = MemoryCluster()
         cluster.has([1: "127.0.0.1:9333", 2: "two:9333", 3: "10.0.0.3:9333"])
         let asked = Mutex(0)
-        let lane = WorkerPool(name: "names", count: 1)
-        defer { lane.shutdown() }
+        let resolver = Resolver { _ in
+            let count = asked.withLock { asked in
+                asked += 1
+                return asked
+            }
+            return count == 1 ? .failure(.noSuchHost) : .success(["10.0.0.2", "fd00::2"])
+        }
         let core = MasterCore(
             configuration: MasterConfiguration(directory: "/nowhere"),
-            consensus: MemoryConsensus(cluster, 1), lane: lane,
-            lookUp: { _ in
-                let count = asked.withLock { asked in
-                    asked += 1
-                    return asked
-                }
-                return count == 1 ? [] : Set(["10.0.0.2", "fd00::2"].compactMap { IPAddress($0) })
-            }, logger: silent)
+            consensus: MemoryConsensus(cluster, 1), hostTable: HostTable(resolver: resolver),
+            logger: silent)
         core.start()
         await settled { asked.withLock { $0 } == 1 }
         #expect(core.isMemberHost("10.0.0.3"))

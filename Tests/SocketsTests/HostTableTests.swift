@@ -3,15 +3,10 @@ import Synchronization
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct HostTableTests {
-    private static func addresses(_ texts: String...) -> Set<IPAddress> {
-        Set(texts.compactMap { IPAddress($0) })
-    }
-
     @Test("Every address of a name counts, however it is written")
     func addresses() async {
-        let table = HostTable {
-            $0 == "m" ? Self.addresses("10.0.0.1", "10.0.0.2", "fd00::1") : []
-        }
+        let table = HostTable(
+            resolver: Resolver { .success($0 == "m" ? ["10.0.0.1", "10.0.0.2", "fd00::1"] : []) })
         for address in ["10.0.0.1", "10.0.0.2", "::ffff:10.0.0.2", "fd00::1", "fd00::1%eth0"] {
             #expect(await table.contains(address, in: ["other", "m"]), "\(address)")
         }
@@ -32,10 +27,11 @@ import Testing
 
     @Test("A host that moved is found again; one that cannot be looked up stays where it was")
     func moves() async {
-        let place = Mutex(Self.addresses("10.0.0.1"))
-        let table = HostTable(pause: .zero) { _ in place.withLock { $0 } }
+        let place = Mutex(["10.0.0.1"])
+        let table = HostTable(
+            resolver: Resolver(reuse: .zero) { _ in .success(place.withLock { $0 }) })
         #expect(await table.contains("10.0.0.1", in: ["m"]))
-        place.withLock { $0 = Self.addresses("10.0.0.2") }
+        place.withLock { $0 = ["10.0.0.2"] }
         #expect(await table.contains("10.0.0.2", in: ["m"]))
         #expect(await !table.contains("10.0.0.1", in: ["m"]))
         place.withLock { $0 = [] }
@@ -46,10 +42,11 @@ import Testing
     @Test("Refusals in a row do not look again")
     func pause() async {
         let looks = Atomic(0)
-        let table = HostTable(pause: .seconds(600)) { _ in
+        let resolver = Resolver(reuse: .seconds(600)) { _ in
             looks.add(1, ordering: .relaxed)
-            return Self.addresses("10.0.0.1")
+            return .success(["10.0.0.1"])
         }
+        let table = HostTable(resolver: resolver)
         for _ in 0..<10 { #expect(await !table.contains("10.0.0.9", in: ["m"])) }
         #expect(await table.contains("10.0.0.1", in: ["m"]))
         #expect(looks.load(ordering: .relaxed) == 1)

@@ -94,8 +94,7 @@ import Testing
     /// `localhost` is ::1 and 127.0.0.1 on most machines; a server listens on one of them.
     @Test(arguments: ["127.0.0.1", "::1"])
     func aNameWithTwoAddressesFindsAServerOnEither(host: String) async throws {
-        let known = Names.socketAddresses(of: "localhost", port: 0)
-        guard known.contains(where: { PeerName($0.storage).text == host }) else { return }
+        guard try Names.lookUp("localhost").get().contains(host) else { return }
         let loops = Loops.shared
         let listener = try await Listener.start(host: host, port: 0, on: loops) { _ = Echo($0) }
         #expect(await Self.roundTrip("localhost", listener.port, loops: loops, count: 5).count == 5)
@@ -129,7 +128,7 @@ import Testing
         let refused = await dial("127.0.0.1", port, loops: .shared) { $0.close() }
         #expect(refused?.description == "Connection refused")
         let unknown = await dial("no-such-host.invalid", port, loops: .shared) { $0.close() }
-        #expect(unknown?.description == "no such host")
+        #expect(unknown?.isLookupFailure == true)
     }
 
     /// Connections that the system has made and nobody has accepted are served at a stop.

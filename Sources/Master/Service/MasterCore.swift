@@ -86,10 +86,10 @@ final class MasterCore: Sendable {
     let vacuumNews = Broadcast()
     /// Tells that a move was asked for, or has ended.
     let moveNews = Broadcast()
-    /// Where names of hosts are resolved, which blocks.
+    /// Where files are read, which blocks.
     let lane: WorkerPool?
-    /// Gives the addresses of a name.
-    let lookUp: @Sendable (String) -> Set<IPAddress>
+    /// Knows the addresses of other masters.
+    let hostTable: HostTable
     /// Whether it was said that others look for another gRPC port.
     let hasWarnedOfPort = Atomic(false)
 
@@ -97,7 +97,7 @@ final class MasterCore: Sendable {
     init(
         configuration: MasterConfiguration, consensus: any Consensus, hints: ServerHints? = nil,
         lane: WorkerPool? = nil,
-        lookUp: @escaping @Sendable (String) -> Set<IPAddress> = { HostTable.addresses(of: $0) },
+        hostTable: HostTable = HostTable(),
         events: EventLog = EventLog(), logger: Logger
     ) {
         self.configuration = configuration
@@ -108,7 +108,7 @@ final class MasterCore: Sendable {
             !configuration.hasVolumeServer && OriginalState.isThere(in: configuration.directory)
         self.hints = hints
         self.lane = lane
-        self.lookUp = lookUp
+        self.hostTable = hostTable
         let topology = Topology(
             volumeSizeLimit: configuration.volumeSizeLimit, acceptedVolumeID: 0)
         var system = SystemRandomNumberGenerator()

@@ -22,18 +22,14 @@ struct MastersView: Sendable {
     var shownLeader: PeerAddress?
     /// Whether ``leader`` is this master.
     var isOwn = false
-    /// Numeric addresses of the other members, and of the masters this one was told of.
-    var hosts: Set<IPAddress> = []
+    /// Hosts of the other members, and of the masters this one was told of.
+    var hosts: Set<String> = []
     /// When a leader last gave up for another one.
     var handoverAt: ContinuousClock.Instant?
     /// When this master started, as long as it has not heard of a leader.
     var startedAt: ContinuousClock.Instant?
     /// Since when no leader is known.
     var leaderlessSince: ContinuousClock.Instant?
-    /// The names ``hosts`` were found for.
-    var resolved: Set<String> = []
-    /// When somebody unknown last had them looked up anew.
-    var resolvedAt: ContinuousClock.Instant?
 }
 
 extension MasterShared {
@@ -217,12 +213,10 @@ extension MasterCore {
             } else if view.leaderlessSince == nil {
                 view.leaderlessSince = .now
             }
-            guard view.resolved != wanted else { return false }
-            view.resolved = wanted
-            view.hosts = Set(wanted.compactMap { IPAddress($0) })
-            return view.hosts.count < wanted.count
+            defer { view.hosts = wanted }
+            return view.hosts != wanted
         }
-        if isNew { resolve(wanted) }
+        if isNew { hostTable.prepare(wanted) }
         let expected = configuration.master(own.http)?.grpcPort ?? own.grpcPort
         if !others.isEmpty, own.grpcPort != expected,
             !hasWarnedOfPort.exchange(true, ordering: .relaxed)

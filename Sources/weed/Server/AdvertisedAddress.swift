@@ -35,6 +35,12 @@ struct AdvertisedAddress: Sendable, Equatable {
             reason: "guessed from interface \(found.interface); -ip=<host> chooses another")
     }
 
+    /// A host without the brackets that an IPv6 address may be written in.
+    static func bare(_ host: String) -> String {
+        guard host.hasPrefix("["), host.hasSuffix("]"), host.contains(":") else { return host }
+        return String(host.dropFirst().dropLast())
+    }
+
     /// Whether a text can be a host name or an address; what looks like an address has to be one.
     private static func isHost(_ text: String) -> Bool {
         guard !text.isEmpty, text.utf8.count <= 253,

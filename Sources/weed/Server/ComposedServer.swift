@@ -21,7 +21,7 @@ enum ComposedServer {
                 var facts = facts
                 facts.cluster = master.service.report
                 facts.masterHost = master.service.advertisedHost
-                return StartReport(facts, took: $0).lines
+                return StartReport(facts, took: $0, listening: context.listening).lines
             }, replaceWhiteList: { master.service.replaceWhiteList(with: $0) },
             stops: [{ await master.stop() }])
     }
@@ -62,7 +62,7 @@ enum ComposedServer {
                 var facts = facts
                 facts.cluster = master.service.report
                 facts.masterHost = master.service.advertisedHost
-                return StartReport(facts, took: $0).lines
+                return StartReport(facts, took: $0, listening: context.listening).lines
             },
             replaceWhiteList: {
                 try volume.service.replaceWhiteList(with: $0)
@@ -80,7 +80,7 @@ extension ComposedServer {
         let volume = try await VolumePart.start(settings, process, context, prefix: "")
         let facts = volume.facts(process)
         return ServerProcess.Running(
-            report: { StartReport(facts, took: $0).lines },
+            report: { StartReport(facts, took: $0, listening: context.listening).lines },
             replaceWhiteList: { try volume.service.replaceWhiteList(with: $0) },
             loadNewVolumes: { try await volume.service.loadNewVolumes() },
             stops: [{ await volume.stop() }])

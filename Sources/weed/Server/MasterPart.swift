@@ -25,6 +25,7 @@ struct MasterPart: Sendable {
     ) async throws(CommandFailure) -> MasterPart {
         var configuration = MasterConfiguration(settings, process)
         configuration.hasVolumeServer = hasVolumeServer
+        dialFromListedAddress(settings, process)
         let loops = Loops(count: max(1, process.threads / 2))
         do {
             let service = try await MasterService.start(
@@ -53,6 +54,17 @@ struct MasterPart: Sendable {
             await loops.shutdown()
             throw StartFailure.make(error, bind: process.bind, port: settings.ports.http, flag)
         }
+    }
+
+    /// Without `-ip`, other masters know this one by its entry in `-peers`.
+    private static func dialFromListedAddress(
+        _ settings: MasterSettings, _ process: ProcessSettings
+    ) {
+        guard !process.isAddressGiven, HostPort.isUnspecified(process.bind) else { return }
+        let own = settings.peers.addresses.compactMap { HostPort($0) }.first {
+            $0.port == settings.ports.http && OwnAddresses.contains($0.host)
+        }
+        if let own { SourceAddress.use(own.host) }
     }
 
     /// The ports it listens on.

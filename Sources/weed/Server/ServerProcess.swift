@@ -14,6 +14,8 @@ struct ServerProcess: Sendable {
         let loops: Loops
         /// Where to log.
         let logger: Logger
+        /// The addresses that are listened on.
+        let listening: ListenAddress
         /// Takes what has metrics.
         let metrics: MetricsSources
         /// Stops the process gracefully, because it must not go on; of several reasons the first counts.
@@ -69,11 +71,18 @@ struct ServerProcess: Sendable {
     }
 
     private func run(_ signals: StopSignals) async throws {
+        let listening = try await ListenAddress.wait(for: settings.bind, logger: logger)
+        if settings.metrics.port > 0, settings.metrics.host != settings.bind {
+            _ = try await ListenAddress.wait(for: settings.metrics.host, logger: logger)
+        }
+        listening.adopt(settings, logger: logger)
         let loops = Loops(count: settings.threads)
         let reason = Mutex<CommandFailure?>(nil)
         let (stopped, stopping) = AsyncStream.makeStream(of: Void.self)
         let sources = MetricsSources()
-        let context = Context(loops: loops, logger: logger, metrics: sources) { failure in
+        let context = Context(loops: loops, logger: logger, listening: listening, metrics: sources)
+        {
+            failure in
             reason.withLock { if $0 == nil { $0 = failure } }
             stopping.finish()
         }

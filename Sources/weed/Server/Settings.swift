@@ -24,14 +24,17 @@ struct ProcessSettings: Sendable {
 
     /// Checks the flags; the errors say which one and what it takes.
     init(_ flags: ProcessFlags, idleTimeout: Int) throws {
-        address = try AdvertisedAddress.choose(flag: flags.ip, bind: flags.bind)
+        let ip = flags.ip.map(AdvertisedAddress.bare)
+        let listen = flags.bind.map(AdvertisedAddress.bare)
+        address = try AdvertisedAddress.choose(flag: ip, bind: listen)
         isAddressGiven = flags.ip != nil
         // A guessed address is not all that this machine has: others say localhost.
-        bind = flags.bind ?? flags.ip ?? (address.host.contains(":") ? "::" : "0.0.0.0")
+        bind = listen ?? ip ?? (address.host.contains(":") ? "::" : "0.0.0.0")
         whiteList = try ProcessSettings.whiteList(flags)
         isInsecure = flags.isInsecure
         metrics = MetricsPort(
-            host: flags.metricsIP ?? bind, port: try Checked.port(flags.metricsPort, "metricsPort"))
+            host: flags.metricsIP.map(AdvertisedAddress.bare) ?? bind,
+            port: try Checked.port(flags.metricsPort, "metricsPort"))
         idleSeconds = try Checked.seconds(idleTimeout, "idleTimeout", 1...86_400)
         threads = flags.threads ?? Checked.processors
         guard (1...Checked.threadLimit).contains(threads) else {

@@ -7,9 +7,14 @@ internal import Volume
 
 /// Why a server did not start.
 enum StartFailure {
+    /// Whether a failure to listen may pass by itself, so that a service manager should start again.
+    static func isTemporary(_ error: SocketError) -> Bool {
+        error.isLookupFailure || error.code == EADDRNOTAVAIL
+    }
+
     /// One line that says what to do about it.
     static func make(
-        _ error: any Error, bind: String, port: Int, _ flag: String
+        _ error: any Error, bind: String, port: Int?, _ flag: String
     ) -> CommandFailure {
         switch error {
         case let error as CommandFailure: return error
@@ -23,14 +28,16 @@ enum StartFailure {
                     + "another with -\(flag).grpc")
         case let error as VolumeServiceError: return .state(error.description)
         case let error as SocketError:
-            let reason = unsafe String(cString: strerror(error.code))
             let hint =
                 switch error.code {
                 case EADDRINUSE: "stop what uses it, or choose another with -\(flag)"
                 case EACCES: "ports below 1024 need root; choose another with -\(flag)"
+                case ...0: "check the name in -ip or -ip.bind, and this machine's name servers"
                 default: "-ip.bind must be an address of this machine"
                 }
-            return .state("cannot listen on \(bind):\(port): \(reason); \(hint)")
+            let place = port.map { "\(bind):\($0)" } ?? bind
+            let text = "cannot listen on \(place): \(error); \(hint)"
+            return isTemporary(error) ? CommandFailure(text) : .state(text)
         default: return CommandFailure("\(error)")
         }
     }

@@ -37,8 +37,8 @@ struct StartReport {
     /// The lines, without line ends.
     private(set) var lines: [String] = []
 
-    /// The report of a start that took `took`.
-    init(_ facts: StartFacts, took: Duration) {
+    /// The report of a start that took `took`, and listens on `listening`.
+    init(_ facts: StartFacts, took: Duration, listening: ListenAddress? = nil) {
         let host = StartReport.bracketed(facts.process.address.host)
         lines.append(
             "weed \(Version.text) (\(Version.platform)): ready after \(StartReport.seconds(took))")
@@ -53,7 +53,7 @@ struct StartReport {
                 facts.volume == nil ? "address" : "",
                 "\(masterHost): as the master's directory says; -ip=<host> chooses another")
         }
-        add("listening on", facts.process.bind)
+        add("listening on", listening?.text ?? facts.process.bind)
         if facts.master == nil, let volume = facts.volume {
             add("masters", volume.settings.masters.addresses.joined(separator: ", "))
         }

@@ -1,0 +1,139 @@
+internal import Platform
+internal import Synchronization
+
+/// Looks up host names and remembers their addresses.
+///
+/// - Each name that is being looked up has its own thread, so a slow name delays no other.
+/// - Callers that ask for the same name share one lookup.
+/// - A failed lookup never replaces the last good addresses; only a successful one does.
+public final class Resolver: Sendable {
+    /// The numeric addresses of a host in the system's order, or why there are none.
+    public typealias Answer = Result<[String], SocketError>
+
+    /// The resolver that all connections of this process use.
+    public static let shared = Resolver()
+
+    /// Names that are remembered; the one used longest ago is dropped first.
+    static let nameLimit = 4096
+    /// Lookups that run at once; a further name fails temporarily.
+    static let lookupLimit = 128
+    /// Callers that wait for one lookup; further ones get the last good addresses at once.
+    static let waiterLimit = 4096
+    /// Addresses that are kept for one name.
+    static let addressLimit = 32
+    /// How long a connection waits for a lookup before it uses the last good addresses.
+    static let grace = Duration.milliseconds(50)
+
+    private struct Entry {
+        var addresses: [String] = []
+        var failure = SocketError.lookupFailed
+        var usedAt: ContinuousClock.Instant
+        /// When the running lookup began; `nil` while none runs.
+        var startedAt: ContinuousClock.Instant?
+        var finishedAt: ContinuousClock.Instant?
+        var wasSlow = false
+        var waiters: [@Sendable (Answer) -> Void] = []
+
+        var answer: Answer { addresses.isEmpty ? .failure(failure) : .success(addresses) }
+    }
+
+    private struct State {
+        var entries: [String: Entry] = [:]
+        var running = 0
+
+        mutating func makeRoom() {
+            guard entries.count >= Resolver.nameLimit else { return }
+            let idle = entries.lazy.filter { $0.value.startedAt == nil }
+            if let oldest = idle.min(by: { $0.value.usedAt < $1.value.usedAt })?.key {
+                entries[oldest] = nil
+            }
+        }
+    }
+
+    private let reuse: Duration
+    private let query: @Sendable (String) -> Answer
+    private let state = Mutex(State())
+
+    /// A resolver that asks the system.
+    public convenience init() { self.init { Names.lookUp($0) } }
+
+    /// A resolver that asks `query`, which may block, and reuses each outcome for `reuse`.
+    public init(reuse: Duration = .seconds(1), query: @escaping @Sendable (String) -> Answer) {
+        self.reuse = reuse
+        self.query = query
+    }
+
+    /// The last good addresses of a host, without a lookup; a numeric host is its own address.
+    public func known(_ host: String) -> [String] {
+        if Names.isNumeric(host) { return [host] }
+        return state.withLock { $0.entries[host]?.addresses ?? [] }
+    }
+
+    /// Whether the running lookup of a name, or the one before it, took longer than ``grace``.
+    func isSlow(_ host: String) -> Bool {
+        state.withLock { state in
+            guard let entry = state.entries[host] else { return false }
+            return entry.wasSlow || entry.startedAt.map { .now - $0 > Resolver.grace } == true
+        }
+    }
+
+    /// The current addresses of a host, or the last good ones if the lookup fails.
+    public func addresses(of host: String) async -> Answer {
+        await withCheckedContinuation { waiting in lookUp(host) { waiting.resume(returning: $0) } }
+    }
+
+    /// Starts a lookup unless one is running or has just finished.
+    ///
+    /// `then` is called once, on any thread and possibly before this returns, with what
+    /// ``addresses(of:)`` gives. It must not block.
+    public func lookUp(_ host: String, then: (@Sendable (Answer) -> Void)? = nil) {
+        guard !Names.isNumeric(host) else {
+            then?(.success([host]))
+            return
+        }
+        let now = ContinuousClock.now
+        let (ready, starts) = state.withLock { state -> (Answer?, Bool) in
+            if state.entries[host] == nil { state.makeRoom() }
+            var entry = state.entries.removeValue(forKey: host) ?? Entry(usedAt: now)
+            defer { state.entries[host] = entry }
+            entry.usedAt = now
+            let starts = entry.startedAt == nil
+            if starts {
+                let isRecent = entry.finishedAt.map { now - $0 < reuse } ?? false
+                if isRecent || state.running >= Resolver.lookupLimit {
+                    return (entry.answer, false)
+                }
+                entry.startedAt = now
+                state.running += 1
+            }
+            guard entry.waiters.count < Resolver.waiterLimit else { return (entry.answer, false) }
+            if let then { entry.waiters.append(then) }
+            return (nil, starts)
+        }
+        if let ready { then?(ready) }
+        guard starts else { return }
+        let isStarted = SystemThread.detachIfPossible(name: "resolver") { [self] in
+            finish(host, with: query(host))
+        }
+        if !isStarted { finish(host, with: .failure(.lookupFailed)) }
+    }
+
+    private func finish(_ host: String, with outcome: Answer) {
+        let now = ContinuousClock.now
+        let (answer, waiters) = state.withLock { state in
+            var entry = state.entries[host] ?? Entry(usedAt: now)
+            defer { state.entries[host] = entry }
+            switch outcome {
+            case .success(let found) where found.isEmpty: entry.failure = .noSuchHost
+            case .success(let found): entry.addresses = Array(found.prefix(Resolver.addressLimit))
+            case .failure(let error): entry.failure = error
+            }
+            let waiters = entry.waiters
+            entry.wasSlow = now - (entry.startedAt ?? now) > Resolver.grace
+            (entry.startedAt, entry.finishedAt, entry.waiters) = (nil, now, [])
+            state.running -= 1
+            return (entry.answer, waiters)
+        }
+        for waiter in waiters { waiter(answer) }
+    }
+}

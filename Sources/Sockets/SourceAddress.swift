@@ -1,0 +1,78 @@
+internal import Glibc
+internal import Platform
+internal import Synchronization
+
+/// The local address that outgoing connections of this process come from.
+///
+/// Peers admit a server by its source address, and know it by the address it listens on. On a machine
+/// with several addresses the kernel may choose another one.
+public enum SourceAddress {
+    private static let host = Mutex<String?>(nil)
+
+    /// Makes connections come from an address of this host from now on, where that is possible.
+    public static func use(_ host: String) {
+        Self.host.withLock { $0 = host }
+        Resolver.shared.lookUp(host)
+    }
+
+    /// The addresses of that host as far as known; no connection waits for them.
+    static var current: [SocketAddress] {
+        guard let host = host.withLock({ $0 }) else { return [] }
+        Resolver.shared.lookUp(host)
+        return Resolver.shared.known(host).compactMap { SocketAddress($0, port: 0) }
+    }
+
+    /// The sources that can reach a destination: of its family, and loopback only for loopback.
+    static func matching(_ sources: [SocketAddress], _ destination: SocketAddress)
+        -> [SocketAddress]
+    {
+        sources.filter {
+            $0.family == destination.family
+                && $0.address.isLoopback == destination.address.isLoopback
+        }
+    }
+
+    /// The sources to try for a destination, in order; `nil` leaves the choice to the kernel.
+    static func attempts(from sources: [SocketAddress], to destination: SocketAddress)
+        -> [SocketAddress?]
+    {
+        let sources = matching(sources, destination)
+        guard !sources.isEmpty, let usual = routed(to: destination),
+            !sources.contains(where: { $0.address == usual })
+        else { return [nil] }
+        if destination.address.isLoopback { return [sources[0]] }
+        let own = OwnAddresses.all
+        func interface(_ address: IPAddress) -> Substring? {
+            own.first { IPAddress($0.address) == address }?.interface.prefix { $0 != ":" }
+        }
+        guard let source = sources.first(where: { interface($0.address) != nil || isLocal($0) })
+        else { return [nil] }
+        // The route leaves by another network, where the peer may have no way back to the source.
+        return interface(source.address) == interface(usual) ? [source] : [source, nil]
+    }
+
+    /// Binds a socket that is about to connect; if that fails, the kernel chooses.
+    static func bind(_ descriptor: CInt, to source: SocketAddress) {
+        // IP_BIND_ADDRESS_NO_PORT: the port is chosen by connect, so it can serve many destinations.
+        let (noPort, size) = (CInt(24), socklen_t(MemoryLayout<CInt>.size))
+        var on = CInt(1)
+        _ = unsafe setsockopt(descriptor, CInt(IPPROTO_IP), noPort, &on, size)
+        _ = unsafe source.withAddress { unsafe Glibc.bind(descriptor, $0, $1) }
+    }
+
+    /// Whether this machine has an address, on any interface: then it is its own source.
+    static func isLocal(_ address: SocketAddress) -> Bool {
+        address.address.isLoopback || routed(to: address) == address.address
+    }
+
+    /// The source that the kernel chooses for a destination; no packet is sent.
+    private static func routed(to destination: SocketAddress) -> IPAddress? {
+        let probe = socket(destination.family, CInt(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        guard probe >= 0 else { return nil }
+        defer { close(probe) }
+        guard unsafe destination.withAddress({ unsafe connect(probe, $0, $1) }) == 0 else {
+            return nil
+        }
+        return PeerName(localOf: probe).address
+    }
+}
