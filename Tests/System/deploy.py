@@ -1,0 +1,246 @@
+#!/usr/bin/env python3
+"""Runs the command lines and probes of the examples in deploy/cluster: deploy.py [systemd|compose|kubernetes]
+
+Each host is a network namespace with a hosts file and a data directory of its own. No container engine or
+service manager takes part. Needs root; WEED_BINARY names the binary.
+"""
+
+import ctypes
+import ipaddress
+import json
+import os
+import re
+import shlex
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+EXAMPLES = ROOT / "deploy/cluster"
+WEED = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/release/weed"))
+CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
+
+
+def shell(script, enter=()):
+    subprocess.run([*enter, "sh", "-ec", script], check=True)
+
+
+def yaml(name):
+    """The documents of a YAML file, read by the system's Python, which has the parser."""
+    program = "import json, sys, yaml; json.dump(list(yaml.safe_load_all(sys.stdin)), sys.stdout)"
+    text = (EXAMPLES / name).read_text()
+    return json.loads(subprocess.check_output(["/usr/bin/python3", "-c", program], input=text, text=True))
+
+
+class Host:
+    """A network namespace on the bridge."""
+
+    def __init__(self, lab, name):
+        self.lab, self.name, self.directory = lab, name, lab.directory / name
+        (self.directory / "data").mkdir(parents=True)
+        self.holder = subprocess.Popen(["unshare", "-n", "sh", "-c", "echo; exec cat"],
+                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.holder.stdout.readline()
+        self.enter = ["nsenter", "-n", f"-t{self.holder.pid}"]
+        link = f"veth{self.holder.pid}"
+        shell(f"ip link add {link} type veth peer name eth0 netns {self.holder.pid}; ip link set {link} master lan up")
+        shell("ip link set lo up; ip link set eth0 up", self.enter)
+        lab.hosts.append(self)
+        self.renumber()
+
+    def renumber(self):
+        """Takes the next free address, as a new container does."""
+        self.address = str(next(self.lab.addresses))
+        shell(f"ip address flush dev eth0; ip address add {self.address}/24 dev eth0", self.enter)
+        self.lab.publish()
+
+    def succeeds(self, command):
+        return subprocess.run([*self.enter, *command], capture_output=True, timeout=30).returncode == 0
+
+    def container(self, arguments, environment, probes):
+        """A server as the image starts it."""
+        entrypoint = self.directory / "entrypoint"
+        entrypoint.write_text((ROOT / "deploy/entrypoint").read_text().replace("/data", f"{self.directory}/data"))
+        return Server(self, arguments[0], ["sh", str(entrypoint), *arguments], environment, probes)
+
+
+class Server:
+    def __init__(self, host, role, command, environment, probes):
+        self.host, self.role, self.command, self.environment, self.probes = host, role, command, environment, probes
+        self.log = host.directory / f"{role}.log"
+        host.lab.servers.append(self)
+        self.start()
+
+    def start(self):
+        environment = {"PATH": f"{self.host.lab.directory}/bin:{os.environ['PATH']}", **self.environment}
+        with open(self.log, "ab") as log:
+            self.process = subprocess.Popen([*self.host.enter, *self.command], env=environment, stdout=log, stderr=log,
+                                            cwd=self.host.directory)
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+
+class Lab:
+    """A bridge, its hosts and their servers."""
+
+    def __init__(self, directory, network):
+        self.directory, self.hosts, self.servers = Path(directory), [], []
+        network = ipaddress.ip_network(network)
+        self.addresses = network.hosts()
+        (self.directory / "bin").mkdir()
+        (self.directory / "bin/weed").symlink_to(WEED)
+        self.publish()
+        shell(f"mount --bind {directory}/hosts /etc/hosts; ip link add lan type bridge; "
+              f"ip address add {network[254]}/24 dev lan; ip link set lan up")
+
+    def publish(self):
+        lines = ["127.0.0.1 localhost", *[f"{host.address} {host.name}" for host in self.hosts]]
+        with open(self.directory / "hosts", "r+" if self.hosts else "w") as file:
+            file.write("".join(f"{line:<80}\n" for line in lines))
+
+    def wait(self, what, condition):
+        deadline = time.monotonic() + 90
+        while not (result := condition()):
+            if time.monotonic() > deadline:
+                logs = "".join(f"--- {one.host.name} {one.role}\n{one.log.read_text()[-2000:]}" for one in self.servers)
+                sys.exit(f"{logs}\ndeploy: timeout waiting for {what}")
+            time.sleep(0.2)
+        return result
+
+    def close(self):
+        for server in self.servers:
+            server.kill()
+        for host in self.hosts:
+            host.holder.kill()
+            host.holder.wait()
+        shell("ip link delete lan; umount /etc/hosts")
+
+
+def curl(*arguments):
+    """The body of a successful answer; None otherwise."""
+    done = subprocess.run(["curl", "-fsS", "--noproxy", "*", "-m", "10", *arguments], capture_output=True, text=True)
+    return done.stdout if done.returncode == 0 else None
+
+
+def systemd(lab):
+    for _ in range(3):
+        host = Host(lab, f"machine{len(lab.hosts)}")
+        settings = (EXAMPLES / "cluster.toml").read_text().replace('ip = "10.0.0.1"', f'ip = "{host.address}"')
+        (host.directory / "cluster.toml").write_text(settings.replace("/var/lib", f"{host.directory}/data"))
+        for role in "master", "volume":
+            unit = dict(re.findall(r"^(\w+)=(.*)$", (EXAMPLES / f"weed-{role}.service").read_text(), re.M))
+            assert unit["Type"] == "notify" and f'"/var/lib/{unit["StateDirectory"]}"' in settings
+            (host.directory / "data" / unit["StateDirectory"]).mkdir()
+            line = unit["ExecStart"].replace("/usr/bin/weed", WEED).replace("/etc/weed", str(host.directory))
+            manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+            manager.bind(f"{host.directory}/{role}.notify")
+            manager.settimeout(60)
+            Server(host, role, shlex.split(line), {"NOTIFY_SOCKET": manager.getsockname()}, [])
+            assert manager.recv(100) == b"READY=1"
+            manager.close()
+
+
+def compose(lab):
+    for name, service in yaml("compose.yaml")[0]["services"].items():
+        host = Host(lab, name)
+        kind, *check = service["healthcheck"]["test"]
+        assert kind == "CMD" and service["volumes"] == [f"{name}:/data"]
+        host.container(service["command"], service["environment"], [lambda h=host, c=check: h.succeeds(c)])
+
+
+def kubelet(host, container, probe):
+    """A probe as a function; the kubelet asks from outside the pod."""
+    action = probe.get("httpGet") or probe["tcpSocket"]
+    port = next(port["containerPort"] for port in container["ports"] if port["name"] == action["port"])
+
+    def connects():
+        with socket.socket() as link:
+            link.settimeout(5)
+            return link.connect_ex((host.address, port)) == 0
+
+    return connects if "tcpSocket" in probe else lambda: curl(f"{host.address}:{port}{action['path']}") is not None
+
+
+def kubernetes(lab):
+    for statefulset in [one for one in yaml("kubernetes.yaml") if one["kind"] == "StatefulSet"]:
+        spec = statefulset["spec"]
+        container, = spec["template"]["spec"]["containers"]
+        for number in range(spec["replicas"]):
+            fields = {"metadata.name": f"{statefulset['metadata']['name']}-{number}", "metadata.namespace": "test"}
+            environment = {one["name"]: fields[one["valueFrom"]["fieldRef"]["fieldPath"]] for one in container["env"]}
+            host = Host(lab, f"{fields['metadata.name']}.{spec['serviceName']}.test.svc")
+            arguments = [re.sub(r"\$\((\w+)\)", lambda m, e=environment: e[m[1]], word) for word in container["args"]]
+            probes = [kubelet(host, container, container[f"{k}Probe"]) for k in ("startup", "liveness", "readiness")]
+            host.container(arguments, environment, probes)
+
+
+def exercise(lab, renumbers):
+    """One cluster forms, outlives its leader, and takes that master and a volume server back."""
+    masters = [server for server in lab.servers if server.role == "master"]
+    volumes = [server for server in lab.servers if server.role == "volume"]
+    files = {}
+
+    def status(master):
+        return json.loads(curl(f"{master.host.address}:9333/cluster/status") or "{}")
+
+    def healthy():
+        lab.wait("the probes", lambda: all(probe() for server in lab.servers for probe in server.probes))
+        address = f"{masters[0].host.address}:9333"
+        lab.wait("the volume servers", lambda: (curl(f"{address}/dir/status") or "").count('"PublicUrl"') == 3)
+        lab.wait("one leader", lambda: len({status(m).get("Leader") or id(m) for m in masters}) == 1)
+        lab.wait("a healthy status", lambda: masters[0].host.succeeds([WEED, "cluster", "status", f"-master={address}"]))
+
+    def store(master):
+        text = f"file {len(files)}"
+        url = f"{master.host.address}:9333/submit"
+        files[json.loads(lab.wait("an upload", lambda: curl("-F", f"file={text};filename=a.bin", url)))["fid"]] = text
+
+    assert (len(masters), len(volumes)) == (3, 3)
+    healthy()
+    store(masters[0])
+    leader = lab.wait("a leader", lambda: next((m for m in masters if status(m).get("IsLeader")), None))
+    leader.kill()
+    store(next(master for master in masters if master is not leader))
+    volumes[0].kill()
+    for server in leader, volumes[0]:
+        if renumbers:
+            server.host.renumber()
+        server.start()
+    healthy()
+    store(leader)
+    for fid, text in files.items():
+        for volume in volumes:
+            lab.wait(f"file {fid}", lambda url=f"{volume.host.address}:8080/{fid}", text=text: curl(url) == text)
+    for server in volumes + masters:
+        server.process.send_signal(signal.SIGTERM)
+        assert server.process.wait(60) == 0, server.log.read_text()
+
+
+def main():
+    examples = {"systemd": systemd, "compose": compose, "kubernetes": kubernetes}
+    if len(sys.argv) == 1:
+        # They mostly wait, so they run side by side.
+        runs = [subprocess.Popen([sys.executable, __file__, name]) for name in examples]
+        sys.exit(any([run.wait() for run in runs]))
+    name = sys.argv[1]
+    if ctypes.CDLL(None).unshare(CLONE_NEWNET | CLONE_NEWNS) != 0:
+        return print("deploy: skipped, network namespaces need root")
+    shell("mount --make-rprivate /; mount --bind /dev/null /etc/resolv.conf; ip link set lo up")
+    subnet = yaml("compose.yaml")[0]["networks"]["default"]["ipam"]["config"][0]["subnet"]
+    with tempfile.TemporaryDirectory() as directory:
+        lab = Lab(directory, subnet if name == "compose" else "10.0.0.0/24")
+        try:
+            examples[name](lab)
+            exercise(lab, renumbers=name != "systemd")
+        finally:
+            lab.close()
+    print(f"deploy: {name} ok")
+
+
+main()
