@@ -10,9 +10,12 @@ final class AdminCluster {
     let address: String
     private(set) var servers: [Child] = []
 
-    /// Starts them and waits until the servers have joined.
-    init(servers count: Int, master flags: String...) throws {
+    /// Starts them and waits until the servers have joined; `prepare` may fill their parent directory.
+    init(
+        servers count: Int, master flags: String..., prepare: (String) throws -> Void = { _ in }
+    ) throws {
         try FileManager.default.createDirectory(at: url, withIntermediateDirectories: true)
+        try prepare(url.path)
         let directory = url.appending(path: "m").path
         master = try Child(["master", "-mdir=\(directory)", "-ip=127.0.0.1", "-port=0"] + flags)
         try master.waitUntil("the master is ready") { $0.contains("master state") }
