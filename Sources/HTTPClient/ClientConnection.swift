@@ -20,6 +20,8 @@ final class ClientConnection: ConnectionEvents {
     private var decoder = ChunkedDecoder()
     private var requests = 0
     private var hasHeard = false
+    /// A request was started and its response is not complete.
+    private var isInFlight = false
 
     init(_ connection: Connection, pool: ClientPool, address: String) {
         self.connection = connection
@@ -27,6 +29,9 @@ final class ClientConnection: ConnectionEvents {
         self.address = address
         idleSince = pool.loop.now
         connection.events = self
+        // An abandoned request must not be delivered later, when it could undo a newer change. Set
+        // once here, this covers every way of abandoning it, including the death of the process.
+        connection.setResetsOnClose(true)
     }
 
     var isWritable: Bool { isOpen && connection.isWritable }
@@ -37,6 +42,7 @@ final class ClientConnection: ConnectionEvents {
         guard isOpen else { return repeatOrFail(call) }
         self.call = call
         requests += 1
+        isInFlight = true
         hasHeard = false
         head = nil
         call.attach(self)
@@ -51,8 +57,10 @@ final class ClientConnection: ConnectionEvents {
         if isOn { pool.loop.later { self.advance() } }
     }
 
+    /// Closes the connection; with a reset if a request is in flight.
     func close() {
         isOpen = false
+        if !isInFlight { connection.setResetsOnClose(false) }
         connection.close()
     }
 
@@ -181,6 +189,7 @@ final class ClientConnection: ConnectionEvents {
     private func finish(_ call: ClientCall, _ head: AnswerHead) {
         self.call = nil
         self.head = nil
+        isInFlight = false
         setReading(true)
         let isReusable = head.keepsOpen && call.isSent && pending.readableBytes == 0
         if pending.readableBytes == 0 { pending = ByteBuffer() }

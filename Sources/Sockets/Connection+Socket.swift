@@ -61,6 +61,16 @@ extension Connection {
             socklen_t(MemoryLayout<CInt>.size))
     }
 
+    /// Sets whether closing the socket resets the connection, also when the process is killed.
+    ///
+    /// After a normal close the kernel keeps retransmitting unacknowledged bytes; a reset discards them.
+    public func setResetsOnClose(_ isOn: Bool) {
+        guard script == nil, !isClosed else { return }
+        var option = linger(l_onoff: isOn ? 1 : 0, l_linger: 0)
+        _ = unsafe setsockopt(
+            descriptor, SOL_SOCKET, SO_LINGER, &option, socklen_t(MemoryLayout<linger>.size))
+    }
+
     /// Sends what is not acknowledged again after this time, from Linux 6.15 on; the usual least is 200 ms.
     public func setRetransmitPause(_ time: Duration) {
         guard script == nil else { return }

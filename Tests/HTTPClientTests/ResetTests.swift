@@ -1,0 +1,50 @@
+import Bytes
+import Glibc
+import HTTPClient
+import Sockets
+import Testing
+
+@Suite("How the client ends connections", .timeLimit(.minutes(1)))
+struct ResetTests {
+    /// Reports how its connection ended: with the error code of a reset, or 0.
+    private final class Observer: ConnectionEvents {
+        let connection: Connection
+        let answers: Bool
+        let report: AsyncStream<CInt>.Continuation
+
+        init(_ connection: Connection, answers: Bool, _ report: AsyncStream<CInt>.Continuation) {
+            self.connection = connection
+            self.answers = answers
+            self.report = report
+        }
+
+        func received(_ bytes: ByteBuffer) {
+            guard answers else { return }
+            connection.write(ByteBuffer(string: "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"))
+        }
+
+        func inputClosed() { connection.close() }
+
+        func closed(_ error: SocketError?) { report.yield(error?.code ?? 0) }
+    }
+
+    @Test("a request that times out is reset, an idle connection is not", arguments: [false, true])
+    func ending(isAnswered: Bool) async throws {
+        let (ends, report) = AsyncStream.makeStream(of: CInt.self)
+        let listener = try await Listener.start(
+            host: "127.0.0.1", port: 0, on: .shared,
+            accept: { $0.events = Observer($0, answers: isAnswered, report) })
+        let address = "127.0.0.1:\(listener.port)"
+        let client = HTTPClient(loops: .shared)
+        let answer = try? await client.send {
+            var request = ClientRequest(
+                address: address, head: ClientRequest.head("GET", "/", to: address, headers: []))
+            if !isAnswered { request.patience = .milliseconds(50) }
+            return request
+        }
+        #expect((answer != nil) == isAnswered)
+        client.shutdown()
+        #expect(await ends.first { _ in true } == (isAnswered ? 0 : ECONNRESET))
+        await listener.close()
+    }
+}
