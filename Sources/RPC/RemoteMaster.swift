@@ -64,8 +64,10 @@ public struct RemoteMaster: MasterPeer {
                     master, timeout: limit, MasterPb_Seaweed.lookupVolume,
                     .with { $0.volumeOrFileIds = ["\(volume)"] })
                 let found = answer.volumeIDLocations.first { $0.volumeOrFileID == "\(volume)" }
-                // A leader that was just elected does not know yet.
-                if let found, found.locations.isEmpty, found.error.contains("warming up") {
+                // A new leader does not know yet, or the volume's servers are down: not "no such volume".
+                if let found, found.locations.isEmpty,
+                    ["warming up", "temporarily unavailable"].contains(where: found.error.contains)
+                {
                     throw PeerError(.failed, "\(master): \(found.error)")
                 }
                 return found?.locations.map {

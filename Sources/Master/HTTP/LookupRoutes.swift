@@ -10,6 +10,8 @@ enum LookupOutcome {
     /// Its servers, one at least.
     case found([ServerLocation])
     case missing
+    /// It exists, but no server that has it serves it now; with the message for clients.
+    case unavailable(String)
     /// Its servers may report yet, or there is no leader to ask.
     case warmingUp(seconds: Int)
 }
@@ -28,7 +30,8 @@ extension MasterCore {
                 ? shared.allPlaces(of: volume, collection: collection)
                 : shared.places(of: volume, collection: collection)
             guard places.isEmpty else { return .found(places) }
-            return shared.patience.map { .warmingUp(seconds: $0) } ?? .missing
+            if let seconds = shared.patience { return .warmingUp(seconds: seconds) }
+            return shared.topology.unavailability(of: volume).map { .unavailable($0) } ?? .missing
         }
     }
 
@@ -45,6 +48,9 @@ extension MasterCore {
 }
 
 extension MasterHandler {
+    /// Seconds after which clients should ask again for an unavailable volume.
+    private static let unavailableRetry = 5
+
     func lookup(_ request: HTTPRequest, _ exchange: Exchange) {
         if request.method == .get, !request.hasBody,
             let volume = request.withQuery({ MasterHandler.plainVolume($0) }),
@@ -137,6 +143,8 @@ extension MasterHandler {
         case .missing:
             let why = core.shared.withLock { $0.foreigner.map { "; \($0)" } ?? "" }
             return (404, nil, refused("volume id \(text) not found\(why)"))
+        case .unavailable(let message):
+            return (503, MasterHandler.unavailableRetry, refused(message))
         case .warmingUp(let seconds):
             return (503, seconds, refused("service warming up, please retry"))
         }
@@ -174,6 +182,10 @@ extension MasterHandler {
         case .missing:
             Reply.error(404, "volume id \(text) not found: volume id \(text) not found")
                 .send(request, exchange)
+        case .unavailable(let message):
+            var reply = Reply.error(503, message)
+            reply.retryAfter = MasterHandler.unavailableRetry
+            reply.send(request, exchange)
         case .warmingUp(let seconds):
             var reply = Reply.error(503, "service warming up, please retry")
             reply.retryAfter = seconds

@@ -243,6 +243,7 @@ extension MasterCore {
             switch lookUp(id, collection: collection, isForChange: true) {
             case .found(let places): answer.locations = places.map { MasterPb_Location($0) }
             case .missing: answer.error = "volume id \(number) not found"
+            case .unavailable(let message): answer.error = message
             case .warmingUp: answer.error = "service warming up, please retry"
             }
         }

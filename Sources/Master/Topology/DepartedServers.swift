@@ -119,6 +119,9 @@ struct DepartedServers: Sendable {
         servers.values.map { ($0.url, $0.since, $0.volumes.values.map(\.info)) }
     }
 
+    /// Whether a server that is gone had a volume.
+    func had(_ id: VolumeID) -> Bool { servers.values.contains { $0.volumes[id] != nil } }
+
     /// Whether a server at an address was here, had volumes, and is gone.
     func hasServer(at url: String) -> Bool { servers.values.contains { $0.url == url } }
 

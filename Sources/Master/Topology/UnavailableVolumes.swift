@@ -1,0 +1,28 @@
+import Model
+import Wire
+
+extension Topology {
+    /// The message for a volume that exists although no server serves it; `nil` for any other.
+    ///
+    /// Clients must not be told "not found" then: they would take its files for deleted.
+    func unavailability(of id: VolumeID) -> String? {
+        guard volumes[id] == nil, isExpectedBack(id) else { return nil }
+        // volume servers and SeaweedFS filers recognize "temporarily unavailable"
+        return "volume id \(id) is temporarily unavailable: no connected server serves it"
+    }
+
+    private func isExpectedBack(_ id: VolumeID) -> Bool {
+        if departed.had(id) { return true }
+        let isOnConnectedServer = servers.values.contains { server in
+            server.opening.contains(id) || server.isLeaving && server.lastVolumes[id] != nil
+                || server.returned.contains(id)
+                    && server.problems.keys.contains(where: ProblemPlace.isVolumes)
+        }
+        if isOnConnectedServer { return true }
+        // Only an earlier leader knew it. Had one of its servers connected since, it would be listed
+        // unless it was deleted.
+        let before = last.holders(of: id)
+        return !before.isEmpty
+            && before.allSatisfy { server(at: $0.url) == nil && !departed.hasServer(at: $0.url) }
+    }
+}
