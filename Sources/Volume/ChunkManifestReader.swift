@@ -29,11 +29,10 @@ protocol ChunkFetcher: Sendable {
     func open(
         _ chunk: FileID, on loop: Loop,
         then: @escaping (Result<any ContentReader, any Error>) -> Void)
-    /// Finds the first of some chunks that is known to be gone; `nil` when none is.
+    /// Finds the first of some chunks that is gone or that no server can serve; `nil` when none is.
     ///
-    /// Asked before an answer begins: a chunk whose server cannot be asked is not known to be gone.
-    /// Looks at a bounded number of them.
-    func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (FileID?) -> Void)
+    /// Asked before an answer begins. Looks at a bounded number of them.
+    func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (ChunkError?) -> Void)
 }
 
 /// Reads chunks from the volumes of this server and asks another fetcher for the rest.
@@ -76,7 +75,7 @@ struct LocalChunkFetcher: ChunkFetcher {
     /// Chunks here that are looked up before an answer; each costs a look into the index.
     static let checkLimit = 10_000
 
-    func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (FileID?) -> Void) {
+    func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (ChunkError?) -> Void) {
         let chunks = chunks.prefix(LocalChunkFetcher.checkLimit)
         let look = { @Sendable [self] () -> (missing: FileID?, elsewhere: [FileID]) in
             var elsewhere: [FileID] = []
@@ -92,8 +91,9 @@ struct LocalChunkFetcher: ChunkFetcher {
         loop.run(look, on: pool) { [remote] result in
             // a look-up that fails says nothing; the read itself will
             guard case .success((let missing, let elsewhere)) = result else { return then(nil) }
-            guard missing == nil, !elsewhere.isEmpty else { return then(missing) }
-            guard let remote else { return then(elsewhere[0]) }
+            if let missing { return then(ChunkError(status: 404, fileID: missing)) }
+            guard let first = elsewhere.first else { return then(nil) }
+            guard let remote else { return then(ChunkError(status: 404, fileID: first)) }
             remote.firstMissing(of: elsewhere, on: loop, then: then)
         }
     }

@@ -35,12 +35,17 @@ enum ReadElsewhere {
         let job = ReadJob(
             request: request, ask: ask, exchange: exchange, fileID: fileID, context: context)
         let missing = missing(job)
-        guard let holders = context.holders, let mode = modeElsewhere(job),
-            !request.isFromServer || holders.hasLeft(fileID.volume)
-        else { return giveUp(job, missing) }
+        guard let holders = context.holders else { return giveUp(job, missing) }
+        guard !request.isFromServer || holders.hasLeft(fileID.volume) else {
+            return giveUpIfUnknown(job, missing, holders)
+        }
+        let mode = modeElsewhere(job)
+        guard mode != nil || missing.status == 404 else { return giveUp(job, missing) }
         holders.find(fileID.volume, copies: 1, on: exchange.loop) { result in
             switch result {
-            case .success(let locations): answer(job, locations, mode, else: missing)
+            case .success(let locations):
+                guard let mode else { return giveUp(job, missing) }
+                answer(job, locations, mode, else: missing)
             case .failure(let error):
                 // while volumes are being opened the master may not be known yet
                 if missing.status != 503 {
@@ -115,6 +120,19 @@ enum ReadElsewhere {
             job.context.failures.report(job.fileID, VolumeUnusable(reason: reason))
         }
         job.send(missing)
+    }
+
+    /// Answers another server, which takes 404 for "no such file": that is said only of a volume that
+    /// exists nowhere.
+    private static func giveUpIfUnknown(
+        _ job: ReadJob, _ missing: ReadAnswer, _ holders: HolderTable
+    ) {
+        guard missing.status == 404 else { return giveUp(job, missing) }
+        let volume = job.fileID.volume
+        let finish = job.exchange.loop.returning { (isUnknown: Bool) in
+            job.send(isUnknown ? missing : .failure(503))
+        }
+        Task { finish(await holders.isUnknown(volume)) }
     }
 
     private static func answer(

@@ -140,7 +140,7 @@ struct ReadJob: Sendable {
         let ranges = parts.compactMap { if case .content(let range) = $0 { range } else { nil } }
         context.chunks.firstMissing(of: manifest.chunks(in: ranges), on: exchange.loop) { missing in
             if let missing {
-                refuse(answer, ChunkError(status: 404, fileID: missing))
+                refuse(answer, missing)
             } else {
                 prefetch(answer, content, parts)
             }

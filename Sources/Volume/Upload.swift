@@ -161,21 +161,18 @@ final class UploadContext: Sendable {
     let exchange: Exchange
     let head: UploadHead
     let volume: Volume
-    /// The other servers that get a copy.
-    let holders: [String]
     /// Bytes reserved of the memory budget, given back with the answer.
     let reserved: Int
 
     init(
         service: VolumeService, request: HTTPRequest, exchange: Exchange, head: UploadHead,
-        volume: Volume, holders: [String], reserved: Int
+        volume: Volume, reserved: Int
     ) {
         self.service = service
         self.request = request
         self.exchange = exchange
         self.head = head
         self.volume = volume
-        self.holders = holders
         self.reserved = reserved
     }
 
@@ -249,14 +246,15 @@ final class UploadContext: Sendable {
 
     /// On the event loop or a disk thread.
     private func prepareAndWrite(_ file: UploadedFile) {
+        // decided only now: the replication may have changed while the body was arriving
+        let isAlone = VolumeService.copies(volume, isReplicate: head.isReplicate) == 1
         let upload: PreparedUpload
         do {
-            upload = try PreparedUpload(
-                file, head: head, time: holders.isEmpty ? nil : WallClock.seconds)
+            upload = try PreparedUpload(file, head: head, time: isAlone ? nil : WallClock.seconds)
         } catch {
             return hop { self.refuse(error) }
         }
-        guard holders.isEmpty else { return hop { self.writeEverywhere(upload) } }
+        guard isAlone else { return hop { self.writeEverywhere(upload) } }
         let id = head.fileID
         let isReplicate = head.isReplicate
         if isReplicate {
@@ -270,7 +268,11 @@ final class UploadContext: Sendable {
             id.key, cookie: id.cookie, upload.content, forceSync: head.forcesSync,
             condition: head.conditions?.allowChange
         ) { result in
-            if isReplicate { self.service.copies.ledger.unfollow(id) }
+            if isReplicate {
+                self.service.copies.ledger.unfollow(id)
+            } else {
+                self.service.copies.changedAlone(id, in: self.volume)
+            }
             self.hop {
                 switch result {
                 case .success(let receipt): self.answer(upload, receipt)

@@ -97,9 +97,9 @@ extension VolumeService {
         exchange.subject = UInt64(fileID.volume)
         let direct = DirectUpload(self, upload, request, exchange, volume)
         if let body = exchange.takeArrivedBody() {
-            direct.store(.success(body))
+            direct.store(body)
         } else {
-            exchange.readBody(limit: UInt64(upload.length)) { direct.store($0) }
+            exchange.readBody(limit: UInt64(upload.length)) { direct.arrived($0) }
         }
         return true
     }
@@ -126,14 +126,19 @@ private final class DirectUpload: Sendable {
         self.volume = volume
     }
 
-    func store(_ result: Result<ByteBuffer, BodyError>) {
-        switch result {
-        case .success(let body):
-            let id = upload.fileID
-            if volume.gather(id.key, cookie: id.cookie, upload.content(body), completion: finish) {
-                exchange.loop.later(volume.commitGathered)
-            }
-        case .failure(let error): context?.bodyFailed(error)
+    /// Stores a body that was waited for; the replication may have been raised meanwhile.
+    func arrived(_ result: Result<ByteBuffer, BodyError>) {
+        guard case .success(let body) = result, volume.replication.copies == 1 else {
+            context?.take(result)
+            return
+        }
+        store(body)
+    }
+
+    func store(_ body: ByteBuffer) {
+        let id = upload.fileID
+        if volume.gather(id.key, cookie: id.cookie, upload.content(body), completion: finish) {
+            exchange.loop.later(volume.commitGathered)
         }
     }
 
@@ -143,6 +148,7 @@ private final class DirectUpload: Sendable {
         }
         switch result {
         case .success(let receipt):
+            service.copies.changedAlone(upload.fileID, in: volume)
             service.counters.count(service.counters.writes)
             let tag = EntityTag(receipt.checksum)
             var json = exchange.takeRecordBuffer(capacity: 256)
@@ -163,6 +169,6 @@ private final class DirectUpload: Sendable {
         guard let head = try? UploadHead(request, fileID: upload.fileID) else { return nil }
         return UploadContext(
             service: service, request: request, exchange: exchange, head: head, volume: volume,
-            holders: [], reserved: upload.length)
+            reserved: upload.length)
     }
 }

@@ -43,13 +43,13 @@ extension VolumeService {
                 exchange, to: request, 500, error: "failed to write to local disk: \(error)")
         }
         let copies = VolumeService.copies(volume, isReplicate: head.isReplicate)
-        guard copies > 1 else { return receive(request, exchange, head, volume, holders: []) }
+        guard copies > 1 else { return receive(request, exchange, head, volume) }
+        // fails early; the replicas are chosen once the body has arrived
         self.copies.holders.find(volume.id, copies: copies, on: exchange.loop) { result in
             switch result {
             case .success where self.copies.holders.isLeftOut(volume.id):
                 self.forwardWrite(request, exchange, volume.id)
-            case .success(let holders):
-                self.receive(request, exchange, head, volume, holders: holders)
+            case .success: self.receive(request, exchange, head, volume)
             case .failure(let error):
                 self.counters.count(self.counters.failures)
                 self.respond(
@@ -61,13 +61,12 @@ extension VolumeService {
 
     /// Receives the body of an upload.
     private func receive(
-        _ request: HTTPRequest, _ exchange: Exchange, _ head: UploadHead, _ volume: Volume,
-        holders: [String]
+        _ request: HTTPRequest, _ exchange: Exchange, _ head: UploadHead, _ volume: Volume
     ) {
         let context = { @Sendable (reserved: Int) in
             UploadContext(
                 service: self, request: request, exchange: exchange, head: head, volume: volume,
-                holders: holders, reserved: reserved)
+                reserved: reserved)
         }
         let length = Int(clamping: request.contentLength ?? .max)
         let envelope = head.form == .raw ? 0 : UploadContext.formLimit
@@ -141,7 +140,8 @@ extension UploadContext {
         service.budget.release(reserved)
     }
 
-    private func take(_ result: Result<ByteBuffer, BodyError>, checksum: UInt32? = nil) {
+    /// Stores the file in a complete body, or answers why there is none.
+    func take(_ result: Result<ByteBuffer, BodyError>, checksum: UInt32? = nil) {
         let body: ByteBuffer
         do throws(BodyError) {
             body = try result.get()

@@ -105,8 +105,8 @@ struct ChunkManifestTests {
         var openings: [FileID] { opened.withLock { $0 } }
 
         func firstMissing(
-            of chunks: [FileID], on loop: Loop, then: @escaping (FileID?) -> Void
-        ) { then(chunks.first { contents[$0] == nil }) }
+            of chunks: [FileID], on loop: Loop, then: @escaping (ChunkError?) -> Void
+        ) { then(chunks.first { contents[$0] == nil }.map { ChunkError(status: 404, fileID: $0) }) }
 
         func open(
             _ chunk: FileID, on loop: Loop,

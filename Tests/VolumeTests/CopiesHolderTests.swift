@@ -289,7 +289,9 @@ struct CopiesHolderTests {
         #expect(ledger.follow(id, version - 1) == .outrun(version))
         #expect(ledger.follow(id, version) == .started && ledger.follow(id, version + 1) == .busy)
         ledger.unfollow(id)
-        #expect(ledger.follow(id, version + 1) == .started && ledger.version(id) == version + 1)
+        #expect(ledger.follow(id, version + 1) == .started)
+        ledger.unfollow(id)
+        #expect(ledger.follow(id, version) == .outrun(version + 1))
         pool.shutdown()
     }
 }

@@ -106,11 +106,11 @@ struct CopiesReadTests {
         try await CopiesFixture.run(2) { cluster in
             // Each is told that the other has the volume; neither has.
             cluster.master.set(9, cluster.servers.map(\.service.url))
-            #expect(try await cluster[0].send("GET", "/9,01637037d6").status == 404)
+            #expect(try await cluster[0].send("GET", "/9,01637037d6").status == 502)
             let write = try await cluster[0].post("/9,01637037d6", [1])
             #expect(write.status == 500)
             #expect(write.text.contains("volume 9 not found on \(cluster[1].service.url)"))
-            #expect(try await cluster[0].send("DELETE", "/9,01637037d6").status == 404)
+            #expect(try await cluster[0].send("DELETE", "/9,01637037d6").status == 503)
             let replica = try await cluster[0].post("/9,01637037d6?type=replicate", [1])
             #expect(replica.text.contains("volume 9 not found on \(cluster[0].service.url)"))
         }

@@ -221,7 +221,7 @@ struct ReadServerTests {
             let named = try await server.send("GET", "/9/01637037d6/a\\b.txt")
             #expect(
                 named["location"] == "http://10.0.0.7:8080/9/01637037d6/a%5Cb.txt?proxied=true")
-            #expect(try await server.send("GET", "/9,01637037d6?proxied=true").status == 404)
+            #expect(try await server.send("GET", "/9,01637037d6?proxied=true").status == 503)
             #expect(try await server.send("GET", "/8,01637037d6").status == 404)
         }
     }

@@ -1,9 +1,9 @@
+import HTTPClient
 import HTTPServer
 import Platform
 
-/// Which change of a file came last, so that three and more holders keep the same one when several servers
-/// change it in the same moment: two such changes may reach a third holder in another order than each
-/// other's.
+/// Which change of a file came last, so that all replicas keep the same one: a request that timed out may
+/// arrive after a newer one, and concurrent changes may reach a third replica in either order.
 ///
 /// Each change is told with a version above all that the server that leads it has seen. A holder refuses
 /// what is older than the newest it has, and the change is begun anew.
@@ -37,5 +37,10 @@ struct ChangeVersions {
     /// The version that a request tells.
     static func version(of request: HTTPRequest) -> UInt64? {
         request.header(header).flatMap { UInt64($0) }
+    }
+
+    /// The newer version for which a replica refused a change.
+    static func newest(in answer: ClientAnswer) -> UInt64? {
+        answer.head.header(header).flatMap { UInt64($0) }
     }
 }

@@ -9,7 +9,7 @@ extension ElsewhereReader {
     /// Chunks asked for at a time.
     static let checkWidth = 8
 
-    func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (FileID?) -> Void) {
+    func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (ChunkError?) -> Void) {
         let unknown = seen.unknown(of: chunks.prefix(ElsewhereReader.checkLimit))
         ChunkInquiry(self, unknown, on: loop, then).begin()
     }
@@ -21,14 +21,14 @@ extension ElsewhereReader {
 private final class ChunkInquiry {
     private let reader: ElsewhereReader
     private let loop: Loop
-    private let then: (FileID?) -> Void
+    private let then: (ChunkError?) -> Void
     private var waiting: ArraySlice<FileID>
     private var running = 0
     private var isOver = false
 
     init(
         _ reader: ElsewhereReader, _ chunks: [FileID], on loop: Loop,
-        _ then: @escaping (FileID?) -> Void
+        _ then: @escaping (ChunkError?) -> Void
     ) {
         self.reader = reader
         self.loop = loop
@@ -49,15 +49,19 @@ private final class ChunkInquiry {
         running += 1
         reader.copies.holders.find(chunk.volume, copies: 1, on: loop) { [self] result in
             switch result {
-            case .success(let holders): ask(chunk, holders.shuffled()[...])
-            case .failure: done()
+            case .success(let holders):
+                ask(holders.shuffled()[...], else: ChunkError(status: 404, fileID: chunk))
+            case .failure(let error):
+                let reason = error.message(for: chunk.volume, copies: 1)
+                end(ChunkError(status: 503, fileID: chunk, reason: reason))
             }
         }
     }
 
-    /// Asks one holder after the other; a chunk is gone when every one says so.
-    private func ask(_ chunk: FileID, _ holders: ArraySlice<String>) {
-        guard let holder = holders.first else { return end(chunk) }
+    /// Asks one replica after the other, and ends with `error` if none can serve the chunk.
+    private func ask(_ holders: ArraySlice<String>, else error: ChunkError) {
+        guard let holder = holders.first else { return end(error) }
+        let chunk = error.fileID
         // Then nothing of its content is looked at: what is there is "not modified".
         var headers = [(name: "If-None-Match", value: "*")]
         if let token = reader.tokens.sign(chunk) {
@@ -70,13 +74,17 @@ private final class ChunkInquiry {
         request.isHead = true
         request.patience = CopyMessage.patience
         reader.copies.client.send(request, on: loop) { [self] result in
-            guard case .success(let answer) = result, answer.status == 404 else {
-                if case .success(let answer) = result, [200, 304].contains(answer.status) {
-                    reader.seen.add(chunk)
-                }
-                return done()
+            let rest = holders.dropFirst()
+            switch result {
+            case .success(let answer) where answer.status == 404: ask(rest, else: error)
+            case .success(let answer) where answer.status >= 500:
+                ask(rest, else: ChunkError(status: answer.status, fileID: chunk))
+            case .success(let answer):
+                if [200, 304].contains(answer.status) { reader.seen.add(chunk) }
+                done()
+            case .failure(let fault):
+                ask(rest, else: ChunkError(status: 502, fileID: chunk, reason: fault.description))
             }
-            ask(chunk, holders.dropFirst())
         }
     }
 
@@ -85,7 +93,7 @@ private final class ChunkInquiry {
         next()
     }
 
-    private func end(_ missing: FileID?) {
+    private func end(_ missing: ChunkError?) {
         guard !isOver else { return }
         isOver = true
         then(missing)

@@ -51,6 +51,14 @@ final class Copies: Sendable {
         }
     }
 
+    /// Called after a change that was not replicated because its volume had one replica.
+    ///
+    /// If the replication was raised meanwhile, the new replica may have been copied without the change,
+    /// so a hint is recorded.
+    func changedAlone(_ id: FileID, in volume: Volume) {
+        if volume.replication.copies > 1 { ledger.owe(id) {} }
+    }
+
     /// This server's own address.
     var ownAddress: String { address.value.withLock { $0 } }
 

@@ -60,7 +60,11 @@ extension VolumeService {
                 }
             }
             return volume.delete(id.key, cookie: id.cookie, condition: terms.condition) { result in
-                if isReplicate { self.copies.ledger.unfollow(id) }
+                if isReplicate {
+                    self.copies.ledger.unfollow(id)
+                } else {
+                    self.copies.changedAlone(id, in: volume)
+                }
                 loop.execute { completion(result.map(UInt64.init).mapError(ChangeError.local)) }
             }
         }
@@ -121,17 +125,19 @@ extension VolumeService {
                 }
             }
             if !outcome.failures.isEmpty { self.copies.holders.doubt(id.volume) }
-            guard outcome.leavesDebt else {
-                ledger.end(id, slot)
-                return completion(result)
-            }
-            ledger.owe(id) {
-                ledger.end(id, slot)
-                loop.execute { completion(result) }
+            self.needsHint(outcome, id.volume, holders, on: loop) { needsHint in
+                guard needsHint else {
+                    ledger.end(id, slot)
+                    return completion(result)
+                }
+                ledger.owe(id) {
+                    ledger.end(id, slot)
+                    loop.execute { completion(result) }
+                }
             }
         }
         let token = changeToken(id)
-        let version = holders.count > 1 ? copies.ledger.newVersion(id) : nil
+        let version = copies.ledger.newVersion(id)
         distribution.start(isConditional: terms.condition != nil) { finish in
             let finish = loop.returning(finish)
             volume.delete(id.key, cookie: id.cookie, condition: terms.condition) { result in
@@ -149,6 +155,23 @@ extension VolumeService {
                     DeleteMessage.problem($0)
                 }
             }
+        }
+    }
+
+    /// Whether a replica may have missed a delete.
+    ///
+    /// SeaweedFS and earlier releases also answer 404 when they lack the whole volume, so a 404 for a
+    /// file that was here counts only if the master still names the same replicas.
+    private func needsHint(
+        _ outcome: Distribution<UInt64?>.Outcome, _ volume: VolumeID, _ holders: [String],
+        on loop: Loop, _ then: @escaping (Bool) -> Void
+    ) {
+        guard !outcome.leavesDebt, case .success(.some) = outcome.local,
+            outcome.answers.contains(where: { $0.status == 404 })
+        else { return then(outcome.leavesDebt) }
+        copies.holders.doubt(volume)
+        copies.holders.find(volume, copies: holders.count + 1, on: loop) { found in
+            then((try? found.get()).map { Set($0) } != Set(holders))
         }
     }
 
@@ -190,12 +213,19 @@ extension VolumeService {
             case .absent, .outOfReach: break
             }
         }
-        guard master != nil,
-            case .success(let holders) = await copies.holders.find(id.volume, copies: 1),
-            !holders.isEmpty
-        else { return .failure(absence(of: id.volume)) }
+        guard master != nil else { return .failure(absence(of: id.volume)) }
+        switch await copies.holders.find(id.volume, copies: 1) {
+        case .failure(let error):
+            return .failure(.holders(error.message(for: id.volume, copies: 1)))
+        case .success(let holders) where holders.isEmpty: return .failure(absence(of: id.volume))
+        case .success(let holders): return await delete(id, through: holders.shuffled())
+        }
+    }
+
+    /// Has the first of these servers that answers coordinate the delete of a file.
+    func delete(_ id: FileID, through holders: [String]) async -> Result<UInt64, ChangeError> {
         var problem = ""
-        for holder in holders.shuffled() {
+        for holder in holders {
             let token = changeToken(id)
             do {
                 let answer = try await copies.client.send {

@@ -87,8 +87,7 @@ final class Distribution<Local: Sendable> {
             case .success(let answer):
                 if let problem = problemOf(answer) {
                     if problem == VolumeService.isBusy {
-                        let newest = answer.head.header(ChangeVersions.header)
-                        if let newest = newest.flatMap({ UInt64($0) }) {
+                        if let newest = ChangeVersions.newest(in: answer) {
                             // it has a newer change: this one is told anew, as the newest
                             copies.ledger.learn(id, newest)
                             preceding += 1

@@ -148,6 +148,8 @@ private final class ReadForward: AnswerReceiver {
     func begin(_ head: AnswerHead) {
         guard head.status != 404, head.status < 500 else {
             if head.status != 404 { isUncertain = true }
+            // it may not have the volume any more
+            if head.status == 503 { copies.holders.doubt(volume) }
             // A short answer is read to its end, so that the connection can serve again.
             let isShort = (head.contentLength ?? .max) <= ReadForward.drainBytes
             isShort ? call?.abandon() : call?.cancel()

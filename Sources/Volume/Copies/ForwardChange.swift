@@ -17,6 +17,13 @@ extension VolumeService {
         }
     }
 
+    /// Like ``absence(of:)``, but "no such volume" only if the master knows of none either.
+    func confirmedAbsence(of id: VolumeID) async -> ChangeError {
+        let absence = absence(of: id)
+        guard case .local = absence, await !copies.holders.isUnknown(id) else { return absence }
+        return .busy("volume \(id) is not on \(url), try again")
+    }
+
     /// Passes a write for a volume that is not here, or old here, on to a server that has it.
     ///
     /// What another server passed on already is not passed on again, unless the volume has just left.
@@ -50,7 +57,7 @@ extension VolumeService {
         case .absent, .outOfReach: break
         }
         guard master != nil, !request.isFromServer || copies.holders.hasLeft(id.volume) else {
-            return deleted(request, exchange, .failure(absence(of: id.volume)))
+            return refuseDelete(request, exchange, id.volume)
         }
         copies.holders.find(id.volume, copies: 1, on: exchange.loop) { result in
             switch result {
@@ -63,14 +70,25 @@ extension VolumeService {
         }
     }
 
+    /// Answers a delete that is not passed on; callers take 404 for "deleted".
+    private func refuseDelete(_ request: HTTPRequest, _ exchange: Exchange, _ id: VolumeID) {
+        // the sender has a replica, so the volume exists whatever the master says
+        if request.hasQuery, request.query["type"] == "replicate", case .local = absence(of: id) {
+            return deleted(request, exchange, .failure(.holders("volume \(id) is not on \(url)")))
+        }
+        Task {
+            let error = await confirmedAbsence(of: id)
+            exchange.hop { self.deleted(request, exchange, .failure(error)) }
+        }
+    }
+
     private func forwardDelete(
         _ request: HTTPRequest, _ exchange: Exchange, _ id: FileID, _ holders: [String],
         problem: String?
     ) {
         guard let holder = holders.first else {
-            let error: ChangeError =
-                problem.map { .holders($0) } ?? absence(of: id.volume)
-            return deleted(request, exchange, .failure(error))
+            guard let problem else { return refuseDelete(request, exchange, id.volume) }
+            return deleted(request, exchange, .failure(.holders(problem)))
         }
         let headers = Passing.headers(of: request) + [(name: "Content-Length", value: "0")]
         var message = ClientRequest(

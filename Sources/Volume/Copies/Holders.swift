@@ -151,6 +151,13 @@ final class HolderTable: Sendable {
         Task { finish(await find(volume, copies: copies)) }
     }
 
+    /// Whether the master knows of no such volume, connected or not; only then do its files not exist.
+    func isUnknown(_ volume: VolumeID) async -> Bool {
+        doubt(volume)
+        guard case .success(let others) = await find(volume, copies: 1) else { return false }
+        return others.isEmpty && state.withLock { $0.entries[volume]?.isNamed != true }
+    }
+
     /// The addresses that clients reach the other holders by, as they are known now.
     func publicURLs(_ volume: VolumeID) -> [String] {
         state.withLock { $0.entries[volume]?.publicURLs ?? [] }

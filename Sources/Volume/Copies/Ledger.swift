@@ -217,15 +217,11 @@ final class Ledger: Sendable {
     func newVersion(_ id: FileID) -> UInt64 {
         let ref = NeedleRef(id)
         return state.withLock { state in
-            let version = max(WallClock.nanoseconds, state.versions.newest(ref) + 1)
+            // the newest version comes from the network and may be the largest number
+            let version = max(WallClock.nanoseconds, min(state.versions.newest(ref), .max - 1) + 1)
             state.versions.note(ref, version)
             return version
         }
-    }
-
-    /// The version of what is here; 0 when it did not change for a while.
-    func version(_ id: FileID) -> UInt64 {
-        state.withLock { $0.versions.newest(NeedleRef(id)) }
     }
 
     /// Another holder has a change of this version.

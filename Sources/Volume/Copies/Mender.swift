@@ -186,49 +186,58 @@ final class Mender: Sendable {
         return problem
     }
 
-    /// Sends every holder what is here, or that there is nothing; what went wrong, or `nil`.
+    /// Sends every replica the local state of a file; what went wrong, or `nil`.
     private func makeEqual(_ debt: Debt, _ volume: Volume, _ holders: [String]) async -> Problem? {
         let id = debt.fileID
-        // as old as it is here: nothing newer is replaced
-        let version = holders.count > 1 ? service.copies.ledger.version(id) : nil
-        let message: CopyMessage?
+        var message: CopyMessage?
         do {
             message = try await service.diskPool.run {
-                try volume.read(id.key, cookie: id.cookie).map { needle in
-                    var message = CopyMessage(needle, id: id)
-                    message.version = version
-                    return message
-                }
+                try volume.read(id.key, cookie: id.cookie).map { CopyMessage($0, id: id) }
             }
         } catch {
             return Problem(text: "\(id) cannot be read here: \(error)")
         }
+        // Every acknowledged change is here too, so the replay may take a new version. That also
+        // makes replicas refuse the failed request, should it still arrive.
+        let version = service.copies.ledger.newVersion(id)
+        message?.version = version
+        var problem: Problem?
+        // one replica that fails must not keep the others from being repaired
         for holder in holders {
-            do {
-                let answer = try await tell(holder, message, id, version)
-                if let message, let problem = message.problem(answer) {
-                    return Problem(
-                        text: "\(holder): \(problem)",
-                        isExpected: problem == VolumeService.isBusy)
-                }
-                // A file with another cookie is another file.
-                if message == nil, answer.status != 400,
-                    let problem = DeleteMessage.problem(answer)
-                {
-                    return Problem(
-                        text: "\(holder): \(problem)",
-                        isExpected: problem == VolumeService.isBusy)
-                }
-            } catch {
-                return Problem(text: error.description, isUnreachable: true)
-            }
+            guard let failure = await replay(message, id, version, to: holder) else { continue }
+            if problem?.isUnreachable != true { problem = failure }
         }
-        return nil
+        return problem
+    }
+
+    private func replay(
+        _ message: CopyMessage?, _ id: FileID, _ version: UInt64, to holder: String
+    ) async -> Problem? {
+        let answer: ClientAnswer
+        do {
+            answer = try await tell(holder, message, id, version)
+        } catch {
+            return Problem(text: error.description, isUnreachable: true)
+        }
+        // the next round then sends a higher version
+        if let newest = ChangeVersions.newest(in: answer) {
+            service.copies.ledger.learn(id, newest)
+        }
+        let reason: String? =
+            if let message {
+                message.problem(answer)
+            } else {
+                // A file with another cookie is another file.
+                answer.status == 400 ? nil : DeleteMessage.problem(answer)
+            }
+        return reason.map {
+            Problem(text: "\(holder): \($0)", isExpected: $0 == VolumeService.isBusy)
+        }
     }
 
     /// Sends a holder what is here, or that there is nothing.
     private func tell(
-        _ holder: String, _ message: CopyMessage?, _ id: FileID, _ version: UInt64?
+        _ holder: String, _ message: CopyMessage?, _ id: FileID, _ version: UInt64
     ) async throws(ClientError) -> ClientAnswer {
         let (loop, client, pool) = (service.loops.next(), service.copies.client, service.diskPool)
         let token = service.changeToken(id)

@@ -83,7 +83,7 @@ extension UploadContext {
         }
         let checksum = upload.content.checksum ?? upload.content.body.checksum
         var message = CopyMessage(upload, head: head, checksum: checksum)
-        if holders.count > 1 { message.version = service.copies.ledger.newVersion(id) }
+        message.version = service.copies.ledger.newVersion(id)
         let token = service.changeToken(id)
         let condition = condition(checksum, turn)
         distribution.start(isConditional: condition != nil) { finish in

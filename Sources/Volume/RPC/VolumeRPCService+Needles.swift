@@ -10,7 +10,7 @@ extension VolumeRPCService {
     /// Deletes of one request under way at once: they share syncs.
     static let deletesAtOnce = 64
 
-    /// Deletes many files here, and tells of each what came of it.
+    /// Deletes many files on all their replicas, and tells of each what came of it.
     func batchDelete(
         request: VolumeServerPb_BatchDeleteRequest, context: ServerContext
     ) async throws -> VolumeServerPb_BatchDeleteResponse {
@@ -56,24 +56,15 @@ extension VolumeRPCService {
                     text: "volume \(id.volume) has just moved to another server; try again later")
             }
             guard let volume = service.store.volume(id.volume) else {
-                let absence = service.absence(of: id.volume)
+                let absence = await service.confirmedAbsence(of: id.volume)
                 let isAbsent = if case .local = absence { true } else { false }
                 throw DeleteRefusal(
                     status: isAbsent && !skipsCookie ? 404 : 500, text: "\(absence)")
             }
-            let copies = VolumeService.copies(volume, isReplicate: false)
-            if copies > 1,
-                case .failure(let error) = await service.copies.holders.find(
-                    id.volume, copies: copies)
-            {
-                // filers ask again for what says so
-                let text = error.message(for: id.volume, copies: copies) + "; try again later"
-                throw DeleteRefusal(status: 500, text: text)
-            }
-            let cookie =
-                skipsCookie
-                ? try await storedCookie(id, volume) : try await checkedCookie(id, volume)
-            result.size = try await delete(id, cookie: cookie, volume)
+            result.size =
+                volume.replication.copies > 1
+                ? try await deleteReplicated(id, volume, skipsCookie: skipsCookie)
+                : try await deleteAlone(id, volume, skipsCookie: skipsCookie)
             result.status = 202
             service.counters.count(service.counters.deletes)
         } catch {
@@ -89,10 +80,93 @@ extension VolumeRPCService {
         var text = ""
     }
 
-    private func delete(
-        _ id: FileID, cookie: UInt32, _ volume: Volume
+    /// A file as this replica has it.
+    private struct LocalFile {
+        /// `nil` unless the file is live.
+        var cookie: UInt32?
+        var isManifest = false
+        /// It is live or has a tombstone.
+        var isKnown = true
+    }
+
+    /// Looks a file up; unless the cookie is skipped, throws for a wrong one and for a manifest.
+    private func find(_ id: FileID, _ volume: Volume, skipsCookie: Bool) async throws -> LocalFile {
+        let file = try await service.diskPool.run {
+            guard let cookie = try volume.cookie(of: id.key)?.cookie else {
+                return LocalFile(isKnown: try volume.isKnown(id.key))
+            }
+            // what cannot be read can still be deleted
+            let isManifest = (try? volume.isChunkManifest(id.key, cookie: cookie)) == true
+            return LocalFile(cookie: cookie, isManifest: isManifest)
+        }
+        guard !skipsCookie, let cookie = file.cookie else { return file }
+        guard cookie == id.cookie else {
+            throw DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
+        }
+        guard !file.isManifest else {
+            throw DeleteRefusal(status: 406, text: VolumeService.manifestInBatch)
+        }
+        return file
+    }
+
+    private func notFound(_ id: FileID, isError: Bool) -> DeleteRefusal {
+        isError
+            ? DeleteRefusal(status: 404, text: "\(NeedleError.notFound(id.volume, id.key))")
+            : DeleteRefusal(status: 304)
+    }
+
+    /// Deletes a file on every replica.
+    private func deleteReplicated(
+        _ asked: FileID, _ volume: Volume, skipsCookie: Bool
     ) async throws -> UInt32 {
-        // whoever asks sees to the other holders: what this server owes them must not undo it there
+        let file = try await find(asked, volume, skipsCookie: skipsCookie)
+        let id = FileID(volume: asked.volume, key: asked.key, cookie: file.cookie ?? asked.cookie)
+        // A forwarded delete would also delete the chunks of a manifest.
+        switch await coordinate(id, volume, mayForward: file.isKnown && !file.isManifest) {
+        case .success(let size): return UInt32(clamping: size)
+        case .failure(.local(.notFound)):
+            // SeaweedFS clients send the batch to every replica; being second is no error
+            throw notFound(id, isError: !skipsCookie && !file.isKnown)
+        case .failure(.local(.cookieMismatch)):
+            throw DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
+        case .failure(.holders(let text)) where text.contains(VolumeService.wrongCookie):
+            // another replica has another file under this key
+            throw DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
+        case .failure(.local(let error)): throw DeleteRefusal(status: 500, text: "\(error)")
+        // filers retry errors that say "try again"
+        case .failure(let error):
+            throw DeleteRefusal(status: 500, text: "\(error); try again later")
+        }
+    }
+
+    /// Deletes a file through the replica with the lowest address.
+    ///
+    /// Filers send a batch to all replicas at once. With one coordinator those deletes queue up; with
+    /// several they would collide, back off and record hints.
+    private func coordinate(
+        _ id: FileID, _ volume: Volume, mayForward: Bool
+    ) async -> Result<UInt64, ChangeError> {
+        guard mayForward,
+            case .success(let others) = await service.copies.holders.find(
+                id.volume, copies: volume.replication.copies),
+            let first = others.min(), first < service.copies.ownAddress
+        else { return await service.deleteAnywhere(id) }
+        let result = await service.delete(id, through: [first])
+        // SeaweedFS does not replicate the delete of a file that it lacks
+        guard case .failure(.local(.notFound)) = result,
+            (try? await service.diskPool.run({ try volume.isLive(id.key) })) != false
+        else { return result }
+        return await service.deleteAnywhere(id)
+    }
+
+    /// Deletes a file of a volume that has one replica.
+    private func deleteAlone(
+        _ id: FileID, _ volume: Volume, skipsCookie: Bool
+    ) async throws -> UInt32 {
+        guard let cookie = try await find(id, volume, skipsCookie: skipsCookie).cookie else {
+            throw notFound(id, isError: !skipsCookie)
+        }
+        // through the ledger, so that a move waits for it
         let turn = Turn()
         while !service.copies.ledger.follow(id) {
             guard ContinuousClock.now < turn.until else {
@@ -102,39 +176,15 @@ extension VolumeRPCService {
         }
         defer { service.copies.ledger.unfollow(id) }
         switch await volume.deleteNeedle(id.key, cookie: cookie) {
-        case .success(let size): return size
+        case .success(let size):
+            service.copies.changedAlone(
+                FileID(volume: id.volume, key: id.key, cookie: cookie), in: volume)
+            return size
         case .failure(.notFound): throw DeleteRefusal(status: 304)
         case .failure(.cookieMismatch):
             throw DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
         case .failure(let error): throw DeleteRefusal(status: 500, text: "\(error)")
         }
-    }
-
-    private func storedCookie(_ id: FileID, _ volume: Volume) async throws -> UInt32 {
-        let found = try await service.diskPool.run { try volume.cookie(of: id.key) }
-        guard let found else { throw DeleteRefusal(status: 304) }
-        return found.cookie
-    }
-
-    /// The cookie asked for, if the file is there with it and is no list of other files.
-    private func checkedCookie(_ id: FileID, _ volume: Volume) async throws -> UInt32 {
-        let (found, isManifest) = try await service.diskPool.run {
-            let found = try volume.cookie(of: id.key)
-            guard found?.cookie == id.cookie else { return (found, false) }
-            // what cannot be read can still be deleted
-            return (found, VolumeService.manifest(id, volume) != nil)
-        }
-        guard let found else {
-            throw DeleteRefusal(
-                status: 404, text: "\(NeedleError.notFound(id.volume, id.key))")
-        }
-        guard found.cookie == id.cookie else {
-            throw DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
-        }
-        guard !isManifest else {
-            throw DeleteRefusal(status: 406, text: VolumeService.manifestInBatch)
-        }
-        return found.cookie
     }
 }
 

@@ -97,6 +97,8 @@ extension VolumeRPCService {
                 guard let volume = store.volume(id) else { throw VolumeRPCService.notOnDisk(id) }
                 try volume.configure(replication)
             }
+            // the cached replicas may include one that was just deleted
+            service.copies.holders.forget(id)
         } catch let error as RPCError {
             var text = head + error.message
             // whoever looks for the original's words finds them
