@@ -11,8 +11,10 @@ extension VolumeAdmin {
                 weed volume delete -node=10.0.0.1:8080 3
                 weed volume delete 3
 
-                With -node only the copy there goes, and never the last one. Without it the files are gone for \
-                good, which is asked for once more, or needs -yes.
+                With -node only the replica there goes, and never the last one. Unless -yes is given, no \
+                replica may be absent, and the others are read first: they must be intact and hold every \
+                file in the same version. Without -node the files are gone for good, which is asked for \
+                once more, or needs -yes.
                 """, Delete.init)
 
         let admin: AdminFlags
@@ -43,13 +45,17 @@ extension VolumeAdmin {
                 try await cluster.exclusively("weed volume delete") {
                     () async throws(CommandFailure) in
                     for volume in try await cluster.volumes(named: ids) {
-                        for copy in try volume.copies(on: node) {
+                        if let node {
+                            await outcomes.note(volume.id, on: node) {
+                                () async throws(CommandFailure) in
+                                try await Delete.replica(
+                                    of: volume.id, on: node, isConfirmed, cluster)
+                            }
+                            continue
+                        }
+                        for copy in volume.copies {
                             await outcomes.note(volume.id, on: copy.node) {
                                 () async throws(CommandFailure) in
-                                if node != nil {
-                                    try await cluster.checkOthers(
-                                        of: volume, without: copy, isConfirmed: isConfirmed)
-                                }
                                 try await cluster.delete(copy)
                                 return "deleted"
                             }
@@ -58,6 +64,43 @@ extension VolumeAdmin {
                 }
             }
             try outcomes.finish()
+        }
+
+        /// Deletes one replica, if the others hold its files.
+        private static func replica(
+            of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: Cluster
+        ) async throws(CommandFailure) -> String {
+            let set = try await ReplicaSet(of: id, including: node, cluster)
+            let why = set.errors.isEmpty ? "" : " (\(set.errors.joined(separator: "; ")))"
+            guard set.replicas.contains(where: { $0.node != node }) else {
+                throw CommandFailure(
+                    "not deleted: it is the last copy\(why); without -node the volume goes with its files"
+                )
+            }
+            let own = set.replicas.first { $0.node == node }
+            if !isConfirmed {
+                func refusal(_ reason: String) -> CommandFailure {
+                    CommandFailure("not deleted: \(reason); -yes deletes it all the same")
+                }
+                guard let own else { throw refusal("the replica cannot be read\(why)") }
+                if let absence = set.absence { throw refusal(absence) }
+                let others = set.current.filter { $0.node != node }
+                guard !others.isEmpty else { throw refusal("all other replicas are stale") }
+                var audit = await ReplicaAudit(others + [own], cluster)
+                if let objection = await audit.objections(toKeeping: others, deleting: [own]).first
+                {
+                    throw refusal(objection)
+                }
+                try await set.checkUnchanged(cluster)
+            }
+            if let own {
+                try await cluster.delete(own.copy)
+            } else {
+                for copy in try await cluster.volumes(named: [id])[0].copies(on: node) {
+                    try await cluster.delete(copy)
+                }
+            }
+            return "deleted"
         }
 
         private static func fact(_ volumes: [ListedVolume]) -> String {
@@ -77,40 +120,5 @@ extension Cluster {
         _ = try await ask(
             copy.node, VolumeServerPb_VolumeServer.volumeDelete,
             .with { $0.volumeID = copy.info.id })
-    }
-
-    /// Throws unless another copy answers that has as many files as this one.
-    ///
-    /// Copies beyond those wanted are listed only when the masters have found their files on others.
-    func checkOthers(
-        of volume: ListedVolume, without copy: ListedVolume.Copy, isConfirmed: Bool = false
-    ) async throws(CommandFailure) {
-        func files(_ node: PeerAddress) async throws(CommandFailure) -> UInt64 {
-            let status = try await status(of: volume.id, on: node)
-            return status.fileCount - min(status.fileDeletedCount, status.fileCount)
-        }
-        var counts: [UInt64] = []
-        var reasons: [String] = []
-        for other in volume.copies where other.node != copy.node {
-            do throws(CommandFailure) {
-                counts.append(try await files(other.node))
-            } catch {
-                reasons.append(error.description)
-            }
-        }
-        guard let most = counts.max() else {
-            let why = reasons.isEmpty ? "" : " (\(reasons.joined(separator: "; ")))"
-            throw CommandFailure(
-                "not deleted: it is the last copy\(why); without -node the volume goes with its files"
-            )
-        }
-        let isSpare = volume.copies.count > volume.info.replication.copies
-        // one that cannot be asked any more is what somebody wants to get rid of
-        guard !isConfirmed, !isSpare, let own = try? await files(copy.node), own > most else {
-            return
-        }
-        throw CommandFailure(
-            "not deleted: it has \(Quantity.count(own, "file")), no other copy more than \(most); -yes deletes "
-                + "it all the same")
     }
 }

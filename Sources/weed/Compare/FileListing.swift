@@ -72,6 +72,11 @@ final class FileListing: Sendable {
 
     /// The files that are there in the end, of one of `parts` parts of all keys.
     func files(part: Int, of parts: Int) throws(CommandFailure) -> [NeedleKey: Entry] {
+        try lastChanges(part: part, of: parts).filter { $0.value.state != .deleted }
+    }
+
+    /// The last change of each key, deletes included, of one of `parts` parts of all keys.
+    func lastChanges(part: Int, of parts: Int) throws(CommandFailure) -> [NeedleKey: Entry] {
         var found: [NeedleKey: Entry] = [:]
         var offset: UInt64 = 0
         let (problem, length) = progress.withLock { (flush(&$0), $0.written) }
@@ -95,10 +100,8 @@ final class FileListing: Sendable {
                 guard FileListing.part(of: key, parts) == part,
                     let state = Entry.State(rawValue: state)
                 else { continue }
-                found[key] =
-                    state == .deleted
-                    ? nil
-                    : Entry(key: key, cookie: cookie, checksum: checksum, size: size, state: state)
+                found[key] = Entry(
+                    key: key, cookie: cookie, checksum: checksum, size: size, state: state)
             }
             offset += UInt64(count)
         }

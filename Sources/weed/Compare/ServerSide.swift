@@ -58,11 +58,16 @@ struct ServerSide: ComparedSide {
     ) throws(CommandFailure) {
         let side = self
         try Work.run { () async throws(CommandFailure) in
-            do throws(PeerError) {
-                try await side.fetchRows(of: volume, into: listing)
-            } catch {
-                throw CommandFailure("volume \(volume) of \(side.name): \(error)")
-            }
+            try await side.fetch(volume, into: listing)
+        }
+    }
+
+    /// Adds the index of a volume to a listing.
+    func fetch(_ volume: VolumeName, into listing: FileListing) async throws(CommandFailure) {
+        do throws(PeerError) {
+            try await fetchRows(of: volume, into: listing)
+        } catch {
+            throw CommandFailure("volume \(volume) of \(name): \(error)")
         }
     }
 
@@ -96,6 +101,12 @@ struct ServerSide: ComparedSide {
         _ progress: ComparisonProgress
     ) async -> FoundFile {
         if let listed { progress.advance(UInt64(listed.size) + ServerSide.recordBytes) }
+        return await stat(key, in: volume).file
+    }
+
+    /// A file as the server has it now, and its modification time in unix seconds.
+    func stat(_ key: NeedleKey, in volume: VolumeName) async -> (file: FoundFile, modified: UInt64)
+    {
         do throws(PeerError) {
             let found = try await channels.call(
                 address, timeout: ServerSide.patience, Pb.volumeNeedleStatus,
@@ -103,12 +114,19 @@ struct ServerSide: ComparedSide {
                     $0.volumeID = volume.id
                     $0.needleID = key
                 })
-            return .there(cookie: found.cookie, checksum: found.crc, size: found.size)
+            return (
+                .there(cookie: found.cookie, checksum: found.crc, size: found.size),
+                found.lastModified
+            )
         } catch {
             let text = error.description
             let absent = ["no needle", "not found", "already deleted"]
-            if error.kind == .notFound || absent.contains(where: text.contains) { return .missing }
-            return error.kind == .unreachable ? .unreachable(text) : .unreadable(text)
+            // a volume that is gone says nothing about the file
+            if error.kind == .unreachable || text.contains("volume not found") {
+                return (.unreachable(text), 0)
+            }
+            let isMissing = error.kind == .notFound || absent.contains(where: text.contains)
+            return (isMissing ? .missing : .unreadable(text), 0)
         }
     }
 

@@ -1,0 +1,182 @@
+internal import Flags
+internal import Model
+internal import WireMessages
+
+extension VolumeAdmin {
+    /// `weed volume replication`.
+    struct Replication: Runnable {
+        private typealias Replica = ReplicaSet.Replica
+
+        static let command = Command(
+            "replication", "Have more or fewer copies of volumes that are there.",
+            details: """
+                weed volume replication 001 3 5-7
+                weed volume replication 010 -collection=pics
+
+                The three digits count copies in other data centers, in other racks, on other servers of \
+                the same rack, beside the first one. Copies that are too many are deleted; those that are \
+                missing the masters make, and until then the volume takes no changes. New volumes have the \
+                copies that their files are uploaded with.
+
+                Nothing changes while a replica is absent. Before any is deleted, all are read, and those \
+                that remain must be intact and hold every file in the same version.
+                """, Replication.init)
+
+        /// Most sets of replicas to keep that are considered.
+        private static let choiceLimit = 1000
+
+        let admin: AdminFlags
+        let collection: String?
+        let isConfirmed: Bool
+        let replication: String
+        let numbers: VolumeNumbers
+
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags)
+            collection = flags.optional(
+                "collection", "All volumes of this collection; empty for files without one.")
+            isConfirmed = flags.isOn(
+                "yes", "Go on even if a replica is absent or files may be lost.")
+            replication = flags.argument("replication", "Three digits, such as 001.")
+            numbers = VolumeNumbers(flags, isRequired: false)
+        }
+
+        func check() throws {
+            guard replication.count == 3, (try? ReplicaPlacement(parsing: replication)) != nil
+            else {
+                throw UsageError("\"\(replication)\" is no replication: three digits, such as 001")
+            }
+            guard try numbers.ids().isEmpty == (collection != nil) else {
+                throw UsageError("name either volumes or a -collection")
+            }
+        }
+
+        func run() throws {
+            let wanted = try ReplicaPlacement(parsing: replication)
+            let (collection, ids, isConfirmed) = (collection, try numbers.ids(), isConfirmed)
+            let outcomes = Outcomes(admin.format)
+            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.exclusively("weed volume replication") {
+                    () async throws(CommandFailure) in
+                    let volumes =
+                        ids.isEmpty
+                        ? try await cluster.volumes(collection: collection)
+                        : try await cluster.volumes(named: ids)
+                    guard !volumes.isEmpty else {
+                        throw CommandFailure("collection \(collection ?? "") has no volumes")
+                    }
+                    for volume in volumes {
+                        await outcomes.note(volume.id) { () async throws(CommandFailure) in
+                            try await Replication.set(
+                                wanted, of: volume.id, isConfirmed: isConfirmed, cluster)
+                        }
+                    }
+                }
+            }
+            try outcomes.finish()
+        }
+
+        private static func set(
+            _ replication: ReplicaPlacement, of id: VolumeID, isConfirmed: Bool, _ cluster: Cluster
+        ) async throws(CommandFailure) -> String {
+            let set = try await ReplicaSet(of: id, cluster)
+            let isRepeated =
+                set.errors.isEmpty
+                && set.current.allSatisfy { $0.copy.info.replication == replication }
+            if let absence = set.absence {
+                guard !set.current.isEmpty else { throw CommandFailure("not changed: \(absence)") }
+                guard isConfirmed || isRepeated else {
+                    throw CommandFailure(
+                        "not changed: \(absence); wait for the others, or say -yes to go on without them"
+                    )
+                }
+            }
+            var kept = set.current
+            if kept.count > replication.copies {
+                kept = try await choose(from: set, for: replication, isConfirmed, cluster)
+            }
+            // Deleted first: replicas that are told of a lower replication stop passing writes on.
+            let deleted = set.current.filter { replica in !kept.contains { $0.node == replica.node }
+            }
+            for replica in deleted { try await cluster.delete(replica.copy) }
+            for replica in kept {
+                let answer = try await cluster.ask(
+                    replica.node, VolumeServerPb_VolumeServer.volumeConfigure,
+                    .with {
+                        $0.volumeID = id
+                        $0.replication = "\(replication)"
+                    })
+                guard answer.error.isEmpty else {
+                    throw CommandFailure("\(replica.node.http): \(answer.error)")
+                }
+            }
+            var text = "replication \(replication)"
+            if !deleted.isEmpty { text += ", deleted on \(names(deleted))" }
+            let missing = replication.copies - kept.count
+            if missing > 0 { text += ", \(Quantity.count(missing, "copy", "copies")) to be made" }
+            let stale = set.replicas.filter(\.isStale)
+            if !stale.isEmpty { text += ", stale and left alone on \(names(stale))" }
+            return text
+        }
+
+        private static func names(_ replicas: [Replica]) -> String {
+            replicas.map(\.node.http).joined(separator: ", ")
+        }
+
+        /// The replicas to keep: intact ones that hold every file of the others or, if confirmed, the best.
+        private static func choose(
+            from set: ReplicaSet, for replication: ReplicaPlacement, _ isConfirmed: Bool,
+            _ cluster: Cluster
+        ) async throws(CommandFailure) -> [Replica] {
+            guard !choices(set.current[...], for: replication).isEmpty else {
+                throw CommandFailure(
+                    "not changed: no \(replication.copies) of its replicas are placed as \(replication) "
+                        + "requires; first choose a replication that they satisfy")
+            }
+            var audit = await ReplicaAudit(set.current, cluster)
+            // A replica that has this replication already took the writes while another was absent.
+            func rank(_ replica: Replica) -> (Int, Int, UInt64, UInt64) {
+                (
+                    audit.isIntact(replica) ? 1 : 0,
+                    replica.copy.info.replication == replication ? 1 : 0,
+                    replica.status.datFileTimestampSeconds, replica.status.datFileSize
+                )
+            }
+            let ranked = set.current.sorted { rank($0) > rank($1) }
+            var best: (kept: [Replica], objections: [String])?
+            for kept in choices(ranked[...], for: replication) {
+                let deleted = ranked.filter { replica in !kept.contains { $0.node == replica.node }
+                }
+                let objections = await audit.objections(toKeeping: kept, deleting: deleted)
+                if objections.isEmpty {
+                    try await set.checkUnchanged(cluster)
+                    return kept
+                }
+                best = best ?? (kept, objections)
+            }
+            guard let best, isConfirmed else {
+                throw CommandFailure(
+                    "not changed: \(best?.objections.first ?? ""); -yes keeps only "
+                        + "\(names(best?.kept ?? [])) all the same")
+            }
+            try await set.checkUnchanged(cluster)
+            return best.kept
+        }
+
+        /// The sets of replicas that complete `chosen` to a placement, those with earlier replicas first.
+        private static func choices(
+            _ rest: ArraySlice<Replica>, for replication: ReplicaPlacement, chosen: [Replica] = []
+        ) -> [[Replica]] {
+            guard chosen.count < replication.copies else { return [chosen] }
+            var found: [[Replica]] = []
+            for index in rest.indices where found.count < choiceLimit {
+                let more = chosen + [rest[index]]
+                guard replication.allows(more.map { ($0.copy.dataCenter, $0.copy.rack) }) else {
+                    continue
+                }
+                found += choices(rest[(index + 1)...], for: replication, chosen: more)
+            }
+            return found
+        }
+    }
+}
