@@ -1,4 +1,4 @@
-internal import Model
+package import Model
 public import Platform
 
 /// What a store is made of.
@@ -9,13 +9,18 @@ public struct StoreConfiguration: Sendable {
         public var path: String
         /// The index files' directory; `nil` for the same.
         public var indexPath: String?
-        /// How many volumes it may hold; 0: as many as the disk has room for when all are full;
+        /// How many volumes it may hold; 0: as many as its file system has room for when all are
+        /// full, and some more than there are while bytes are free;
         /// ``asNeeded``: always some more than there are, while its disk takes any.
         public var maxVolumes: Int
         /// For ``maxVolumes``: volumes are many because collections are, and most stay small.
         public static let asNeeded = -1
         /// Disk type; empty for `hdd`.
         public var diskType: String
+        /// Its own floor in place of ``StoreConfiguration/freeSpaceFloor``.
+        package var freeSpaceFloor: FreeSpaceFloor?
+        /// Whether the floor rises by what a compaction of the largest volume on its disk needs.
+        package var keepsRoomToVacuum = false
 
         /// A place for volumes.
         public init(
@@ -62,6 +67,12 @@ public struct StoreConfiguration: Sendable {
     ///
     /// Simulations have their own.
     public var disk: any Disk = PosixDisk()
+    /// Whether each directory sets space aside, so that deletes and compactions work on a full disk.
+    package var keepsReserveFile = false
+    /// Whether the directories record each other's volumes, so that a lost one is noticed.
+    package var keepsInventory = false
+    /// What the masters remember of the directories of this server.
+    package var recalledDirectories: [DirectoryRecord] = []
 
     /// A store in some directories, else by default.
     public init(directories: [Directory]) {

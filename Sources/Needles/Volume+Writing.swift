@@ -210,6 +210,15 @@ extension Volume {
             for operation in operations { refuse(operation, error) }
             return
         }
+        var (bytes, hasDeletes) = (UInt64(operations.count) * Volume.recordOverhead, false)
+        for operation in operations {
+            guard case .write(let write) = operation else {
+                hasDeletes = true
+                continue
+            }
+            bytes += write.content.body.length
+        }
+        if hasDeletes { environment.space.makeRoom(for: 0) }
         do throws(NeedleError) {
             try prepareForChange()
         } catch {
@@ -219,6 +228,7 @@ extension Volume {
         var batch = CommitBatch(volume: self, count: operations.count)
         for operation in operations { batch.stage(operation) }
         batch.finish()
+        environment.space.spend(bytes)
         checkpointIfDue()
     }
 

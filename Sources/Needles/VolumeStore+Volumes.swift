@@ -20,16 +20,21 @@ extension VolumeStore {
             case .failed(_, _, let reason)?: .failed(reason)
             case .deleting?, .unmounted?: .absent
             case nil:
-                (state.unserved[id]?.reason ?? space.outOfReach).map(VolumeLookup.outOfReach)
-                    ?? .absent
+                (state.unserved[id]?.reason ?? state.missing[id].map(reason) ?? space.outOfReach)
+                    .map(VolumeLookup.outOfReach) ?? .absent
             }
         }
+    }
+
+    private func reason(_ missing: MissingVolume) -> String {
+        "it was in \(configuration.directories[missing.directory].path) and is missing; check that "
+            + "the disk is mounted"
     }
 
     /// The volumes that serve, by number.
     public var volumes: [Volume] { table.volumes }
 
-    /// Creates an empty volume in the directory with most free slots; durable when it returns.
+    /// Creates an empty volume in the directory with most room for it; durable when it returns.
     ///
     /// Blocks.
     public func create(
@@ -51,8 +56,7 @@ extension VolumeStore {
         }
     }
 
-    /// Takes the number of a volume that is to come, and chooses its directory: the one with most free
-    /// slots among those with room for `bytes`.
+    /// Takes the number of a volume that is to come, and chooses a directory with room for `bytes`.
     func take(
         _ id: VolumeID, collection: String, diskType: String, bytes: UInt64 = 0
     ) throws(NeedleError) -> (directory: Int, VolumeName) {
@@ -71,71 +75,6 @@ extension VolumeStore {
         }
         guard taken else { throw .exists(id) }
         return (number, name)
-    }
-
-    private func chooseDirectory(
-        _ diskType: String, _ bytes: UInt64
-    ) throws(NeedleError) -> Int {
-        let wanted = diskType == "hdd" ? "" : diskType
-        let counts = table.state.withLock { state in
-            state.slots.values.reduce(into: [Int: Int]()) { $0[$1.directory, default: 0] += 1 }
-        }
-        var best: (number: Int, free: Int)?
-        var problems: [String] = []
-        for (number, status) in directoryStatuses.enumerated() {
-            let directory = configuration.directories[number]
-            guard directory.diskType == wanted else { continue }
-            let free = slots(of: number, status) - counts[number, default: 0]
-            if let problem = status.problem {
-                problems.append("\(directory.path): \(problem)")
-            } else if closedDirectories.contains(directoryIDs[number]) {
-                problems.append("\(directory.path): is being drained")
-            } else if free <= 0 {
-                let most = directory.maxVolumes > 0 ? "its -max" : "its disk has no room for more"
-                problems.append(
-                    "\(directory.path): holds \(counts[number, default: 0]) volumes, \(most)")
-            } else if status.free < needed(bytes, status) {
-                problems.append(
-                    "\(directory.path): \(status.free) of \(needed(bytes, status)) bytes are free")
-            } else if free > best?.free ?? 0 {
-                best = (number, free)
-            }
-        }
-        guard let best else {
-            let why =
-                problems.isEmpty
-                ? "no directory of disk type \"\(diskType)\"" : problems.joined(separator: "; ")
-            throw .diskFull("no room for another volume: \(why)")
-        }
-        return best.number
-    }
-
-    /// Bytes that are to be free for a volume that comes with `bytes`, so that its disk takes writes then.
-    private func needed(_ bytes: UInt64, _ status: DirectoryStatus) -> UInt64 {
-        bytes == 0 ? 0 : bytes + configuration.freeSpaceFloor.bytes(of: status.all)
-    }
-
-    private func slots(of number: Int, _ status: DirectoryStatus) -> Int {
-        guard space.failures[number] == nil else { return 0 }
-        let directory = configuration.directories[number]
-        let most = directory.maxVolumes
-        let isOpen = status.problem == nil && !closedDirectories.contains(directoryIDs[number])
-        guard !isOpen || most <= 0 else { return most }
-        let here = volumes.filter { $0.paths.directory == directory.path }.map(\.info)
-        let taken = table.state.withLock { $0.slots.values.count { $0.directory == number } }
-        // a master that knows it does not ask in vain, which costs a volume id each time
-        guard isOpen else { return taken }
-        if most == StoreConfiguration.Directory.asNeeded {
-            // 8 to 15 are free; in steps, for whatever changes here makes the master hear of every volume
-            return (taken + 15) / 8 * 8
-        }
-        let full = max(1, volumeSizeLimit)
-        // what the volumes that are here will still take is not there for others
-        var unclaimed = status.free
-        for volume in here where !volume.isReadOnly && volume.size < full {
-            unclaimed -= min(full - volume.size, unclaimed)
-        }
-        return taken + Int(clamping: unclaimed / full)
     }
 
     /// Deletes a volume and its files, also one that cannot be used; `onlyEmpty`: not when it holds
@@ -191,6 +130,7 @@ extension VolumeStore {
         let ids = table.state.withLock { state in
             state.slots.filter { $0.value.name.collection.isExactly(name) }.keys.sorted()
         }
+        forgetMissing { $0.collection.isExactly(name) }
         var problems: [String] = []
         for id in ids {
             do throws(NeedleError) {
@@ -207,33 +147,6 @@ extension VolumeStore {
                     + "delete it again: " + problems.prefix(8).joined(separator: "; "))
         }
         return ids
-    }
-
-    /// How many volumes each directory may hold, beside those that cannot be used, in the order of
-    /// ``VolumeInfo/diskID``.
-    public var maxVolumesByDirectory: [Int] {
-        let unusable = table.state.withLock { state in
-            state.slots.values.reduce(into: [Int: Int]()) { counts, slot in
-                switch slot {
-                case .failed(let directory, _, _), .unmounted(let directory, _):
-                    counts[directory, default: 0] += 1
-                default: break
-                }
-            }
-        }
-        return directoryStatuses.enumerated().map { number, status in
-            max(0, slots(of: number, status) - unusable[number, default: 0])
-        }
-    }
-
-    /// Space of every directory, looked at now.
-    ///
-    /// Volumes of a directory whose space has run out, or has come back, take no writes, or take them
-    /// again, from here on.
-    public var directoryStatuses: [DirectoryStatus] {
-        let (statuses, isChanged) = space.look()
-        if isChanged { changed() }
-        return statuses
     }
 
     /// Volumes found whose files cannot be used, and why.

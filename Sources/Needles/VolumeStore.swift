@@ -27,6 +27,8 @@ public final class VolumeStore: Sendable {
         var replaced: Set<VolumeID> = []
         /// Volumes found at the start in a form that only the original serves.
         var unserved: [VolumeID: UnservedVolume] = [:]
+        /// Volumes of directories that were replaced by empty ones.
+        var missing: [VolumeID: MissingVolume] = [:]
         var closedDirectories: Set<String> = []
         var report: [String] = []
         var isClosed = false
@@ -62,11 +64,13 @@ public final class VolumeStore: Sendable {
     let configuration: StoreConfiguration
     private let sizeLimit: Atomic<UInt64>
     let space: DirectorySpace
+    let inventory: Inventory?
+    private let overlay: ReadOnlyOverlay
     let offsets = KnownOffsets()
     /// What compaction, copies and checks may take together.
     public let maintenance: MaintenanceBudget
     let logger: Logger
-    let table = Table()
+    let table: Table
     let committers: WorkerPool
     private let syncs = SharedDurations()
     let maintainers: WorkerPool
@@ -108,35 +112,25 @@ public final class VolumeStore: Sendable {
         guard !configuration.directories.isEmpty else {
             throw .invalid("a volume server needs at least one directory")
         }
+        overlay = ReadOnlyOverlay(configuration)
+        let configuration = overlay.configuration
         self.configuration = configuration
+        let inventory =
+            configuration.keepsInventory ? Inventory(configuration, logger: logger) : nil
+        self.inventory = inventory
         sizeLimit = Atomic(configuration.volumeSizeLimit)
         maintenance = MaintenanceBudget(bytesPerSecond: configuration.maintenanceBytesPerSecond)
         self.logger = logger
-        var usable: [Usable] = []
-        var files: [[String]?] = []
-        var failures: [NeedleError?] = []
-        var ids: [String] = []
-        for directory in configuration.directories {
-            do throws(NeedleError) {
-                let found = try Usable(directory, configuration.disk)
-                usable.append(found)
-                ids.append(found.id)
-                files.append(found.files)
-                failures.append(nil)
-            } catch {
-                // that process may be another server with the same -dir
-                if case .inUse = error { throw error }
-                files.append(nil)
-                ids.append("")
-                failures.append(error)
-            }
-        }
-        guard let first = usable.first else { throw failures.compactMap(\.self)[0] }
+        let table = Table()
+        self.table = table
+        let found = try VolumeStore.open(configuration, inventory)
+        let usable = found.compactMap { try? $0.get() }
         space = DirectorySpace(
-            configuration, failures: failures.map { $0.map(VolumeStore.unusable) })
+            configuration, table: table, failures: found.map(VolumeStore.failure),
+            readOnly: overlay.directories)
         locks = Mutex(usable.map(\.lock))
-        serverID = first.id
-        directoryIDs = ids
+        serverID = usable[0].id
+        directoryIDs = found.map { (try? $0.get().id) ?? "" }
         usableDirectories = usable.map(\.path)
         committers = WorkerPool(name: "commit", count: max(1, configuration.commitThreads))
         maintainers = WorkerPool(name: "maintain", count: 2)
@@ -150,10 +144,58 @@ public final class VolumeStore: Sendable {
             logger.error("\(line)")
         }
         warnOfNetworks()
-        openAll(files)
-        ticker.submit { [table, space, bypass] in
-            VolumeStore.tick(table, space, bypass, configuration)
+        openAll(found.map { try? $0.get().files })
+        space.restoreReserves(space.look().readings)
+        beginInventory()
+        ticker.submit { [space, bypass, directoryIDs] in
+            VolumeStore.tick(table, space, bypass, configuration) { isDue in
+                guard let inventory, isDue || inventory.isStale.load(ordering: .relaxed) else {
+                    return
+                }
+                inventory.update(table, ids: directoryIDs)
+            }
         }
+    }
+
+    /// Opens each directory; throws unless at least one can be used.
+    private static func open(
+        _ configuration: StoreConfiguration, _ inventory: Inventory?
+    ) throws(NeedleError) -> [Result<UsableDirectory, NeedleError>] {
+        var found: [Result<UsableDirectory, NeedleError>] = []
+        var failures: [NeedleError] = []
+        for directory in configuration.directories {
+            do throws(NeedleError) {
+                found.append(
+                    .success(
+                        try UsableDirectory(directory, configuration.disk, inventory: inventory)))
+            } catch {
+                // that process may be another server with the same -dir
+                if case .inUse = error { throw error }
+                found.append(.failure(error))
+                failures.append(error)
+            }
+        }
+        guard failures.count < found.count else { throw failures[0] }
+        return found
+    }
+
+    private func beginInventory() {
+        guard let inventory else { return }
+        onChange { inventory.isStale.store(true, ordering: .relaxed) }
+        inventory.begin(table, ids: directoryIDs)
+        for (path, problem) in missingVolumeProblems.sorted(by: { $0.key < $1.key }) {
+            table.state.withLock { $0.report.insert("\(path): \(problem)", at: 1) }
+            logger.error("\(path): \(problem)")
+        }
+    }
+
+    /// Where the server's own files can be written: the usable directories that are writable, else a
+    /// temporary one.
+    package var writableDirectories: [String] {
+        let own = usableDirectories.filter { !configuration.disk.isReadOnly(at: $0) }
+        if !own.isEmpty { return own }
+        return [overlay.temporary.first ?? configuration.directories[0].indexPath]
+            .map { $0 ?? usableDirectories[0] }
     }
 
     deinit { table.state.withLock { $0.isClosed = true } }
@@ -168,26 +210,10 @@ public final class VolumeStore: Sendable {
         }
     }
 
-    /// A directory that is locked, known by its id, and was read.
-    private struct Usable {
-        let path: String
-        let lock: DirectoryLock
-        let id: String
-        let files: [String]
-
-        init(_ directory: StoreConfiguration.Directory, _ disk: any Disk) throws(NeedleError) {
-            path = directory.path
-            for path in [directory.path, directory.indexPath].compactMap({ $0 }) {
-                try VolumeStore.makeDirectories(path)
-            }
-            lock = try DirectoryLock.engine(directory.path)
-            id = try VolumeStore.identity(in: directory.path)
-            files = try Needles.disk { () throws(DiskError) in try disk.list(directory.path) }
-        }
-    }
-
-    private static func unusable(_ error: NeedleError) -> String {
-        "not used, and its volumes are not served: \(error); mend that and start the server again"
+    private static func failure(_ found: Result<UsableDirectory, NeedleError>) -> String? {
+        guard case .failure(let error) = found else { return nil }
+        return
+            "not used, and its volumes are not served: \(error); restart the server once that is fixed"
     }
 
     /// Makes a directory and those above it.
@@ -201,36 +227,11 @@ public final class VolumeStore: Sendable {
         }
     }
 
-    /// Reads `vol_dir.uuid`, or makes it: 36 characters, no newline, as the original has it.
-    private static func identity(in directory: String) throws(NeedleError) -> String {
-        let path = directory + "/vol_dir.uuid"
-        let disk = PosixDisk()
-        do throws(DiskError) {
-            let bytes = try disk.readFile(path, limit: 4096)
-            let text = String(decoding: bytes.prefix { $0 > 0x20 }, as: UTF8.self)
-            if text.count == 36 { return text }
-        } catch {
-            guard error.isNotFound else { throw NeedleError(error) }
-        }
-        let uuid = randomUUID()
-        try Needles.disk { () throws(DiskError) in
-            try disk.replaceFile(path, in: directory, with: Array(uuid.utf8))
-        }
-        return uuid
-    }
-
-    private static func randomUUID() -> String {
-        var bytes = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
-        bytes[6] = bytes[6] & 0x0f | 0x40
-        bytes[8] = bytes[8] & 0x3f | 0x80
-        let digits = bytes.map { ($0 < 16 ? "0" : "") + hex($0) }
-        return [0..<4, 4..<6, 6..<8, 8..<10, 10..<16].map { digits[$0].joined() }
-            .joined(separator: "-")
-    }
-
     func environment(_ directory: Int) -> VolumeEnvironment {
         VolumeEnvironment(
-            disk: configuration.disk, sync: configuration.sync, committers: committers,
+            disk: space.readOnly.contains(directory)
+                ? ReadOnlyDisk(base: configuration.disk) : configuration.disk,
+            sync: configuration.sync, committers: committers,
             maintainers: maintainers, logger: logger,
             compactionBytesPerSecond: configuration.compactionBytesPerSecond,
             maintenance: maintenance, bypass: bypass, syncTimes: syncs,
@@ -245,7 +246,7 @@ public final class VolumeStore: Sendable {
     /// now and then, brings idle indexes up to date.
     private static func tick(
         _ table: Table, _ space: DirectorySpace, _ bypass: CacheBypass?,
-        _ configuration: StoreConfiguration
+        _ configuration: StoreConfiguration, updateInventory: (_ isDue: Bool) -> Void
     ) {
         var elapsed = 0
         var sinceLook = 0
@@ -261,14 +262,19 @@ public final class VolumeStore: Sendable {
                 for volume in table.volumes { try? volume.syncIfDirty() }
             }
             sinceLook += pause
+            updateInventory(sinceLook >= VolumeStore.spaceMilliseconds)
             if sinceLook >= VolumeStore.spaceMilliseconds {
                 sinceLook = 0
                 bypass?.rest()
-                if space.look().isChanged { table.changed() }
+                let (readings, isChanged) = space.look()
+                if isChanged { table.changed() }
+                space.restoreReserves(readings)
             }
             if elapsed >= configuration.checkpointSeconds * 1000 {
                 elapsed = 0
-                for volume in table.volumes { volume.checkpointIfStale() }
+                for volume in table.volumes where !space.readOnly.contains(Int(volume.diskID)) {
+                    volume.checkpointIfStale()
+                }
             }
         }
     }
@@ -290,12 +296,15 @@ public final class VolumeStore: Sendable {
         guard first else { return [] }
         opener.shutdown()
         ticker.shutdown()
+        inventory?.update(table, ids: directoryIDs)
         let volumes = volumes
-        for volume in volumes { volume.finish() }
-        let missing = leaveLegacyIndexes(of: volumes)
+        let writable = volumes.filter { !space.readOnly.contains(Int($0.diskID)) }
+        for volume in writable { volume.finish() }
+        let missing = leaveLegacyIndexes(of: writable)
         for volume in volumes { volume.release() }
         maintainers.shutdown()
         committers.shutdown()
+        overlay.remove()
         locks.withLock { $0 = [] }
         return missing
     }

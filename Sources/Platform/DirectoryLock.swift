@@ -15,7 +15,20 @@ public final class DirectoryLock: Sendable {
 
     /// Locks `path`, a file made for that purpose, and writes this process's id into it.
     public init(path: String) throws(Failure) {
-        let descriptor = unsafe Glibc.open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o644)
+        let descriptor = try DirectoryLock.take(path, O_RDWR | O_CREAT)
+        let text = Array("\(getpid())\n".utf8)
+        _ = ftruncate(descriptor, 0)
+        _ = unsafe text.withUnsafeBytes { unsafe pwrite(descriptor, $0.baseAddress, $0.count, 0) }
+        self.descriptor = descriptor
+    }
+
+    /// Locks a file or directory without writing to it, as on a read-only file system.
+    package init(existing path: String) throws(Failure) {
+        descriptor = try DirectoryLock.take(path, O_RDONLY)
+    }
+
+    private static func take(_ path: String, _ flags: CInt) throws(Failure) -> CInt {
+        let descriptor = unsafe Glibc.open(path, flags | O_CLOEXEC, 0o644)
         guard descriptor >= 0 else {
             throw .disk(DiskError(call: "open", path: path, code: errno))
         }
@@ -26,10 +39,7 @@ public final class DirectoryLock: Sendable {
             throw code == EWOULDBLOCK
                 ? .held(by: owner) : .disk(DiskError(call: "flock", path: path, code: code))
         }
-        let text = Array("\(getpid())\n".utf8)
-        _ = ftruncate(descriptor, 0)
-        _ = unsafe text.withUnsafeBytes { unsafe pwrite(descriptor, $0.baseAddress, $0.count, 0) }
-        self.descriptor = descriptor
+        return descriptor
     }
 
     deinit {

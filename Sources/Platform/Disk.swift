@@ -92,6 +92,10 @@ public protocol Disk: Sendable {
     func space(at path: String) throws(DiskError) -> (total: UInt64, available: UInt64)
     /// What the file system that holds a path is called, if it is reached over a network.
     func networkFileSystem(at path: String) -> String?
+    /// A number that paths on the same file system share; `nil` when it is not known.
+    func fileSystemID(at path: String) -> UInt64?
+    /// Whether the file system that holds a path is mounted read-only.
+    func isReadOnly(at path: String) -> Bool
 }
 
 /// How a file is opened.
@@ -109,6 +113,12 @@ public enum OpenMode: Sendable, Equatable {
 extension Disk {
     /// None.
     public func networkFileSystem(at path: String) -> String? { nil }
+
+    /// Not known.
+    public func fileSystemID(at path: String) -> UInt64? { nil }
+
+    /// It is not.
+    public func isReadOnly(at path: String) -> Bool { false }
 
     /// Reads a small file whole.
     ///

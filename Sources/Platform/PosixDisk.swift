@@ -107,6 +107,18 @@ public struct PosixDisk: Disk {
     /// See ``NetworkFileSystem``.
     public func networkFileSystem(at path: String) -> String? { NetworkFileSystem.name(at: path) }
 
+    /// The device number of `stat(2)`.
+    public func fileSystemID(at path: String) -> UInt64? {
+        var status = stat()
+        return unsafe stat(path, &status) == 0 ? UInt64(status.st_dev) : nil
+    }
+
+    /// `ST_RDONLY` of `statvfs(3)`.
+    public func isReadOnly(at path: String) -> Bool {
+        var status = statvfs()
+        return unsafe statvfs(path, &status) == 0 && status.f_flag & UInt(ST_RDONLY) != 0
+    }
+
     /// `statvfs(3)`; available is what an ordinary user may take.
     public func space(at path: String) throws(DiskError) -> (total: UInt64, available: UInt64) {
         var status = statvfs()

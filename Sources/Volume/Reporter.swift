@@ -1,5 +1,5 @@
 import Log
-import Model
+package import Model
 import Needles
 import Platform
 import Sockets
@@ -14,8 +14,14 @@ final class Reporter: Sendable {
     private let continuation: AsyncStream<Void>.Continuation
     private let task: Task<Void, Never>
     private let pulse: Task<Void, Never>
+    private let checks: Task<Void, Never>
 
-    init(every period: Duration, _ report: @escaping @Sendable () async -> Void) {
+    /// `check` runs once a period too, and never delays a report.
+    init(
+        every period: Duration, _ report: @escaping @Sendable () async -> Void,
+        check: (@Sendable () async -> Void)? = nil
+    ) {
+        checks = Task { while (try? await Task.sleep(for: period)) != nil { await check?() } }
         let (stream, continuation) = AsyncStream.makeStream(
             of: Void.self, bufferingPolicy: .bufferingNewest(1))
         self.continuation = continuation
@@ -32,6 +38,7 @@ final class Reporter: Sendable {
     /// No more reports are begun.
     func stop() {
         pulse.cancel()
+        checks.cancel()
         continuation.finish()
         task.cancel()
     }
@@ -45,6 +52,8 @@ extension VolumeService {
         let reporter = Reporter(every: period) {
             await self.deleteExpiredVolumes()
             await self.report()
+        } check: {
+            await self.checkMissingVolumes()
         }
         state.withLock { $0.reporter = reporter }
         store.onChange { reporter.changed() }
@@ -57,22 +66,15 @@ extension VolumeService {
     func makeReport(now: UInt64 = Expiry.now()) -> ServerReport {
         let port = self.port
         var problems = store.unservedProblems.merging(damagedVolumes) { "\($0); \($1)" }
-        var space: [String: DiskSpace] = [:]
+        problems.merge(store.missingVolumeProblems) { "\($0); \($1)" }
         // before the others: one that is open now is in one of the lists at least
         let opening = store.openingVolumes
         let types = configuration.store.directories.map(\.diskType)
         let closed = store.closedDirectories
-        for (number, directory) in store.directoryStatuses.enumerated() {
-            if let problem = directory.problem {
-                problems[directory.path] =
-                    problem + (problems[directory.path].map { "; \($0)" } ?? "")
-            }
-            // no move is to count on room that it would not get
-            guard !closed.contains(store.directoryIDs[number]) else { continue }
-            let type = types[number]
-            let sum = space[type] ?? DiskSpace()
-            space[type] = DiskSpace(
-                total: sum.total &+ directory.all, free: sum.free &+ directory.free)
+        let statuses = store.directoryStatuses
+        for directory in statuses {
+            guard let problem = directory.problem else { continue }
+            problems[directory.path] = problem + (problems[directory.path].map { "; \($0)" } ?? "")
         }
         var slots = zip(types, store.maxVolumesByDirectory).map {
             DirectorySlots(diskType: $0, maxVolumes: $1)
@@ -95,10 +97,51 @@ extension VolumeService {
         report.closedDirectories = closed
         report.openingVolumes = opening
         report.heldVolumes = store.volumes.filter { $0.hold != .none }.map(\.id)
-        report.diskSpace = space
+        report.diskSpace = diskSpace(statuses, closed: closed)
         report.isInMaintenance = serverState.value.maintenance
         report.stateVersion = serverState.value.version
         return report
+    }
+
+    /// The bytes of each disk type; a file system counts once, however many directories it has.
+    private func diskSpace(_ statuses: [DirectoryStatus], closed: Set<String>) -> [String:
+        DiskSpace]
+    {
+        let types = configuration.store.directories.map(\.diskType)
+        var space: [String: DiskSpace] = [:]
+        for members in store.fileSystems {
+            var counted: Set<String> = []
+            // no move is to count on room that it would not get
+            for number in members
+            where !closed.contains(store.directoryIDs[number])
+                && counted.insert(types[number]).inserted
+            {
+                let (sum, status) = (space[types[number]] ?? DiskSpace(), statuses[number])
+                space[types[number]] = DiskSpace(
+                    total: sum.total &+ status.all, free: sum.free &+ status.free)
+            }
+        }
+        return space
+    }
+
+    /// Missing volumes that are looked up in one period.
+    private static let missingLookups = 256
+
+    /// Stops reporting the missing volumes that have all their replicas on other servers again.
+    func checkMissingVolumes() async {
+        guard let master else { return }
+        for volume in store.missingVolumes.shuffled().prefix(VolumeService.missingLookups) {
+            guard let places = try? await master.locations(of: volume.id) else { return }
+            guard Set(places).subtracting([url]).count >= max(1, volume.replicas) else { continue }
+            logger.notice("volume \(volume.id), which was missing here, has all its replicas again")
+            store.forgetMissing { $0.id == volume.id }
+        }
+    }
+
+    /// Reports the volumes as missing that, as masters remember, earlier directories here held.
+    package func recall(_ records: [DirectoryRecord]) async {
+        guard !records.isEmpty, !isStopping else { return }
+        try? await adminPool.run { [store] in store.recall(records) }
     }
 
     /// With the largest key that a master can have given out, where a client chose a larger one.

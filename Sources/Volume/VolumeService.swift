@@ -90,7 +90,7 @@ public final class VolumeService: Sendable {
                 serverState = try await adminPool.run { try ServerState(configuration.store) }
                 copies = try await adminPool.run {
                     try Copies(
-                        directories: store.usableDirectories,
+                        directories: store.writableDirectories,
                         disk: configuration.store.disk, loops: loops, pool: adminPool,
                         master: master, logger: logger)
                 }

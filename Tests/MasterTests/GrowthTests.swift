@@ -62,13 +62,15 @@ import Wire
         await settled(core)
         #expect(server.report.volumes.map(\.id) == [1, 2, 3])
         let refusal = AssignRefusal.noFreeSlots(
-            LayoutKey(collection: "logs"), why: "s:1 has 3 of 3 hdd volumes")
+            LayoutKey(collection: "logs"), why: "s:1 has 3 of 3 hdd volumes (the limit of its -max)"
+        )
         await #expect(throws: refusal) { try await core.assign(wish("logs")) }
         #expect(
             refusal.description
                 == "failed to find writable volumes for collection:logs replication:000 ttl: "
                 + "error: No writable volumes and no free volumes left for "
-                + "{collection:logs replication:000 ttl: disk:hdd}: s:1 has 3 of 3 hdd volumes")
+                + "{collection:logs replication:000 ttl: disk:hdd}: s:1 has 3 of 3 hdd volumes (the limit of its -max)"
+        )
         #expect(core.shared.withLock { $0.topology.shownLayouts.count } == 3)
     }
 

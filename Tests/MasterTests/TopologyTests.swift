@@ -217,7 +217,8 @@ import Wire
         #expect(topology.free("") == 0)
         #expect(topology.slots.free == 1)
         #expect(
-            topology.servers[key]?.whyFull("") == "a:1 has 4 of 2 hdd volumes and 1 being made")
+            topology.servers[key]?.whyFull("")
+                == "a:1 has 4 of 2 hdd volumes and 1 being made (the limit of its -max)")
         #expect(topology.servers[key]?.whyFull("nvme") == "a:1 has no nvme disk")
     }
 

@@ -60,7 +60,7 @@ import Testing
         }
         let text = error?.description ?? ""
         #expect(text.contains("volume 2 is not copied here") && text.contains("in \(bad), which"))
-        #expect(text.contains("mend that and start the server again, or without that directory"))
+        #expect(text.contains("restart the server once that is fixed, or without that directory"))
         #expect(!scratches[1].names.contains { $0.hasPrefix("2.") })
         target.close()
         source.close()

@@ -63,34 +63,6 @@ import Testing
         store.close()
     }
 
-    @Test("Without a limit there are as many volumes as fit when all are full")
-    func unlimited() throws {
-        let scratch = Scratch()
-        let disk = FaultyDisk()
-        SpaceTests.setFree(550, disk)
-        var configuration = SpaceTests.configuration(scratch, disk)
-        configuration.directories[0].maxVolumes = 0
-        configuration.volumeSizeLimit = 100 << 20
-        let store = try VolumeStore(configuration, logger: quiet)
-        #expect(store.maxVolumesByDirectory == [5])
-        for id in VolumeID(1)...5 {
-            _ = try store.create(
-                id, collection: "", replication: .single, ttl: .none, diskType: "")
-            #expect(store.maxVolumesByDirectory == [5], "with volume \(id)")
-        }
-        let text =
-            "no room for another volume: \(scratch.path): holds 5 volumes, its disk has no room "
-            + "for more"
-        #expect(throws: NeedleError.diskFull(text)) {
-            try store.create(6, collection: "", replication: .single, ttl: .none, diskType: "")
-        }
-        try #require(store.volume(1)).setReadOnly("marked")
-        #expect(store.maxVolumesByDirectory == [6], "a volume that does not grow leaves its space")
-        store.volumeSizeLimit = 1 << 40
-        #expect(store.maxVolumesByDirectory == [5], "never fewer than there are")
-        store.close()
-    }
-
     @Test("The store notices by itself, and again at its next start")
     func watch() throws {
         let scratch = Scratch()

@@ -31,7 +31,7 @@ struct CommandLineSettingsTests {
         #expect(volume.fileSizeLimit == 256 << 20)
         #expect(volume.readMode == .proxy)
         #expect(volume.preStopSeconds == 10)
-        #expect(volume.minFreeSpace == .percent(1))
+        #expect(volume.minFreeSpace == nil)
         #expect(volume.sync == .always)
         #expect(volume.publicURL == nil)
         #expect(volume.id == nil)
@@ -87,6 +87,7 @@ struct CommandLineSettingsTests {
             ("101", .bytes(101)), ("10GiB", .bytes(10 << 30)), ("10gb", .bytes(10_000_000_000)),
             ("5 MiB", .bytes(5 << 20)), ("7k", .bytes(7000)), ("8B", .bytes(8)),
             ("x", nil), ("", nil), ("-1", nil), ("10XiB", nil), ("99999PiB", nil),
+            ("1GiB, 5", .each([.bytes(1 << 30), .percent(5)])), ("1,x", nil), (",", nil),
         ] as [(String, FreeSpaceChoice?)])
     func freeSpace(text: String, expected: FreeSpaceChoice?) {
         #expect(FreeSpaceChoice(argument: text) == expected)

@@ -24,6 +24,10 @@ extension MasterHandler {
         case .clusterReport:
             let pretty = !(request.query["pretty"] ?? "").isEmpty
             return isReading ? clusterReport(pretty: pretty) : .methodNotAllowed("GET, HEAD")
+        case .directories:
+            guard isReading else { return .methodNotAllowed("GET, HEAD") }
+            let records = core.hints?.directories.records(of: request.query["node"] ?? "") ?? []
+            return Reply(status: 200, contentType: Reply.plain, body: DirectoryRecord.text(records))
         case .favicon:
             return Reply(
                 status: 200, contentType: "image/svg+xml", body: Array(Page.icon.utf8))

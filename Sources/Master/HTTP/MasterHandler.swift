@@ -62,7 +62,7 @@ struct MasterHandler: RequestHandler {
         case .unclean: clean(request, exchange)
         case .page, .ownPage: page(request, exchange)
         case .health, .favicon, .clusterStatus, .clusterReport, .clusterHealth, .ready, .unknown,
-            .statsCounter, .statsMemory:
+            .statsCounter, .statsMemory, .directories:
             simpleReply(route, request).send(request, exchange)
         case .status, .volumeStatus, .volumeGrow, .volumeVacuum, .volumeLookup, .volumeAccept,
             .collectionDelete, .collectionInfo, .delete:

@@ -4,6 +4,8 @@ import Glibc
 enum Route: Sendable, Hashable {
     case assign, lookup, status
     case volumeGrow, volumeStatus, volumeVacuum, volumeLookup, volumeAccept
+    /// What this master remembers of the directories of a volume server.
+    case directories
     case move, moveStop, moves, drain, drainStop, drains, balance
     case collectionDelete, collectionInfo
     case submit, delete
@@ -32,7 +34,7 @@ enum Route: Sendable, Hashable {
             .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance:
             .leader
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .ownPage, .favicon,
-            .statsCounter, .statsMemory, .unclean, .unknown:
+            .statsCounter, .statsMemory, .unclean, .unknown, .directories:
             .anyone
         }
     }
@@ -52,7 +54,7 @@ enum Route: Sendable, Hashable {
         switch self {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .move, .moveStop,
-            .moves, .drain, .drainStop, .drains, .balance:
+            .moves, .drain, .drainStop, .drains, .balance, .directories:
             true
         default: false
         }
@@ -86,7 +88,7 @@ enum Route: Sendable, Hashable {
         ("/vol/vacuum", .volumeVacuum), ("/vol/lookup", .volumeLookup),
         ("/vol/accept", .volumeAccept), ("/vol/move", .move), ("/vol/move/stop", .moveStop),
         ("/vol/moves", .moves), ("/vol/drain", .drain), ("/vol/drain/stop", .drainStop),
-        ("/vol/drains", .drains), ("/vol/balance", .balance),
+        ("/vol/drains", .drains), ("/vol/balance", .balance), ("/vol/directories", .directories),
         ("/col/delete", .collectionDelete), ("/collection/info", .collectionInfo),
         ("/submit", .submit), ("/delete", .delete), ("/cluster/status", .clusterStatus),
         ("/cluster/report", .clusterReport),

@@ -11,6 +11,9 @@ final class ServerHints: Sendable {
     static let limit = 10_000
     private static let fileBytes = 1 << 20
 
+    /// What their directories held.
+    let directories: KnownDirectories
+
     private let path: String
     /// The servers that are or were connected; `nil` when they are not known.
     private let wanted: Mutex<Set<String>?>
@@ -22,6 +25,7 @@ final class ServerHints: Sendable {
         path = directory + "/volume-servers"
         wanted = Mutex(ServerHints.read(path))
         self.lane = lane
+        directories = KnownDirectories(directory: directory, lane: lane)
     }
 
     /// The servers that were connected when this was last told; `nil` when that is not known.

@@ -108,6 +108,8 @@ extension MasterShared {
 
     /// Volumes with all copies connected, each of them taking deletes at least: those of a disk that is
     /// nearly full are read-only until this makes room.
+    ///
+    /// Those with the least live data come first: on a full disk they make the room that the others need.
     fileprivate func vacuumCandidates(
         _ wish: VacuumWish, now: ContinuousClock.Instant
     ) -> [VolumeID] {
@@ -122,7 +124,10 @@ extension MasterShared {
             else { return false }
             guard wish.isAutomatic, let failure = vacuumFailures[entry.id] else { return true }
             return failure.retryAt <= now
-        }.map(\.id).sorted()
+        }.map { entry in
+            let live = topology.copies(entry).map { $0.size - min($0.deletedByteCount, $0.size) }
+            return (live.max() ?? 0, entry.id)
+        }.sorted { $0 < $1 }.map(\.1)
     }
 }
 

@@ -181,6 +181,18 @@ struct ServerNode {
         return total
     }
 
+    /// The size from which new files should go to other volumes, on a disk too small for many full ones.
+    ///
+    /// A vacuum needs as much free space as the volume has live data, so one large volume would leave
+    /// half of its disk unusable. `nil` when the server does not tell the size of its disks.
+    func preferredVolumeSize(_ diskType: String) -> UInt64? {
+        guard let total = diskSpace[diskType]?.total, total > 0 else { return nil }
+        let directories = directorySlots.values.count {
+            LayoutKey.canonical($0.diskType) == diskType
+        }
+        return max(total / UInt64(max(1, directories)) / 8, 4 << 20)
+    }
+
     mutating func reserve(_ diskType: String) { pending[diskType, default: 0] += 1 }
 
     mutating func release(_ diskType: String) {
@@ -196,6 +208,9 @@ struct ServerNode {
         }
         var text = "\(url) has \(used[diskType] ?? 0) of \(most) \(shown) volumes"
         if let making = pending[diskType], making > 0 { text += " and \(making) being made" }
+        if most > 0, used[diskType] ?? 0 >= most, problems.isEmpty, !isDrained {
+            text += " (the limit of its -max)"
+        }
         if isInMaintenance { text += ", it is in maintenance" }
         if isDrained { text += ", it is being drained" }
         if avoidedUntil != nil { text += ", it failed just now: \(avoidedFor)" }

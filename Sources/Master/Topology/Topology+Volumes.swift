@@ -6,11 +6,15 @@ extension Topology {
     func slot(_ entry: VolumeEntry, _ copies: [VolumeInfo]) -> WritableSlot {
         let size = copies.map(\.size).max() ?? 0
         let files = copies.map(\.fileCount).max() ?? 0
+        let type = LayoutKey.canonical(copies.first?.diskType ?? "")
+        let limit = entry.holders.reduce(volumeSizeLimit) {
+            min($0, servers[$1]?.preferredVolumeSize(type) ?? .max)
+        }
         return WritableSlot(
             volume: entry.id,
-            remaining: Int64(clamping: volumeSizeLimit - min(size, volumeSizeLimit)),
+            remaining: Int64(clamping: limit) - Int64(clamping: min(size, volumeSizeLimit)),
             averageFile: files > 0 ? Int64(clamping: size / files) : 0,
-            isCrowded: Double(size) >= Double(volumeSizeLimit) * 0.9,
+            isCrowded: Double(size) >= Double(limit) * 0.9,
             targets: entry.holders.compactMap { servers[$0]?.target })
     }
 

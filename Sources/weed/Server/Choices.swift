@@ -54,8 +54,20 @@ enum FreeSpaceChoice: Sendable, Equatable, FlagValue {
     case percent(Double)
     /// A number of bytes.
     case bytes(UInt64)
+    /// One for each directory, written with commas.
+    case each([FreeSpaceChoice])
+
+    /// The single values.
+    var values: [FreeSpaceChoice] { if case .each(let values) = self { values } else { [self] } }
 
     init?(argument: String) {
+        if argument.contains(",") {
+            let parts = Checked.list(argument)
+            let values = parts.compactMap(FreeSpaceChoice.init(argument:))
+            guard values.count == parts.count, !values.isEmpty else { return nil }
+            self = .each(values)
+            return
+        }
         let number = argument.prefix { $0.isNumber || $0 == "." }
         let unit = argument.dropFirst(number.count).drop { $0 == " " }.lowercased()
         guard let value = Double(number), value.isFinite, value >= 0 else { return nil }

@@ -32,7 +32,8 @@ struct ServerCommand: Runnable, ServesBlobs {
     func run() throws {
         let configuration = try ServerConfiguration(self)
         try ServerProcess(configuration.process, process) { context in
-            try await ComposedServer.start(configuration, context)
+            try await DirectoryRecall.checkMasterDirectory(configuration, loops: context.loops)
+            return try await ComposedServer.start(configuration, context)
         }.runUntilStopped()
     }
 }

@@ -164,8 +164,8 @@ struct VolumeSettings: Sendable {
     var masters: MasterList
     /// Seconds it goes on serving after it has left the cluster.
     var preStopSeconds: Int
-    /// Free space below which a directory takes no writes.
-    var minFreeSpace: FreeSpaceChoice
+    /// Free space below which a directory takes no writes; `nil` leaves room to vacuum.
+    var minFreeSpace: FreeSpaceChoice?
 
     /// A directory of volumes.
     struct Directory: Sendable, Equatable {
@@ -209,7 +209,9 @@ struct VolumeSettings: Sendable {
         self.masters = masters
         preStopSeconds = try Checked.seconds(
             flags.preStopSeconds, "\(prefix)preStopSeconds", 0...3600)
-        minFreeSpace = flags.minFreeSpace ?? flags.minFreeSpacePercent ?? .percent(1)
+        minFreeSpace = flags.minFreeSpace ?? flags.minFreeSpacePercent
+        let name = flags.minFreeSpace == nil ? "minFreeSpacePercent" : "minFreeSpace"
+        try Checked.count(minFreeSpace?.values.count ?? 1, prefix + name, directories.count)
     }
 
     private static func pace(_ megabytes: Int, _ flag: String) throws -> Int {

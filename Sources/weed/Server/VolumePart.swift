@@ -19,6 +19,8 @@ struct VolumePart: Sendable {
     private let push: Task<Void, Never>
     /// Finds out for which build of the original a stop is to leave indexes.
     private let question: Task<Void, Never>
+    /// Asks what the directories held once a master is there: none may have been at the start.
+    private let recall: Task<Void, Never>
 
     /// Most lines about recovery that a start prints; all of them are in the log.
     static let recoveryLineLimit = 10
@@ -34,6 +36,11 @@ struct VolumePart: Sendable {
         do {
             var configuration = VolumeConfiguration(settings, process)
             if let volumeSizeLimit { configuration.store.volumeSizeLimit = volumeSizeLimit }
+            let recall = DirectoryRecall(
+                masters: settings.masters.addresses,
+                server: HostPort(host: process.address.host, port: settings.ports.http),
+                loops: context.loops)
+            configuration.store.recalledDirectories = await recall.records(for: configuration.store)
             let service = try await VolumeService.start(
                 configuration, loops: context.loops, master: link, logger: context.logger)
             let recoverySeconds = (ContinuousClock.now - began) / .seconds(1)
@@ -51,7 +58,14 @@ struct VolumePart: Sendable {
             return VolumePart(
                 service: service, recoverySeconds: recoverySeconds, settings: settings, link: link,
                 remote: remote, channels: channels, push: push,
-                question: Task { await service.awaitOffsetWidth() })
+                question: Task { await service.awaitOffsetWidth() },
+                recall: Task {
+                    while !Task.isCancelled, link.remote.heartbeat.membership == nil {
+                        try? await Task.sleep(for: .milliseconds(200))
+                    }
+                    guard !Task.isCancelled else { return }
+                    await service.recall(await recall.records())
+                })
         } catch {
             await channels.close()
             throw StartFailure.make(
@@ -126,6 +140,7 @@ struct VolumePart: Sendable {
     func stop() async {
         push.cancel()
         question.cancel()
+        recall.cancel()
         let wasMember = await leave()
         if wasMember, settings.preStopSeconds > 0 {
             Terminal.error(
@@ -139,22 +154,33 @@ struct VolumePart: Sendable {
     }
 }
 
+extension StoreConfiguration {
+    /// The store of a volume server.
+    init(_ settings: VolumeSettings) {
+        let floors = settings.minFreeSpace?.values.compactMap(FreeSpaceFloor.init) ?? []
+        self.init(
+            directories: settings.directories.enumerated().map { number, given in
+                var directory = Directory(
+                    path: given.path, maxVolumes: given.maxVolumes,
+                    diskType: DiskTypeName.inner(given.diskType),
+                    indexPath: settings.indexDirectory)
+                directory.freeSpaceFloor = floors.count > 1 ? floors[number] : floors.first
+                directory.keepsRoomToVacuum = floors.isEmpty
+                return directory
+            })
+        sync = SyncMode(settings.sync)
+        compactionBytesPerSecond = settings.compactionBytesPerSecond
+        maintenanceBytesPerSecond = settings.maintenanceBytesPerSecond
+        cachedBytesPerSecond = settings.cachedBytesPerSecond
+        keepsReserveFile = true
+        keepsInventory = true
+    }
+}
+
 extension VolumeConfiguration {
     /// What a volume server was told.
     init(_ settings: VolumeSettings, _ process: ProcessSettings) {
-        var store = StoreConfiguration(
-            directories: settings.directories.map {
-                .init(
-                    path: $0.path, maxVolumes: $0.maxVolumes,
-                    diskType: DiskTypeName.inner($0.diskType),
-                    indexPath: settings.indexDirectory)
-            })
-        store.sync = SyncMode(settings.sync)
-        store.freeSpaceFloor = FreeSpaceFloor(settings.minFreeSpace)
-        store.compactionBytesPerSecond = settings.compactionBytesPerSecond
-        store.maintenanceBytesPerSecond = settings.maintenanceBytesPerSecond
-        store.cachedBytesPerSecond = settings.cachedBytesPerSecond
-        self.init(store: store)
+        self.init(store: StoreConfiguration(settings))
         isMeasured = process.metrics.port > 0
         bindHost = process.bind
         port = settings.ports.http
@@ -185,10 +211,11 @@ extension SyncMode {
 }
 
 extension FreeSpaceFloor {
-    fileprivate init(_ choice: FreeSpaceChoice) {
+    fileprivate init?(_ choice: FreeSpaceChoice) {
         switch choice {
         case .percent(let percent): self = .percent(percent)
         case .bytes(let bytes): self = .bytes(bytes)
+        case .each: return nil
         }
     }
 }

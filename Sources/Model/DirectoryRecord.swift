@@ -1,0 +1,110 @@
+/// What a data directory held when it was last seen.
+///
+/// Kept outside that directory, so that its absence can be told from a first start.
+package struct DirectoryRecord: Sendable, Equatable {
+    /// A volume of the directory.
+    package struct Volume: Sendable, Equatable {
+        package var id: VolumeID
+        package var collection: String
+        /// How many replicas it should have.
+        package var replicas: Int
+        /// Its time to live; 0 for none.
+        package var ttlSeconds: UInt64
+
+        package init(id: VolumeID, collection: String, replicas: Int = 1, ttlSeconds: UInt64 = 0) {
+            self.id = id
+            self.collection = collection
+            self.replicas = replicas
+            self.ttlSeconds = ttlSeconds
+        }
+
+        package init(_ info: VolumeInfo) {
+            self.init(
+                id: info.id, collection: info.collection, replicas: info.replication.copies,
+                ttlSeconds: info.ttl.isNone ? 0 : info.ttl.seconds)
+        }
+    }
+
+    /// The largest text that is read: 64 bytes for each volume that a cluster may have.
+    package static let textLimit = 128 << 20
+
+    /// The content of its `vol_dir.uuid`.
+    package var id: String
+    /// When the record was made, in unix seconds; of two records of a path the later one counts.
+    package var time: UInt64
+    package var path: String
+    /// The address of its server; empty in that server's own files.
+    package var server = ""
+    /// Ids of earlier directories at this path whose loss has been handled.
+    package var replaced: [String] = []
+    /// Ascending by id.
+    package var volumes: [Volume]
+
+    package init(id: String, time: UInt64, path: String, volumes: [Volume]) {
+        self.id = id
+        self.time = time
+        self.path = path
+        self.volumes = volumes
+    }
+
+    /// The stored form: a `directory` line for each record, followed by its `volume` lines.
+    package static func text(_ records: [DirectoryRecord]) -> [UInt8] {
+        var text = ""
+        for record in records {
+            let fields =
+                [record.id, "\(record.time)", record.path, record.server] + record.replaced
+            text += "directory \(fields.map(escaped).joined(separator: " "))\n"
+            for volume in record.volumes {
+                text += "volume \(volume.id) \(volume.replicas) \(volume.ttlSeconds) "
+                text += escaped(volume.collection) + "\n"
+            }
+        }
+        return Array(text.utf8)
+    }
+
+    /// Reads the stored form; lines of other kinds are skipped.
+    package static func parse(_ text: [UInt8]) -> [DirectoryRecord] {
+        var records: [DirectoryRecord] = []
+        for line in text.split(separator: UInt8(ascii: "\n")) {
+            let fields = line.split(separator: UInt8(ascii: " ")).map(unescaped)
+            guard fields.count >= 5 else { continue }
+            if fields[0] == "directory", let time = UInt64(fields[2]), time < 1 << 62 {
+                var record = DirectoryRecord(
+                    id: fields[1], time: time, path: fields[3], volumes: [])
+                record.server = fields[4]
+                record.replaced = Array(fields[5...])
+                records.append(record)
+            } else if fields[0] == "volume", !records.isEmpty, let id = VolumeID(fields[1]),
+                let replicas = Int(fields[2]), let ttl = UInt64(fields[3]), ttl < 1 << 62
+            {
+                records[records.count - 1].volumes.append(
+                    Volume(id: id, collection: fields[4], replicas: replicas, ttlSeconds: ttl))
+            }
+        }
+        return records
+    }
+
+    /// Percent-encodes all but printable ASCII; an empty text is a lone `%`.
+    private static func escaped(_ text: String) -> String {
+        guard !text.isEmpty else { return "%" }
+        return text.utf8.map { byte in
+            byte > 0x20 && byte < 0x7f && byte != UInt8(ascii: "%")
+                ? String(Unicode.Scalar(byte)) : (byte < 16 ? "%0" : "%") + String(byte, radix: 16)
+        }.joined()
+    }
+
+    private static func unescaped(_ field: ArraySlice<UInt8>) -> String {
+        var (bytes, rest) = ([UInt8](), field)
+        while let byte = rest.popFirst() {
+            guard byte == UInt8(ascii: "%") else {
+                bytes.append(byte)
+                continue
+            }
+            if let value = UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16) {
+                bytes.append(value)
+            }
+            rest = rest.dropFirst(2)
+        }
+        return String(decoding: bytes, as: UTF8.self)
+    }
+}

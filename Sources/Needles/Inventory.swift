@@ -1,0 +1,316 @@
+internal import Log
+package import Model
+internal import Platform
+internal import Synchronization
+
+/// A volume that an earlier directory at one of the store's paths held, and that is not here now.
+struct MissingVolume: Sendable {
+    let directory: Int
+    let volume: DirectoryRecord.Volume
+    /// When it was found missing, in unix seconds.
+    let since: UInt64
+}
+
+/// Remembers, in every directory of a store, which volumes all of its directories hold.
+///
+/// So a disk that is not mounted, or was replaced, is noticed as long as one other is there.
+final class Inventory: Sendable {
+    /// The file with the records of all directories.
+    static let name = "volume-inventory"
+    /// The file with the volumes that a directory lacks; removing it accepts their loss.
+    static let missingName = "missing-volumes"
+    /// Earlier directories that are remembered for each path.
+    private static let replacedLimit = 16
+
+    private struct State {
+        /// The newest record of each directory.
+        var records: [DirectoryRecord?]
+        var isSaved = false
+        /// The content of each directory's `missing-volumes`.
+        var listed: [Int: Set<VolumeID>] = [:]
+        /// The last failure to write, which is logged once.
+        var failure: String?
+    }
+
+    private let configuration: StoreConfiguration
+    private let logger: Logger
+    private let state: Mutex<State>
+    /// Volumes may have come or gone since the last update.
+    let isStale = Atomic(false)
+
+    /// Reads what the directories remember; a file that cannot be read remembers nothing.
+    init(_ configuration: StoreConfiguration, logger: Logger) {
+        self.configuration = configuration
+        self.logger = logger
+        let found = configuration.directories.flatMap {
+            Inventory.read("\($0.path)/\(Inventory.name)", configuration.disk)
+        }
+        let records = configuration.directories.map { directory in
+            let path = absolutePath(directory.path)
+            return found.filter { $0.path == path }.max { $0.time < $1.time }
+        }
+        state = Mutex(State(records: records))
+    }
+
+    private static func read(_ path: String, _ disk: any Disk) -> [DirectoryRecord] {
+        DirectoryRecord.parse((try? disk.readFile(path, limit: DirectoryRecord.textLimit)) ?? [])
+    }
+
+    /// Why `path` must not be created: it is, or lies in, a missing directory that held volumes.
+    func refusal(toCreate path: String) -> String? {
+        let wanted = (absolutePath(path) + "/").utf8
+        for (directory, own) in zip(configuration.directories, state.withLock { $0.records }) {
+            let told = configuration.recalledDirectories.filter { $0.path == directory.path }
+            guard wanted.starts(with: (absolutePath(directory.path) + "/").utf8),
+                !configuration.disk.exists(directory.path),
+                let record = own ?? told.max(by: { $0.time < $1.time }), !record.volumes.isEmpty
+            else { continue }
+            return
+                "\(directory.path) is missing, and held volumes \(record.volumes.map(\.id).listed()); "
+                + "mount its disk, or create it empty to go on without them"
+        }
+        return nil
+    }
+
+    /// Takes up the volumes that were missing before, and those that are since the last start.
+    ///
+    /// `ids` has the id of each directory, empty for one that cannot be used.
+    func begin(_ table: VolumeStore.Table, ids: [String]) {
+        state.withLock { state in
+            for (number, directory) in configuration.directories.enumerated()
+            where !ids[number].isEmpty {
+                let path = "\(directory.path)/\(Inventory.missingName)"
+                for record in Inventory.read(path, configuration.disk) {
+                    state.listed[number, default: []].formUnion(record.volumes.map(\.id))
+                    add(record.volumes, in: number, since: record.time, to: table)
+                }
+                let earlier = state.records[number]
+                guard earlier?.id != ids[number] else { continue }
+                var record = DirectoryRecord(
+                    id: ids[number], time: earlier?.time ?? 0, path: absolutePath(directory.path),
+                    volumes: [])
+                record.replaced = (earlier?.replaced ?? []).filter { $0 != ids[number] }
+                state.records[number] = record
+                if let earlier { compare(earlier, with: number, ids: ids, table, &state) }
+            }
+        }
+        recall(configuration.recalledDirectories, table, ids: ids)
+    }
+
+    /// Compares what a master remembers of this server's paths with the directories that are there.
+    func recall(_ records: [DirectoryRecord], _ table: VolumeStore.Table, ids: [String]) {
+        state.withLock { state in
+            for record in records.sorted(by: { $0.time > $1.time }) {
+                let number = configuration.directories.firstIndex { $0.path == record.path }
+                guard let number, !ids[number].isEmpty else { continue }
+                compare(record, with: number, ids: ids, table, &state)
+            }
+        }
+        update(table, ids: ids)
+    }
+
+    /// Notes the volumes of an earlier directory as missing, once.
+    private func compare(
+        _ earlier: DirectoryRecord, with number: Int, ids: [String], _ table: VolumeStore.Table,
+        _ state: inout State
+    ) {
+        // one that is mounted at another of the paths is not lost
+        guard !ids.contains(earlier.id), let replaced = state.records[number]?.replaced,
+            !replaced.contains(earlier.id)
+        else { return }
+        state.records[number]?.replaced = (replaced + [earlier.id]).suffix(Inventory.replacedLimit)
+        state.isSaved = false
+        add(earlier.volumes, in: number, since: WallClock.seconds, to: table)
+    }
+
+    private func add(
+        _ volumes: [DirectoryRecord.Volume], in number: Int, since: UInt64,
+        to table: VolumeStore.Table
+    ) {
+        table.state.withLock { state in
+            for volume in volumes where state.slots[volume.id] == nil {
+                state.missing[volume.id] = MissingVolume(
+                    directory: number, volume: volume, since: since)
+            }
+        }
+    }
+
+    /// Brings the files up to date, and forgets missing volumes that are back, expired or given up.
+    ///
+    /// Blocks. What cannot be written is tried again by the next call.
+    func update(_ table: VolumeStore.Table, ids: [String]) {
+        isStale.store(false, ordering: .relaxed)
+        let isChanged = state.withLock { state in
+            let isChanged = prune(table, &state)
+            let (slots, missing) = table.state.withLock { store in
+                (store.slots.filter { !store.incoming.contains($0.key) }, store.missing)
+            }
+            // the list first: once the records say that a loss was handled, nothing else names it
+            var failures = saveMissing(Array(missing.values), ids: ids, &state)
+            if failures.isEmpty {
+                refresh(Array(slots.values), Array(missing.values), ids: ids, &state)
+                if !state.isSaved { failures = save(ids: ids, state.records.compactMap(\.self)) }
+                state.isSaved = failures.isEmpty
+            }
+            if let failure = failures.first, state.failure == nil {
+                logger.warning("cannot record which volumes the directories hold: \(failure)")
+            }
+            state.failure = failures.first
+            return isChanged
+        }
+        if isChanged { table.changed() }
+    }
+
+    private func prune(_ table: VolumeStore.Table, _ state: inout State) -> Bool {
+        var accepted: Set<VolumeID> = []
+        for (number, volumes) in state.listed {
+            let directory = configuration.directories[number].path
+            // a directory that has vanished or fails is no decision of an operator
+            guard !configuration.disk.exists("\(directory)/\(Inventory.missingName)"),
+                configuration.disk.exists("\(directory)/vol_dir.uuid")
+            else { continue }
+            logger.notice(
+                "\(directory): the loss of volumes \(volumes.sorted().listed()) is accepted")
+            accepted.formUnion(volumes)
+            state.listed[number] = nil
+        }
+        let now = WallClock.seconds
+        return table.state.withLock { store in
+            let gone = store.missing.filter { id, missing in
+                if case .open? = store.slots[id] { return true }
+                let ttl = missing.volume.ttlSeconds
+                return accepted.contains(id) || ttl > 0 && missing.since + ttl < now
+            }
+            for id in gone.keys { store.missing[id] = nil }
+            return !gone.isEmpty
+        }
+    }
+
+    private func isWritable(_ number: Int, _ ids: [String]) -> Bool {
+        !ids[number].isEmpty
+            && !configuration.disk.isReadOnly(at: configuration.directories[number].path)
+    }
+
+    private func saveMissing(
+        _ missing: [MissingVolume], ids: [String], _ state: inout State
+    ) -> [String] {
+        let groups = Dictionary(grouping: missing, by: \.directory)
+        var failures: [String] = []
+        for number in Set(groups.keys).union(state.listed.keys) {
+            let here = groups[number, default: []].sorted { $0.volume.id < $1.volume.id }
+            let volumes = Set(here.map(\.volume.id))
+            guard volumes != state.listed[number], isWritable(number, ids) else { continue }
+            let directory = configuration.directories[number].path
+            let path = "\(directory)/\(Inventory.missingName)"
+            let record = DirectoryRecord(
+                id: ids[number], time: here.map(\.since).max() ?? 0, path: absolutePath(directory),
+                volumes: here.map(\.volume))
+            let head =
+                "# These volumes were here and are missing. Remove this file to accept that.\n"
+            do throws(DiskError) {
+                if here.isEmpty {
+                    try configuration.disk.remove(path)
+                } else {
+                    try configuration.disk.replaceFile(
+                        path, in: directory, with: Array(head.utf8) + DirectoryRecord.text([record])
+                    )
+                }
+                state.listed[number] = here.isEmpty ? nil : volumes
+            } catch {
+                failures.append(error.description)
+            }
+        }
+        return failures
+    }
+
+    /// Brings the records of the usable directories up to date; those of the others stay.
+    private func refresh(
+        _ slots: [VolumeStore.Slot], _ missing: [MissingVolume], ids: [String], _ state: inout State
+    ) {
+        let slots = Dictionary(grouping: slots, by: \.directory)
+        for number in ids.indices where !ids[number].isEmpty {
+            guard var record = state.records[number] else { continue }
+            var volumes: [VolumeID: DirectoryRecord.Volume] = [:]
+            for lost in missing where lost.directory == number {
+                volumes[lost.volume.id] = lost.volume
+            }
+            let before = Dictionary(record.volumes.map { ($0.id, $0) }) { first, _ in first }
+            for slot in slots[number, default: []] {
+                let name = slot.name
+                if case .open(let volume) = slot {
+                    volumes[name.id] = DirectoryRecord.Volume(volume.info)
+                } else {
+                    volumes[name.id] =
+                        before[name.id] ?? .init(id: name.id, collection: name.collection)
+                }
+            }
+            guard volumes != before || !state.isSaved else { continue }
+            record.volumes = volumes.values.sorted { $0.id < $1.id }
+            record.time = max(WallClock.seconds, record.time + 1)
+            state.records[number] = record
+            state.isSaved = false
+        }
+    }
+
+    private func save(ids: [String], _ records: [DirectoryRecord]) -> [String] {
+        let text = DirectoryRecord.text(records)
+        var failures: [String] = []
+        for (number, directory) in configuration.directories.enumerated()
+        where isWritable(number, ids) {
+            do throws(DiskError) {
+                try configuration.disk.replaceFile(
+                    "\(directory.path)/\(Inventory.name)", in: directory.path, with: text)
+            } catch {
+                failures.append(error.description)
+            }
+        }
+        return failures
+    }
+}
+
+extension VolumeStore {
+    /// Why `path` must not be created before a store of this configuration opens; `nil` when it may.
+    package static func refusal(toCreate path: String, _ configuration: StoreConfiguration)
+        -> String?
+    {
+        Inventory(configuration, logger: .silent).refusal(toCreate: path)
+    }
+
+    /// The volumes that earlier directories at the store's paths held, and that are not known to be whole.
+    package var missingVolumes: [DirectoryRecord.Volume] {
+        table.state.withLock { $0.missing.values.map(\.volume) }.sorted { $0.id < $1.id }
+    }
+
+    /// What to report of ``missingVolumes``, by directory.
+    package var missingVolumeProblems: [String: String] {
+        let missing = table.state.withLock { Array($0.missing.values) }
+        var problems: [String: String] = [:]
+        for (number, volumes) in Dictionary(grouping: missing, by: \.directory) {
+            let path = configuration.directories[number].path
+            problems[path] =
+                "volumes \(volumes.map(\.volume.id).sorted().listed()) were in this directory and are "
+                + "missing: mount its disk and restart the server, or wait until they are repaired "
+                + "from other replicas; to accept their loss, remove \(path)/\(Inventory.missingName)"
+        }
+        return problems
+    }
+
+    /// Stops reporting missing volumes: they are whole elsewhere, or were deleted.
+    package func forgetMissing(where isOver: @Sendable (DirectoryRecord.Volume) -> Bool) {
+        let isChanged = table.state.withLock { state in
+            let count = state.missing.count
+            state.missing = state.missing.filter { !isOver($0.value.volume) }
+            return state.missing.count != count
+        }
+        if isChanged { changed() }
+    }
+
+    /// Takes what a master remembers of this server's directories, when it answers after the start.
+    ///
+    /// Blocks.
+    package func recall(_ records: [DirectoryRecord]) {
+        guard !table.state.withLock({ $0.isClosed }) else { return }
+        inventory?.recall(records, table, ids: directoryIDs)
+        changed()
+    }
+}

@@ -1,0 +1,74 @@
+internal import Platform
+
+/// A directory that is locked, known by its id, and was read.
+struct UsableDirectory {
+    let path: String
+    let lock: DirectoryLock
+    let id: String
+    let files: [String]
+
+    /// Opens a directory, and creates it unless the inventory says that it held volumes.
+    init(
+        _ directory: StoreConfiguration.Directory, _ disk: any Disk, inventory: Inventory?
+    ) throws(NeedleError) {
+        path = directory.path
+        let paths = [directory.path, directory.indexPath].compactMap(\.self)
+        for path in paths {
+            if let refusal = inventory?.refusal(toCreate: path) { throw .invalid(refusal) }
+        }
+        for path in paths { try VolumeStore.makeDirectories(path) }
+        let isReadOnly = disk.isReadOnly(at: directory.path)
+        lock =
+            try isReadOnly
+            ? UsableDirectory.lock(readOnly: directory.path) : DirectoryLock.engine(directory.path)
+        id = try UsableDirectory.identity(in: directory.path, isReadOnly: isReadOnly)
+        files = try Needles.disk { () throws(DiskError) in try disk.list(directory.path) }
+        guard !isReadOnly || files.contains(where: { $0.hasSuffix(".dat") }) else {
+            throw .invalid("\(directory.path) is on a read-only file system and holds no volumes")
+        }
+    }
+
+    private static func lock(readOnly directory: String) throws(NeedleError) -> DirectoryLock {
+        let file = directory + "/volume.lock"
+        do throws(DirectoryLock.Failure) {
+            return try DirectoryLock(existing: PosixDisk().exists(file) ? file : directory)
+        } catch {
+            switch error {
+            case .held(let pid): throw .inUse(directory: directory, pid: pid)
+            case .disk(let error): throw NeedleError(error)
+            }
+        }
+    }
+
+    /// Reads `vol_dir.uuid`, or makes it: 36 characters, no newline, as SeaweedFS has it.
+    ///
+    /// A read-only directory without one has a new id at every start.
+    private static func identity(
+        in directory: String, isReadOnly: Bool
+    ) throws(NeedleError) -> String {
+        let path = directory + "/vol_dir.uuid"
+        let disk = PosixDisk()
+        do throws(DiskError) {
+            let bytes = try disk.readFile(path, limit: 4096)
+            let text = String(decoding: bytes.prefix { $0 > 0x20 }, as: UTF8.self)
+            if text.count == 36 { return text }
+        } catch {
+            guard error.isNotFound else { throw NeedleError(error) }
+        }
+        let uuid = randomUUID()
+        guard !isReadOnly else { return uuid }
+        try Needles.disk { () throws(DiskError) in
+            try disk.replaceFile(path, in: directory, with: Array(uuid.utf8))
+        }
+        return uuid
+    }
+
+    private static func randomUUID() -> String {
+        var bytes = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
+        bytes[6] = bytes[6] & 0x0f | 0x40
+        bytes[8] = bytes[8] & 0x3f | 0x80
+        let digits = bytes.map { ($0 < 16 ? "0" : "") + hex($0) }
+        return [0..<4, 4..<6, 6..<8, 8..<10, 10..<16].map { digits[$0].joined() }
+            .joined(separator: "-")
+    }
+}

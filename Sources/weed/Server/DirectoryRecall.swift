@@ -1,0 +1,67 @@
+internal import Bytes
+internal import HTTPClient
+internal import Model
+internal import Needles
+internal import Platform
+internal import Raft
+internal import Sockets
+
+/// Asks masters which volumes the directories of a volume server held.
+struct DirectoryRecall: Sendable {
+    /// How long a master may take.
+    static let timeout = Duration.seconds(2)
+
+    /// `host:port` of the masters.
+    let masters: [String]
+    /// The address of the volume server.
+    let server: HostPort
+    let loops: Loops
+
+    /// What all masters remember together; one that is down, refuses or is of another kind adds nothing.
+    func records() async -> [DirectoryRecord] {
+        // a server on a port of the system's choice has no address that lasts
+        guard server.port != 0 else { return [] }
+        var limits = HTTPClient.Limits()
+        limits.connect = DirectoryRecall.timeout
+        limits.collected = UInt64(DirectoryRecord.textLimit)
+        let client = HTTPClient(loops: loops, limits: limits)
+        defer { client.shutdown() }
+        let target = "/vol/directories?node=" + server.description.queryEscaped
+        return await withTaskGroup(of: [DirectoryRecord].self) { group in
+            for master in masters {
+                group.addTask {
+                    let answer = try? await client.send {
+                        var request = ClientRequest(
+                            address: master, head: ClientRequest.head("GET", target, to: master))
+                        request.patience = DirectoryRecall.timeout
+                        return request
+                    }
+                    guard let answer, answer.status == 200 else { return [] }
+                    return DirectoryRecord.parse(Array(answer.body.readableBytesView))
+                }
+            }
+            return await group.reduce(into: []) { $0 += $1 }
+        }
+    }
+
+    /// The same if one of the directories is missing or new, else nothing.
+    func records(for store: StoreConfiguration) async -> [DirectoryRecord] {
+        let areKnown = store.directories.allSatisfy { store.disk.exists("\($0.path)/vol_dir.uuid") }
+        return areKnown ? [] : await records()
+    }
+
+    /// Throws when the master of `weed server` would create a missing directory that held volumes.
+    static func checkMasterDirectory(
+        _ configuration: ServerConfiguration, loops: Loops
+    ) async throws(CommandFailure) {
+        let (master, volume) = (configuration.master, configuration.volume)
+        var store = StoreConfiguration(volume)
+        guard !store.disk.exists(master.directory) else { return }
+        let own = HostPort(host: configuration.process.address.host, port: volume.ports.http)
+        store.recalledDirectories = await DirectoryRecall(
+            masters: master.peers.addresses, server: own, loops: loops
+        ).records(for: store)
+        guard let refusal = VolumeStore.refusal(toCreate: master.directory, store) else { return }
+        throw .state("\(refusal); the master's state is kept there too (-master.dir)")
+    }
+}

@@ -1,0 +1,60 @@
+import FoundationEssentials
+import Model
+import Platform
+import Testing
+import Wire
+
+@testable import Master
+
+/// What a master remembers of the disks of volume servers.
+@Suite struct KnownDirectoriesTests {
+    private func beat(_ url: String, directory: String, _ volumes: [VolumeID]?) -> Heartbeat {
+        var beat = Heartbeat(server: ServerIdentity(id: directory, url: url, disks: [directory]))
+        guard let volumes else { return beat }
+        beat.volumes = volumes.map { VolumeInfo(id: $0) }
+        beat.paths = ["/data"]
+        beat.maxVolumes = ["": 8]
+        return beat
+    }
+
+    private func held(_ known: KnownDirectories, _ url: String) -> [String: [VolumeID]] {
+        Dictionary(
+            uniqueKeysWithValues: known.records(of: url).map { ($0.id, $0.volumes.map(\.id)) })
+    }
+
+    @Test func directoriesAreRememberedAcrossStopsAndRestarts() throws {
+        let path = FileManager.default.temporaryDirectory.appending(path: "known-\(UUID())").path()
+        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        let lane = WorkerPool(name: "files", count: 1)
+        let known = KnownDirectories(directory: path, lane: lane)
+        known.note(beat("a:1", directory: "first", [1, 2]))
+        var delta = beat("a:1", directory: "first", nil)
+        (delta.added, delta.removed) = ([VolumeInfo(id: 3)], [1])
+        known.note(delta)
+        var leaving = beat("a:1", directory: "first", [])
+        leaving.maxVolumes = [:]
+        known.note(leaving)
+        known.note(beat("a:1", directory: "second", []))
+        known.note(beat("a:1", directory: "third", [4]))
+        lane.shutdown()
+
+        let restarted = KnownDirectories(directory: path, lane: lane)
+        #expect(held(restarted, "a:1") == ["first": [2, 3], "third": [4]])
+        restarted.note(beat("b:1", directory: "first", [2, 3]))
+        #expect(held(restarted, "a:1") == ["third": [4]])
+    }
+
+    @Test func aSmallDiskGetsSeveralSmallerVolumes() throws {
+        var topology = Topology(volumeSizeLimit: 30 << 30, acceptedVolumeID: 10)
+        var beat = self.beat("a:1", directory: "first", [1])
+        beat.diskSpace = ["": DiskSpace(total: 2 << 30, free: 1 << 30)]
+        let link = ServerLink(connection: 1, peer: FakeServer("a:1"))
+        for (size, wantsRoom) in [(UInt64(100 << 20), false), (300 << 20, true)] {
+            beat.volumes?[0].size = size
+            try topology.take(beat, from: link, now: .now)
+            #expect(topology.layouts[0].writables == [1])
+            #expect(topology.layouts[0].wantsRoom == wantsRoom)
+        }
+    }
+}
