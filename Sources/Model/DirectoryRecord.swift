@@ -25,6 +25,8 @@ package struct DirectoryRecord: Sendable, Equatable {
         }
     }
 
+    /// The file in which a directory lists the volumes that it lacks; heartbeats name it while it does.
+    package static let missingListName = "missing-volumes"
     /// The largest text that is read: 64 bytes for each volume that a cluster may have.
     package static let textLimit = 128 << 20
 

@@ -226,6 +226,12 @@ struct DirectorySpace: Sendable {
         return largest - min(reserved, largest)
     }
 
+    /// Whether periodic checkpoints may write to a directory: a released reserve is for freeing the disk.
+    func takesCheckpoints(_ number: Int) -> Bool {
+        !readOnly.contains(number)
+            && (gates[number].reason == nil || gates[number].reserve?.isReleased != true)
+    }
+
     /// Allocates the reserve files that are missing, where there is room.
     ///
     /// Blocks.

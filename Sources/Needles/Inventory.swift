@@ -18,7 +18,7 @@ final class Inventory: Sendable {
     /// The file with the records of all directories.
     static let name = "volume-inventory"
     /// The file with the volumes that a directory lacks; removing it accepts their loss.
-    static let missingName = "missing-volumes"
+    static let missingName = DirectoryRecord.missingListName
     /// Earlier directories that are remembered for each path.
     private static let replacedLimit = 16
 

@@ -26,10 +26,11 @@ final class ReserveFile: Sendable {
     /// Its size on a disk of `total` bytes.
     static func bytes(of total: UInt64) -> UInt64 { min(max(total / 256, 512 << 10), 16 << 20) }
 
+    /// Whether the file is not there.
+    var isReleased: Bool { !isAllocated.load(ordering: .relaxed) && !disk.exists(path) }
+
     /// Bytes that allocating it would take.
-    func missingBytes(of total: UInt64) -> UInt64 {
-        isAllocated.load(ordering: .relaxed) || disk.exists(path) ? 0 : ReserveFile.bytes(of: total)
-    }
+    func missingBytes(of total: UInt64) -> UInt64 { isReleased ? ReserveFile.bytes(of: total) : 0 }
 
     /// Allocates it if that leaves room to work; after a failure the next call tries again.
     func allocate(total: UInt64, free: UInt64) {

@@ -272,7 +272,7 @@ public final class VolumeStore: Sendable {
             }
             if elapsed >= configuration.checkpointSeconds * 1000 {
                 elapsed = 0
-                for volume in table.volumes where !space.readOnly.contains(Int(volume.diskID)) {
+                for volume in table.volumes where space.takesCheckpoints(Int(volume.diskID)) {
                     volume.checkpointIfStale()
                 }
             }

@@ -131,7 +131,13 @@ extension VolumeService {
     func checkMissingVolumes() async {
         guard let master else { return }
         for volume in store.missingVolumes.shuffled().prefix(VolumeService.missingLookups) {
-            guard let places = try? await master.locations(of: volume.id) else { return }
+            let places: [String]
+            do throws(PeerError) {
+                places = try await master.locations(of: volume.id)
+            } catch {
+                if error.kind == .unreachable || Task.isCancelled { return }
+                continue
+            }
             guard Set(places).subtracting([url]).count >= max(1, volume.replicas) else { continue }
             logger.notice("volume \(volume.id), which was missing here, has all its replicas again")
             store.forgetMissing { $0.id == volume.id }

@@ -45,6 +45,22 @@ import Wire
         #expect(held(restarted, "a:1") == ["third": [4]])
     }
 
+    @Test func anAcceptedLossIsForgotten() throws {
+        var topology = Topology(volumeSizeLimit: 30 << 30, acceptedVolumeID: 10)
+        let link = ServerLink(connection: 1, peer: FakeServer("a:1"))
+        try topology.take(beat("a:1", directory: "first", [1]), from: link, now: .now)
+        topology.disconnect("first")
+        var empty = beat("a:1", directory: "second", [])
+        topology.departed.noteLosses(empty)
+        #expect(topology.departed.had(1), "the server may not know of the loss")
+        empty.problems = ["/data": "remove /data/missing-volumes"]
+        topology.departed.noteLosses(empty)
+        #expect(topology.departed.had(1))
+        empty.problems = [:]
+        topology.departed.noteLosses(empty)
+        #expect(!topology.departed.had(1))
+    }
+
     @Test func aSmallDiskGetsSeveralSmallerVolumes() throws {
         var topology = Topology(volumeSizeLimit: 30 << 30, acceptedVolumeID: 10)
         var beat = self.beat("a:1", directory: "first", [1])

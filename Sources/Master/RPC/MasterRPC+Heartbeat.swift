@@ -95,7 +95,7 @@ extension MasterRPC {
                     return try await response.write(core.greeting(core.ownAddress))
                 }
                 try await core.take(beat, from: link)
-                core.hints?.directories.note(beat)
+                core.noteDirectories(beat)
             } catch let refusal as HeartbeatRefusal {
                 if case .notLeader = refusal { throw refusal }
                 try await refuse(refusal, response)

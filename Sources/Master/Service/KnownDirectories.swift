@@ -39,8 +39,7 @@ final class KnownDirectories: Sendable {
 
     /// Takes note of a heartbeat that was accepted.
     func note(_ beat: Heartbeat) {
-        // a server that is about to stop names no volumes and no slots
-        let isFull = beat.volumes != nil && !beat.paths.isEmpty && !beat.maxVolumes.isEmpty
+        let isFull = beat.listsDirectories
         guard isFull || !beat.added.isEmpty || !beat.removed.isEmpty else { return }
         let mustQueue = state.withLock { state in
             let before = state.records[beat.server.url] ?? []
@@ -107,5 +106,26 @@ final class KnownDirectories: Sendable {
         try? PosixDisk().replaceFile(
             "\(directory)/\(KnownDirectories.name)", in: directory,
             with: DirectoryRecord.text(records))
+    }
+}
+
+extension Heartbeat {
+    /// Whether it names every directory and every volume; a server that is about to stop does not.
+    var listsDirectories: Bool { volumes != nil && !paths.isEmpty && !maxVolumes.isEmpty }
+}
+
+extension MasterCore {
+    /// Takes note of the directories in a heartbeat that was accepted.
+    func noteDirectories(_ beat: Heartbeat) {
+        hints?.directories.note(beat)
+        guard beat.listsDirectories else { return }
+        let earlier = hints?.directories.records(of: beat.server.url) ?? []
+        shared.withLock { shared in
+            // A server's id is that of its first directory. If that is lost, the old id never returns.
+            for record in earlier where beat.paths.contains(record.path) {
+                shared.warmUp.reported(record.id)
+            }
+            shared.topology.departed.noteLosses(beat)
+        }
     }
 }

@@ -32,6 +32,8 @@ struct DepartedServers: Sendable {
     private var servers: [String: Away] = [:]
     private var volumeCount = 0
     private var condemned: [Condemned] = []
+    /// By address, the directories that replace lost ones and report missing volumes.
+    private var reportingLoss: [String: Set<Int>] = [:]
 
     /// A server has gone.
     mutating func add(_ server: ServerNode) {
@@ -79,6 +81,26 @@ struct DepartedServers: Sendable {
             keep(server, as: server.directories.sorted().joined(separator: ","))
         }
         return volumes
+    }
+
+    /// Forgets the volumes of a lost directory once its replacement stops reporting them as missing: they
+    /// are whole again, or an operator has accepted their loss.
+    mutating func noteLosses(_ beat: Heartbeat) {
+        let url = beat.server.url
+        let before = reportingLoss.removeValue(forKey: url) ?? []
+        guard hasServer(at: url) else { return }
+        for (number, (path, id)) in zip(beat.paths, beat.server.disks).enumerated() {
+            let isReported =
+                beat.problems?[path]?.hasSuffix(DirectoryRecord.missingListName) == true
+            if isReported || id.isEmpty && before.contains(number) {
+                reportingLoss[url, default: []].insert(number)
+            } else if before.contains(number) {
+                for (name, var server) in servers where server.url == url {
+                    server.volumes = server.volumes.filter { $0.value.info.diskID != number }
+                    keep(server, as: name)
+                }
+            }
+        }
     }
 
     /// A collection is deleted.
