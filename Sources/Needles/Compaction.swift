@@ -43,6 +43,8 @@ struct CompactionCopier {
     private var writebackStart: UInt64
     /// Needles whose bytes did not verify; they are copied as they are.
     private(set) var damagedNeedles = 0
+    /// Whether the last record so far is damaged.
+    private var endsDamaged = false
     private var pacer: Pacer
     private let isOver: @Sendable () -> Bool
 
@@ -66,6 +68,7 @@ struct CompactionCopier {
     ) throws(NeedleError) {
         let length = source.length(size: entry.size)
         var time: UInt64 = 0
+        var isDamaged = false
         do throws(NeedleError) {
             let needle = try source.read(key, entry)
             if needle.isExpired(at: now) { return }
@@ -74,9 +77,29 @@ struct CompactionCopier {
             // damaged bytes are kept as they are: dropping them would make the damage final
             guard case .damaged = error else { throw error }
             damagedNeedles += 1
+            isDamaged = true
         }
         pacer.pay(Int(length), unless: isOver)
+        endsDamaged = isDamaged
+        if isDamaged {
+            guard let frame = try source.sealedFrame(of: key, entry) else {
+                try flush()
+                let record = try target.appendEnvelope(
+                    for: key, entry, in: source, at: end, time: now * 1_000_000_000)
+                (end, bufferStart) = (record.end, record.end)
+                return try builder.apply(record, isDelete: false)
+            }
+            time = frame.appendedAt
+        }
         try append(key, entry.size, from: entry.offset, length: length, time: time, isDelete: false)
+    }
+
+    /// Ends the copy of the live needles; `now` is in unix seconds.
+    mutating func finishLive(now: UInt64) throws(NeedleError) {
+        try flush()
+        guard endsDamaged else { return }
+        end = try builder.appendTerminator(at: end, time: now * 1_000_000_000)
+        bufferStart = end
     }
 
     /// Copies a record that was appended while the compaction ran.

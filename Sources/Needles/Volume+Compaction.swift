@@ -120,8 +120,14 @@ extension Volume {
             guard seen >= entries else {
                 throw .index(id, "\(entries) entries are counted, \(seen) are found")
             }
-            try copier.flush()
-            try disk { () throws(DiskError) in try file.sync() }
+            try copier.finishLive(now: now)
+            try disk { () throws(DiskError) in
+                for ending in ["", "-lock"] {
+                    try FileOwnership.copy(
+                        from: source.index.path + ending, to: index.path + ending)
+                }
+                try file.sync()
+            }
         } catch {
             index.close()
             paths.removeIndex(number)
@@ -143,6 +149,7 @@ extension Volume {
                     code: DiskError.deviceFull)
             }
             let file = try environment.disk.open(paths.compaction, .createOrTruncate)
+            try FileOwnership.copy(from: paths.data, to: paths.compaction)
             try file.reserve(at: 0, length: bytes)
             try unsafe file.write(superBlock.bytes.span.bytes, at: 0)
             return file
@@ -156,7 +163,7 @@ extension Volume {
     ) throws(NeedleError) {
         var scanner = RecordScanner(progress.source.data, from: progress.copied, to: end)
         while true {
-            switch try scanner.next() {
+            switch try scanner.nextSealed() {
             case .end:
                 try progress.copier.flush()
                 progress.copied = end
@@ -210,6 +217,8 @@ extension Volume {
         var counts = progress.copier.builder.counts
         counts.maxKey = max(counts.maxKey, state.withLock { $0.counts.maxKey })
         counts.lastAppend = max(counts.lastAppend, state.withLock { $0.counts.lastAppend })
+        // what a gap held is no better known without its bytes
+        counts.damagedBytes = state.withLock { $0.counts.damagedBytes }
         var mark = Checkpoint()
         mark.revision = target.data.superBlock.revision
         mark.watermark = progress.copier.end

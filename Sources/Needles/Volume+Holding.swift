@@ -109,7 +109,7 @@ extension Volume {
         while records.count < VolumeTail.recordsPerBatch,
             scanner.position - start < VolumeTail.bytesPerBatch
         {
-            switch try scanner.next() {
+            switch try scanner.nextSealed() {
             case .end:
                 return AppendedRecords(data: snapshot, records: records, end: end, isLast: true)
             case .record(let record): records.append(record.offset..<record.end)
@@ -122,5 +122,15 @@ extension Volume {
         return AppendedRecords(
             data: snapshot, records: records, end: scanner.position,
             isLast: scanner.position >= end)
+    }
+}
+
+extension RecordScanner {
+    /// Like ``next()``, for records that this program wrote: one with a broken seal is damage.
+    mutating func nextSealed() throws(NeedleError) -> Step {
+        let step = try next()
+        guard case .record(let record) = step, record.seal == .broken else { return step }
+        skip(to: record.offset)
+        return .damage(reason: "a header or fields that do not match their seal")
     }
 }

@@ -140,12 +140,15 @@ extension Disk {
 
     /// Replaces a small file so that after a crash either the old or the new content is there:
     /// written aside, synced, renamed, directory synced.
+    ///
+    /// Owner and mode stay.
     public func replaceFile(
         _ path: String, in directory: String, with bytes: [UInt8]
     ) throws(DiskError) {
         let temporary = path + ".tmp"
         let file = try open(temporary, .createOrTruncate)
         try unsafe file.write(bytes.span.bytes, at: 0)
+        try FileOwnership.copy(from: path, to: temporary)
         try file.sync()
         try rename(temporary, to: path)
         try syncDirectory(directory)

@@ -1,0 +1,138 @@
+internal import Bytes
+internal import Model
+internal import Platform
+
+/// Everything of a record with data except the data, which may be damaged.
+struct RecordFrame {
+    let header: RecordHeader
+    /// Where the data lies in the file.
+    let data: Range<UInt64>
+    /// The stored checksum of the data.
+    let checksum: UInt32
+    /// Append time, unix nanoseconds; 0 before version 3.
+    let appendedAt: UInt64
+    /// Whether the seal confirms all of the frame.
+    let isSealed: Bool
+    /// Whether the data is a damaged record; see ``DataFile/appendEnvelope(for:_:in:at:time:)``.
+    let isEnvelope: Bool
+
+    /// The flags of an envelope: a bit that no other record has.
+    static let envelopeFlags: UInt8 = 0x40
+}
+
+extension DataFile {
+    /// The frame of the record at an offset; `nil` if its sizes do not fit together, or it has no data.
+    func frame(at offset: UInt64) throws(NeedleError) -> RecordFrame? {
+        let headLength = RecordHeader.length + (version >= 2 ? 4 : 0)
+        let head = try readBuffer(file, at: offset, count: headLength)
+        guard let header = RecordHeader(head, at: 0), header.isPlausible, header.size > 0,
+            let dataLength = head.getInteger(at: headLength - 4, as: UInt32.self), dataLength > 0
+        else { return nil }
+        let fields = RecordHeader.length + Int(header.size) - headLength - Int(dataLength)
+        guard (0...Record.longestFields).contains(fields) else { return nil }
+        let start = offset + UInt64(headLength)
+        let covered = fields + Record.footerLength(version)
+        let room = Record.padding(size: header.size, version: version)
+        let rest = try readBuffer(file, at: start + UInt64(dataLength), count: covered + room)
+        guard let part = rest.getSlice(at: 0, length: covered),
+            let checksum = rest.getInteger(at: fields, as: UInt32.self)
+        else { return nil }
+        let crc = CRC32C.checksum(
+            part.readableBytesSpan, continuing: CRC32C.checksum(head.readableBytesSpan))
+        let isSealed = rest.readableBytesView.dropFirst(covered)
+            .elementsEqual(DataFile.padding(crc: crc, room: room))
+        return RecordFrame(
+            header: header, data: start..<start + UInt64(dataLength), checksum: checksum,
+            appendedAt: version == 3 ? rest.getInteger(at: fields + 4, as: UInt64.self) ?? 0 : 0,
+            isSealed: isSealed,
+            isEnvelope: isSealed && fields == 1
+                && rest.getInteger(at: 0, as: UInt8.self) == RecordFrame.envelopeFlags)
+    }
+
+    private static func padding(crc: UInt32, room: Int) -> [UInt8] {
+        let seal = Record.seal(crc: crc, isDelete: false, room: room)
+        return (0..<room).map { $0 < 4 ? UInt8(truncatingIfNeeded: seal >> (24 - 8 * $0)) : 0 }
+    }
+
+    /// The frame of a damaged record, if it proves without an index which file the record belongs to.
+    func sealedFrame(of key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> RecordFrame? {
+        guard let frame = try frame(at: entry.offset), frame.isSealed, frame.header.id == key,
+            frame.header.size == entry.size
+        else { return nil }
+        return frame
+    }
+
+    /// Writes a record that names a damaged file whose own header or seal cannot be trusted.
+    ///
+    /// It has a full seal, the damaged record as its data, and a checksum that is wrong on purpose: every reader
+    /// fails on it, a rebuild of the index finds the key, and no byte is discarded.
+    /// - Returns: the record that was written at `offset`.
+    func appendEnvelope(
+        for key: NeedleKey, _ entry: IndexEntry, in source: DataFile, at offset: UInt64,
+        time: UInt64
+    ) throws(NeedleError) -> ScannedRecord {
+        let available = try disk { () throws(DiskError) in try source.file.length() }
+        let wanted = min(source.length(size: entry.size), (Record.largestSize - 8) & ~7)
+        let there = min(wanted, available - min(entry.offset, available)) & ~7
+        // a record without data would be a delete
+        let filler = [UInt8](repeating: 0, count: there == 0 ? 8 : 0)
+        let dataLength = there + UInt64(filler.count)
+        var header = RecordHeader(buffer: key, size: UInt32(dataLength) + (version >= 2 ? 5 : 0))
+        header.cookie = try source.header(at: entry.offset)?.cookie ?? 0
+        var head = ByteBuffer()
+        head.writeMultipleIntegers(header.cookie, key, header.size)
+        if version >= 2 { head.writeInteger(UInt32(dataLength)) }
+        let start = offset + UInt64(head.readableBytes)
+        try disk { () throws(DiskError) in
+            try file.write(head.readableBytesSpan, at: offset)
+            if there > 0 {
+                try file.copy(from: source.file, at: entry.offset, to: start, length: there)
+            } else {
+                try unsafe file.write(filler.span.bytes, at: start)
+            }
+        }
+        let right = try checksum(at: start, length: dataLength)
+        var wrong = ~right
+        while Record.isRight(stored: wrong, for: right) { wrong &+= 1 }
+        var tail = ByteBuffer()
+        if version >= 2 { tail.writeInteger(RecordFrame.envelopeFlags) }
+        tail.writeInteger(wrong)
+        if version == 3 { tail.writeInteger(time) }
+        let crc = CRC32C.checksum(
+            tail.readableBytesSpan, continuing: CRC32C.checksum(head.readableBytesSpan))
+        tail.writeBytes(
+            DataFile.padding(crc: crc, room: Record.padding(size: header.size, version: version)))
+        try disk { () throws(DiskError) in
+            try file.write(tail.readableBytesSpan, at: start + dataLength)
+        }
+        return ScannedRecord(
+            offset: offset, header: header, length: length(size: header.size), appendedAt: time,
+            isMarkedEmpty: false)
+    }
+
+    /// Writes a delete record at `offset`, and returns it.
+    func appendDelete(
+        of key: NeedleKey, cookie: UInt32, at offset: UInt64, time: UInt64
+    ) throws(NeedleError) -> ScannedRecord {
+        var buffer = ByteBuffer()
+        Record.encodeDelete(key: key, cookie: cookie, version: version, now: time, into: &buffer)
+        try disk { () throws(DiskError) in try file.write(buffer.readableBytesSpan, at: offset) }
+        return ScannedRecord(
+            offset: offset, header: RecordHeader(buffer: key, size: 0), length: length(size: 0),
+            appendedAt: time, isMarkedEmpty: false)
+    }
+}
+
+extension IndexBuilder {
+    /// Writes and applies a record without effect at `offset`, behind a damaged one: without an index, a damaged
+    /// last record cannot be told from an unfinished write, which is cut off.
+    /// - Returns: where it ends.
+    mutating func appendTerminator(at offset: UInt64, time: UInt64) throws(NeedleError) -> UInt64 {
+        var key: NeedleKey = 0
+        while try entry(key)?.isDeleted == false { key += 1 }
+        let record = try data.appendDelete(
+            of: key, cookie: Record.replayedCookie, at: offset, time: time)
+        try apply(record, isDelete: true)
+        return record.end
+    }
+}
