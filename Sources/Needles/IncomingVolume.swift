@@ -20,6 +20,11 @@ public final class IncomingVolume: Sendable {
     private var length: UInt64 { expected.load(ordering: .acquiring) }
     /// The volume was opened: what is on disk is whole, and in use.
     private let isServed = Atomic(false)
+    /// Whether the copy was checked, and the result if recovery cannot be left to index it.
+    private let checked = Mutex<(isDone: Bool, check: CopyCheck?)>((false, nil))
+
+    /// Bytes by which the source's index may exceed the data so far, because the volume takes writes.
+    private static let indexSlack: UInt64 = 64 << 20
 
     init(
         _ store: VolumeStore, directory: Int, _ name: VolumeName, length: UInt64,
@@ -63,24 +68,55 @@ public final class IncomingVolume: Sendable {
     ///
     /// Blocks.
     public func write(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
-        try write(bytes, at: offset, to: file)
+        try write(bytes, at: offset, to: file, limit: length)
     }
 
-    /// Writes a piece of the original's index: without it empty files would be taken for deletes.
+    /// Writes a piece of the source's `.idx`: without it, damage would uncover older versions and deleted files.
     ///
     /// Blocks. It is smaller than the data: a row takes less than a record.
     public func writeIndex(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
-        try write(bytes, at: offset, to: index)
+        try write(bytes, at: offset, to: index, limit: length + IncomingVolume.indexSlack)
     }
 
     private func write(
-        _ bytes: [UInt8], at offset: UInt64, to file: any DiskFile
+        _ bytes: [UInt8], at offset: UInt64, to file: any DiskFile, limit: UInt64
     ) throws(NeedleError) {
-        guard offset <= length, UInt64(bytes.count) <= length - offset else {
+        guard offset <= limit, UInt64(bytes.count) <= limit - offset else {
             throw .invalid(
                 "volume \(paths.name.id): expected \(length) bytes of data, found more")
         }
         try disk { () throws(DiskError) in try unsafe file.write(bytes.span.bytes, at: offset) }
+    }
+
+    /// Verifies the data that came against the index that came; nothing more may be written afterwards.
+    ///
+    /// Blocks, for as long as reading the whole file takes.
+    /// - Returns: the keys of the damaged files.
+    package func check(_ origin: CopyOrigin) throws(NeedleError) -> Set<NeedleKey> {
+        try checked.withLock { (checked) throws(NeedleError) -> Set<NeedleKey> in
+            if !checked.isDone {
+                let found = try disk { () throws(DiskError) in try file.length() }
+                guard found == length else {
+                    throw .invalid(
+                        "volume \(paths.name.id): expected \(length) bytes of data, found \(found)")
+                }
+                checked.check = try CopyCheck(
+                    file, rows: index, paths: paths, origin: origin,
+                    now: store.environment(directory).now())
+                checked.isDone = true
+            }
+            return Set((checked.check?.damaged ?? [:]).keys)
+        }
+    }
+
+    /// Replaces a file that ``check(_:)`` found damaged with its whole record from another replica.
+    ///
+    /// Blocks.
+    /// - Returns: `false` if that record is damaged too, or is another version of the file.
+    package func replace(_ key: NeedleKey, with record: [UInt8]) throws(NeedleError) -> Bool {
+        try checked.withLock { (checked) throws(NeedleError) -> Bool in
+            try checked.check?.replace(key, with: record) ?? false
+        }
     }
 
     /// Makes everything durable, builds the index and serves the volume; `info` is its `.vif`.
@@ -89,14 +125,14 @@ public final class IncomingVolume: Sendable {
     /// ``Volume/holdChanges()``.
     public func finish(info: [UInt8]?, isHeld: Bool = false) throws(NeedleError) -> Volume {
         let environment = store.environment(directory)
-        let found = try disk { () throws(DiskError) in try file.length() }
-        guard found == length else {
-            throw .invalid(
-                "volume \(paths.name.id): expected \(length) bytes of data, found \(found)")
+        let damaged = try self.check(CopyOrigin())
+        let check = try checked.withLock { (checked) throws(NeedleError) -> CopyCheck? in
+            try checked.check?.complete()
+            return checked.check
         }
         try disk { () throws(DiskError) in
             try file.sync()
-            if try index.length() > 0 {
+            if check == nil, try index.length() > 0 {
                 try index.sync()
                 try environment.disk.rename(paths.incomingIndex, to: paths.legacyIndex)
             } else {
@@ -107,14 +143,23 @@ public final class IncomingVolume: Sendable {
             if isHeld { try VolumeHold.mark(paths, on: environment.disk) }
             try environment.disk.rename(paths.incoming, to: paths.data)
             try paths.syncDirectories(environment.disk)
+            try check?.installIndex()
         }
         let (volume, recovery) = try Volume.open(
             paths: paths, environment: environment, diskID: UInt32(directory),
             diskType: store.configuration.directories[directory].diskType)
         if isHeld { volume.held.store(VolumeHold.waiting.rawValue, ordering: .releasing) }
         for damage in recovery.damages { store.logger.error("copied as it is: \(damage)") }
+        if !damaged.isEmpty {
+            let keys = damaged.sorted().prefix(20).map { hex($0) }.joined(separator: ", ")
+            store.logger.error(
+                """
+                volume \(volume.id): \(damaged.count) files are damaged in the copy, and no intact \
+                replica of them was found; reading them is an error; keys: \(keys)
+                """)
+        }
         if let older {
-            let served = try store.exchange(older, for: volume)
+            let served = try store.exchange(older, for: volume, damaged: damaged)
             isServed.store(true, ordering: .releasing)
             leave(older)
             return served
@@ -135,6 +180,8 @@ public final class IncomingVolume: Sendable {
     /// Blocks. Does nothing once the volume serves: who began the copy may have gone in that moment.
     public func abandon() {
         guard !isServed.load(ordering: .acquiring) else { return }
+        checked.withLock { $0.check = nil }
+        CopyCheck.discard(paths)
         if let older { return leave(older) }
         let disk = store.configuration.disk
         do throws(NeedleError) {

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// The original's `.idx`: a log of rows of 16 or 17 bytes (`docs/format.md`, index rows).
+/// The original's `.idx`: a log of rows of 16 or 17 bytes (`docs/reference/format.md`, index rows).
 struct LegacyIndex {
     /// One row.
     ///
@@ -51,6 +51,36 @@ struct LegacyIndex {
         }
     }
 
+    /// An index that came with a data file of `length` bytes; `nil` if it is empty or its rows make no sense.
+    ///
+    /// The first records may be the damaged ones, so the width is that under which all rows lie within the file.
+    init?(received file: any DiskFile, data: DataFile, length: UInt64) throws(NeedleError) {
+        let bytes = try disk { () throws(DiskError) in try file.length() }
+        guard bytes > 0 else { return nil }
+        var fitting: [Int] = []
+        for width in [16, 17] where bytes % UInt64(width) == 0 {
+            var fits = true
+            try LegacyIndex(file, bytes: bytes, width: width).forEachRow {
+                (row) throws(NeedleError) in
+                if row.offset >= length { fits = false }
+            }
+            if fits { fitting.append(width) }
+        }
+        let width =
+            try fitting.count == 1
+            ? fitting[0]
+            : LegacyIndex.width(file, length: bytes, data: data, declared: fitting.first)
+        guard let width else { return nil }
+        self.init(file, bytes: bytes, width: width)
+    }
+
+    private init(_ file: any DiskFile, bytes: UInt64, width: Int) {
+        self.file = file
+        self.width = width
+        rows = bytes / UInt64(width)
+        tornBytes = Int(bytes % UInt64(width))
+    }
+
     private static func width(
         _ file: any DiskFile, length: UInt64, data: DataFile, declared: Int?
     ) throws(NeedleError) -> Int? {
@@ -79,7 +109,7 @@ struct LegacyIndex {
         return best?.width ?? declared
     }
 
-    private static func row(_ buffer: ByteBuffer, at index: Int, width: Int) -> Row? {
+    static func row(_ buffer: ByteBuffer, at index: Int, width: Int) -> Row? {
         guard let key = buffer.getInteger(at: index, as: UInt64.self),
             let low = buffer.getInteger(at: index + 8, as: UInt32.self),
             let size = buffer.getInteger(at: index + width - 4, as: Int32.self)

@@ -50,6 +50,11 @@ extension Volume {
     /// When the last record was appended, in Unix nanoseconds; 0 without any.
     public var lastAppend: UInt64 { state.withLock { $0.counts.lastAppend } }
 
+    /// What a copy inherits of damage with unknown content.
+    package var inheritedGaps: CopyOrigin.Gaps {
+        state.withLock { CopyOrigin.Gaps(bytes: $0.counts.damagedBytes, isReadOnly: $0.isDamaged) }
+    }
+
     /// What `.vif` says; `nil` when there is none.
     ///
     /// Blocks on the disk.

@@ -45,7 +45,8 @@ extension Volume {
     /// Where the bytes begin that a copy of the volume lacks whose newest record was appended at `since`, and
     /// where they end.
     ///
-    /// Blocks; reads the whole file when that record is not there.
+    /// Blocks; reads the whole file when that record is not there. Damage of which the bytes do not say what file it
+    /// belongs to is an error.
     public func missing(
         since: UInt64
     ) throws(NeedleError) -> (data: DataSnapshot, range: Range<UInt64>) {
@@ -56,20 +57,32 @@ extension Volume {
         let data = generation.data
         let snapshot = DataSnapshot(data, length: end)
         guard latest > since else { return (snapshot, end..<end) }
-        guard since > 0 else { return (snapshot, min(data.superBlock.firstRecord, end)..<end) }
+        let range = try min(start(after: since, in: generation, upTo: end), end)..<end
+        try checkFrames(in: range, of: data)
+        return (snapshot, range)
+    }
+
+    private func start(
+        after since: UInt64, in generation: Generation, upTo end: UInt64
+    ) throws(NeedleError) -> UInt64 {
+        let data = generation.data
+        guard since > 0 else { return data.superBlock.firstRecord }
         if let start = try self.end(ofRecordAppendedAt: since, in: generation, upTo: end) {
-            return (snapshot, start..<end)
+            return start
         }
         var scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: end)
         var start: UInt64?
+        // behind the last whole record: damage in front of a newer one may be newer too
+        var behind = scanner.position
         while true {
             // a server that stops does not wait for it
             if state.withLock({ $0.isClosed }) { throw .closed(id) }
             switch try scanner.next() {
-            case .end: return (snapshot, (start ?? end)..<end)
+            case .end: return start ?? behind
             case .record(let record):
-                if record.appendedAt == since { return (snapshot, record.end..<end) }
-                if record.appendedAt > since { start = start ?? record.offset }
+                if record.appendedAt == since { return record.end }
+                if record.appendedAt > since { start = start ?? behind }
+                behind = record.end
             case .damage: try scanner.skipDamage()
             }
         }

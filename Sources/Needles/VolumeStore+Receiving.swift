@@ -113,10 +113,31 @@ extension VolumeStore {
             where configuration.disk.exists(path + VolumePaths.incomingSuffix) {
                 throw .invalid("\(path) is on its way: mount volume \(name.id) when it has come")
             }
+            try checkReceived(paths)
             try disk { () throws(DiskError) in
                 try configuration.disk.remove(paths.unfinishedCopyNote)
                 try paths.syncDirectories(configuration.disk)
             }
+        }
+    }
+
+    /// Indexes a damaged data file as the `.idx` that came with it says.
+    private func checkReceived(_ paths: VolumePaths) throws(NeedleError) {
+        let disk = configuration.disk
+        // left by a mount that was interrupted, and the files may have been sent again since
+        for number in paths.indexGenerations() { paths.removeIndex(number) }
+        guard disk.exists(paths.data), disk.exists(paths.legacyIndex) else { return }
+        defer { CopyCheck.discard(paths) }
+        let (data, rows) = try Needles.disk { () throws(DiskError) in
+            (try disk.open(paths.data, .readWrite), try disk.open(paths.legacyIndex, .read))
+        }
+        let found = try CopyCheck(
+            data, rows: rows, paths: paths, origin: CopyOrigin(), now: WallClock.nanoseconds)
+        guard var check = found else { return }
+        try check.complete()
+        try Needles.disk { [check] () throws(DiskError) in
+            try check.installIndex()
+            try disk.remove(paths.legacyIndex)
         }
     }
 }

@@ -31,11 +31,13 @@ extension VolumeStore {
         }
     }
 
-    /// Serves `newer` in place of `older`, unless that has files which the other lacks.
+    /// Serves `newer` in place of `older`, unless that has files which the other lacks or has `damaged`.
     ///
     /// Blocks. The rename of the data file is the commit point: before it the older copy is there with all it
     /// had, after it the newer one. Both data files say everything by then, so either index may be lost.
-    func exchange(_ older: Volume, for newer: Volume) throws(NeedleError) -> Volume {
+    func exchange(
+        _ older: Volume, for newer: Volume, damaged: Set<NeedleKey>
+    ) throws(NeedleError) -> Volume {
         let before = older.state.withLock { $0.readOnly }
         do throws(NeedleError) {
             guard !older.isCompactingNow else {
@@ -51,6 +53,7 @@ extension VolumeStore {
                 }
             }
             try newer.checkIncludes(older)
+            try newer.checkIsNoWorse(than: older, damaged: damaged)
         } catch {
             older.state.withLock { $0.readOnly = before }
             newer.close()
@@ -73,6 +76,30 @@ extension VolumeStore {
 }
 
 extension Volume {
+    /// Throws when this copy has damage from which another one is free.
+    fileprivate func checkIsNoWorse(
+        than other: Volume, damaged: Set<NeedleKey>
+    ) throws(NeedleError) {
+        func refusal(_ what: String) -> NeedleError {
+            .invalid(
+                "volume \(id) is here already and stays as it is, because \(what) in the new copy: "
+                    + "copy it from another replica, or delete it here first")
+        }
+        if inheritedGaps.bytes > 0, other.inheritedGaps.bytes == 0 {
+            throw refusal("there is damage of unknown content")
+        }
+        for key in damaged.sorted() {
+            guard let (generation, entry) = try other.locateRepairing(key), !entry.isDeleted
+            else { continue }
+            do throws(NeedleError) {
+                _ = try generation.data.read(key, entry)
+            } catch .damaged {
+                continue
+            }
+            throw refusal("needle \(hex(key)) is intact here and damaged")
+        }
+    }
+
     /// Throws when another copy has files that this one never heard of.
     fileprivate func checkIncludes(_ other: Volume) throws(NeedleError) {
         let (generation, recent) = other.state.withLock { state in
@@ -124,8 +151,11 @@ extension VolumePaths {
         try Needles.disk { () throws(DiskError) in
             // to the older data file it is one that describes another
             if let own = indexGenerations().first {
+                try FileOwnership.copy(from: other.index(number - 1), to: index(own))
                 try disk.rename(index(own), to: other.index(number))
             }
+            try FileOwnership.copy(from: other.info, to: info)
+            try FileOwnership.copy(from: other.data, to: data)
             try disk.rename(info, to: other.info)
             try disk.rename(data, to: other.data)
             try other.syncDirectories(disk)

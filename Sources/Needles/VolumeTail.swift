@@ -37,6 +37,7 @@ public struct VolumeTail: Sendable {
     ///
     /// Blocks. The first time that there are any, the data file is read from the record appended at `since`
     /// on; from its begin when that is not found quickly, and after a compaction, which mixes old and new.
+    /// Damage that may hide a wanted change is an error.
     public mutating func next() throws(NeedleError) -> Batch {
         let (generation, end, latest, isClosed) = volume.state.withLock {
             ($0.generation, $0.end, $0.counts.lastAppend, $0.isClosed)
@@ -65,9 +66,8 @@ public struct VolumeTail: Sendable {
                 guard record.appendedAt > since else { continue }
                 records.append(record.offset..<record.end)
                 newest = max(newest, record.appendedAt)
-            case .damage:
-                isLast = try scanner.resynchronise(since: RecordScanner.earliestTime) == nil
-                if isLast { scanner.skip(to: end) }
+            case .damage(let reason):
+                try volume.passDamage(&scanner, reason, since: since, in: generation)
             }
         }
         place = (snapshot.revision, scanner.position)

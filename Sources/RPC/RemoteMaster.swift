@@ -72,7 +72,8 @@ public struct RemoteMaster: MasterPeer {
                 }
                 return found?.locations.map {
                     VolumePlace(
-                        url: $0.url, publicURL: $0.publicURL.isEmpty ? $0.url : $0.publicURL)
+                        url: $0.url, publicURL: $0.publicURL.isEmpty ? $0.url : $0.publicURL,
+                        grpcPort: Int($0.grpcPort))
                 } ?? []
             } catch {
                 problem = error

@@ -192,9 +192,12 @@ public struct VolumePlace: Sendable, Hashable {
     public var url: String
     /// The address that clients reach it by.
     public var publicURL: String
+    /// Its gRPC port; 0 for the usual one.
+    public var grpcPort: Int
 
     /// A server.
-    public init(url: String, publicURL: String) {
+    public init(url: String, publicURL: String, grpcPort: Int = 0) {
+        self.grpcPort = grpcPort
         self.url = url
         self.publicURL = publicURL
     }

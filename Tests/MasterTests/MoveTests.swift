@@ -120,6 +120,27 @@ final class MovingCluster: Sendable {
         #expect(try await !cluster.moveNext())
     }
 
+    @Test func aReplicaWithGapsLeavesAndAnotherIsCopied() async throws {
+        let servers = MoveTests.servers("a", "a", "a")
+        for server in servers.prefix(2) { server.add(try MoveTests.volume(3, "001")) }
+        let cluster = try await MovingCluster(servers)
+        var peers = cluster.peers
+        let begin = peers.beginMove
+        peers.hasGaps = { _, server in server.http == "s0:1" }
+        peers.beginMove = { id, source, target, tell throws(PeerError) in
+            #expect(source.http == "s1:1")
+            return try await begin(id, source, target, tell)
+        }
+        peers.followMove = { _, source, _, place in
+            #expect(source.http == "s1:1")
+            return place
+        }
+        try cluster.ask(3, from: "s0:1")
+        await cluster.core.run(try #require(cluster.core.change { $0.nextMove(now: .now) }), peers)
+        #expect(cluster.last?.state == .done)
+        #expect(Set(cluster.shown(3)) == ["s1:1", "s2:1"])
+    }
+
     @Test func aCopyGoesWhereItsReplicationWantsIt() async throws {
         let servers = MoveTests.servers("a", "a", "b", "a")
         for server in servers.prefix(2) { server.add(try MoveTests.volume(3, "001")) }

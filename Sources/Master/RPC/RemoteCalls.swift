@@ -71,6 +71,7 @@ extension RemoteCalls {
                 })
             return MovePlace(offset: answer.endOffset, revision: place.revision)
         }
+        peers.hasGaps = { await RemoteCalls.hasGaps($0, on: $1, channels) }
         peers.recall = { address, tell in
             try await RemoteCalls.watch(address, as: nil, channels) { $0.map(tell) }
         }
@@ -88,6 +89,16 @@ extension RemoteCalls {
                 }
             }
         }
+    }
+
+    /// A server that does not answer fails the copy itself.
+    private static func hasGaps(
+        _ id: VolumeID, on server: PeerAddress, _ channels: PeerChannels
+    ) async -> Bool {
+        let status = try? await channels.call(
+            server, timeout: passTimeout, VolumeServerPb_VolumeServer.readVolumeFileStatus,
+            .with { $0.volumeID = id })
+        return status?.gapBytes ?? 0 > 0
     }
 
     private static func beginMove(

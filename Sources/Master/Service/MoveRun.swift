@@ -52,6 +52,10 @@ extension MasterCore {
     /// Carries out one move.
     func run(_ job: MoveJob, _ peers: PeerSource) async {
         logger.info("moving \(job.text)")
+        var job = job
+        job.origin = await peers.origin(
+            of: job.volume, preferred: job.source.location.address,
+            others: job.others.map(\.location.address))
         var problem = ""
         do throws(PeerError) {
             let place = try await copy(job, peers)
@@ -63,7 +67,7 @@ extension MasterCore {
             await removeCopy(job)
         }
         let text = problem
-        change { $0.finish(job, text, now: .now) }
+        change { [job] in $0.finish(job, text, now: .now) }
         moveNews.tell()
         guard !text.isEmpty, isCurrent(job.reign), !Task.isCancelled else { return }
         logger.warning("not moved: \(job.text): \(text)")
@@ -77,7 +81,9 @@ extension MasterCore {
             try await hold(job, side, .ask)
         }
         try await agree(on: .expectCopy(job.volume, job.marks), job.reign)
-        let (source, target) = (job.source.location.address, job.target.location.address)
+        let (source, target) = (
+            job.origin ?? job.source.location.address, job.target.location.address
+        )
         let place = try await unlessStopped(job) { () async throws(PeerError) in
             try await peers.beginMove(job.volume, source, target) {
                 job.control.copied.store($0, ordering: .relaxed)
@@ -106,7 +112,8 @@ extension MasterCore {
         _ job: MoveJob, _ peers: PeerSource, _ place: MovePlace
     ) async throws(PeerError) -> MovePlace {
         try await peers.followMove(
-            job.volume, job.source.location.address, job.target.location.address, place)
+            job.volume, job.origin ?? job.source.location.address, job.target.location.address,
+            place)
     }
 
     private func checkWanted(_ job: MoveJob) throws(PeerError) {

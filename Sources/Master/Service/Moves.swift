@@ -144,6 +144,8 @@ struct MoveJob: Sendable {
     /// The masters agreed on its holders before.
     let wasKnown: Bool
     let control: MoveControl
+    /// The replica whose data is copied, once it is chosen; see ``PeerSource/origin(of:preferred:others:)``.
+    var origin: PeerAddress?
 
     /// The text of a log line.
     var text: String { "volume \(volume) from \(source.location.url) to \(target.location.url)" }

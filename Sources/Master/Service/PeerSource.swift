@@ -37,10 +37,24 @@ struct PeerSource: Sendable {
     var recall:
         @Sendable (PeerAddress, @escaping @Sendable (LocationChange) -> Void) async throws -> Void =
             { address, _ in throw PeerError(.unreachable, "\(address) cannot be reached") }
+    /// Whether a server says that its index of a volume was rebuilt over damage of unknown content.
+    var hasGaps: @Sendable (VolumeID, PeerAddress) async -> Bool = { _, _ in false }
     /// Counts the files of a copy that no other copy has.
     var countLoneFiles: @Sendable (DoubtfulCopy) async throws(PeerError) -> Int = {
         copy throws(PeerError) -> Int in
         throw PeerError(.unreachable, "\(copy.server.http) cannot be reached")
+    }
+}
+
+extension PeerSource {
+    /// The replica to copy a volume from: `preferred`, unless it has gaps and another has none.
+    ///
+    /// Other damage needs no such choice: the receiver finds it, and takes those files from the other replicas.
+    func origin(of id: VolumeID, preferred: PeerAddress, others: [PeerAddress]) async -> PeerAddress
+    {
+        guard !others.isEmpty, await hasGaps(id, preferred) else { return preferred }
+        for other in others where await !hasGaps(id, other) { return other }
+        return preferred
     }
 }
 

@@ -27,6 +27,8 @@ struct RepairJob: Sendable {
     /// What the new copy may be known by.
     let marks: [HolderMark]
     let places: (source: ServerLocation, target: ServerLocation)
+    /// The other replicas that it could be made from.
+    let others: [PeerAddress]
 
     /// The text of a log line.
     var text: String { "volume \(volume) from \(places.source.url) to \(places.target.url)" }
@@ -74,7 +76,9 @@ extension MasterShared {
             return RepairJob(
                 reign: reign, volume: id, diskType: type, source: source.key, target: target.key,
                 arrival: entry.arrival, marks: topology.expectCopy(of: id, on: target.key),
-                places: (source.location, target.location))
+                places: (source.location, target.location),
+                others: topology.current(entry).holders.filter { $0 != source.key }
+                    .compactMap { topology.servers[$0]?.location.address })
         }
         return nil
     }
@@ -134,8 +138,9 @@ extension MasterCore {
         logger.info("copying \(job.text): it lacks a copy")
         do throws(PeerError) {
             try await agree(on: .expectCopy(job.volume, job.marks), job.reign)
-            try await peers.copyVolume(
-                job.volume, job.places.source.address, job.places.target.address)
+            let origin = await peers.origin(
+                of: job.volume, preferred: job.places.source.address, others: job.others)
+            try await peers.copyVolume(job.volume, origin, job.places.target.address)
             try await admit(job)
             _ = change { $0.finish(job, isDone: true, now: now()) }
             logger.info("copied \(job.text)")

@@ -64,7 +64,7 @@ extension VolumeRPCService {
                 if pause > .zero { try await Task.sleep(for: pause) }
             }
         case ".idx":
-            // who can do without reads the data file as we do, which says everything
+            // a receiver of ours then asks again without an end, which works while the volume changes
             guard !request.ignoreSourceFileNotFound else { return }
             try await sendIndex(of: volume, upTo: request.stopOffset, head, response)
         case ".vif":
@@ -173,9 +173,9 @@ extension VolumeRPCService {
                 )
             }
         }
-        let volume: Volume
+        let (volume, length): (Volume, UInt64)
         do {
-            volume = try await VolumeRPCService.keepingInTouch(response) {
+            (volume, length) = try await VolumeRPCService.keepingInTouch(response) {
                 .with { $0.processedBytes = Int64(order.copied.load(ordering: .relaxed)) }
             } while: {
                 try await fetch(incoming, status, from: source, order)
@@ -190,7 +190,8 @@ extension VolumeRPCService {
         try await response.write(
             .with {
                 $0.lastAppendAtNs = volume.lastAppend
-                $0.processedBytes = Int64(clamping: info.size)
+                // a move goes on from there, whatever was appended to the copy
+                $0.processedBytes = Int64(clamping: length)
                 $0.compactionRevision = UInt32(info.compactRevision)
             })
     }
@@ -216,54 +217,63 @@ extension VolumeRPCService {
         return (source, status)
     }
 
-    /// Copies the files and opens the volume.
+    /// Copies the files, verifies them, and opens the volume.
+    /// - Returns: the volume, and how much of the source's data file it has.
     private func fetch(
         _ incoming: IncomingVolume, _ status: FileStatus, from source: PeerAddress,
         _ order: CopyOrder
-    ) async throws -> Volume {
+    ) async throws -> (volume: Volume, length: UInt64) {
         guard let channels else { throw CancellationError() }
-        let wanted = { @Sendable (ext: String, end: UInt64) in
-            VolumeServerPb_CopyFileRequest.with {
-                $0.volumeID = status.volumeID
-                $0.collection = status.collection
-                $0.compactionRevision = status.compactionRevision
-                $0.ext = ext
-                $0.stopOffset = end
-                $0.ignoreSourceFileNotFound = true
-            }
-        }
-        let info = try await channels.stream(source, timeout: VolumeRPCService.copyTimeout) {
-            client -> Result<[UInt8], RPCError> in
+        let (copied, info) = try await channels.stream(
+            source, timeout: VolumeRPCService.copyTimeout
+        ) { client -> Result<(CopiedData, [UInt8]), RPCError> in
             // what failed here is not the source's fault, and is not told as such
-            let rows: UInt64
-            switch try await fetchData(status, from: source, client, to: incoming, order) {
-            case .success(let bytes): rows = bytes
+            switch try await fetchDataAndIndex(status, from: source, client, to: incoming, order) {
             case .failure(let problem): return .failure(problem)
-            }
-            let problem = try await client.serverStreaming(Pb.copyFile, wanted(".idx", rows)) {
-                try await take($0, order, incoming.writeIndex)
-            }
-            if let problem { return .failure(problem) }
-            return try await client.serverStreaming(
-                Pb.copyFile, wanted(".vif", VolumeRPCService.infoBytes)
-            ) { pieces in
-                var info: [UInt8] = []
-                for try await piece in pieces {
-                    info += piece.fileContent
-                    guard UInt64(info.count) <= VolumeRPCService.infoBytes else {
-                        return .failure(
-                            RPCError(
-                                code: .failedPrecondition,
-                                message: "volume \(status.volumeID): expected at most "
-                                    + "\(VolumeRPCService.infoBytes) bytes of .vif, found more; look at "
-                                    + "that file on \(source)"))
-                    }
-                }
-                return .success(info)
+            case .success(let copied):
+                return try await fetchInfo(status, from: source, client).map { (copied, $0) }
             }
         }.get()
-        return try await run { _ in
+        let damaged = try await run { _ in try incoming.check(copied.origin) }
+        try await heal(damaged, of: incoming, status, copiedFrom: source)
+        let volume = try await run { _ in
             try incoming.finish(info: info.isEmpty ? nil : info, isHeld: order.isMoving)
         }
+        return (volume, copied.length)
+    }
+
+    private func fetchInfo(
+        _ status: FileStatus, from source: PeerAddress, _ client: RPCClient
+    ) async throws -> Result<[UInt8], RPCError> {
+        var request = VolumeServerPb_CopyFileRequest(".vif", of: status)
+        request.stopOffset = VolumeRPCService.infoBytes
+        request.ignoreSourceFileNotFound = true
+        return try await client.serverStreaming(Pb.copyFile, request) { pieces in
+            var info: [UInt8] = []
+            for try await piece in pieces {
+                info += piece.fileContent
+                guard UInt64(info.count) <= VolumeRPCService.infoBytes else {
+                    return .failure(
+                        RPCError(
+                            code: .failedPrecondition,
+                            message: "volume \(status.volumeID): expected at most "
+                                + "\(VolumeRPCService.infoBytes) bytes of .vif, found more; look at "
+                                + "that file on \(source)"))
+                }
+            }
+            return .success(info)
+        }
+    }
+}
+
+extension VolumeServerPb_CopyFileRequest {
+    /// Asks for all of a file of a volume, unless that was compacted since `status`.
+    init(_ ext: String, of status: VolumeServerPb_ReadVolumeFileStatusResponse) {
+        self.init()
+        volumeID = status.volumeID
+        collection = status.collection
+        compactionRevision = status.compactionRevision
+        self.ext = ext
+        stopOffset = UInt64(Int64.max)
     }
 }

@@ -26,60 +26,41 @@ extension VolumeRPCService {
     /// Bytes that a copy may lack which is brought up to date later.
     static let laterBytes: UInt64 = 8 << 20
 
-    /// Copies the data file of a volume, then what was appended meanwhile, until nothing was; of a volume that
-    /// moves, until little was.
+    /// Copies the data file of a volume and its index, so that the index names nothing beyond the data.
     ///
-    /// Gives the length of the original's index that fits it, or what went wrong here.
-    func fetchData(
-        _ status: VolumeServerPb_ReadVolumeFileStatusResponse, from source: PeerAddress,
-        _ client: RPCClient, to incoming: IncomingVolume, _ order: CopyOrder
-    ) async throws -> Result<UInt64, RPCError> {
-        let id = status.volumeID
-        let revision = status.compactionRevision
-        var copied: UInt64 = 0
-        var end = status.datFileSize
-        for round in 1...VolumeRPCService.copyRounds {
-            let wanted = VolumeServerPb_CopyFileRequest.with {
-                $0.volumeID = id
-                $0.collection = status.collection
-                $0.compactionRevision = revision
-                $0.ext = ".dat"
-                $0.startOffset = copied
-                $0.stopOffset = end
-                // who moves it sees to what changes meanwhile
-                $0.holder = order.isMoving ? "" : service.url
+    /// A failure is what went wrong here.
+    func fetchDataAndIndex(
+        _ first: FileStatus, from source: PeerAddress, _ client: RPCClient,
+        to incoming: IncomingVolume, _ order: CopyOrder
+    ) async throws -> Result<CopiedData, RPCError> {
+        let copy = DataCopy(
+            rpc: self, source: source, client: client, incoming: incoming, order: order)
+        do {
+            var (length, status) = try await copy.rounds(first, from: 0)
+            var origin = CopyOrigin()
+            origin.version = first.version
+            // SeaweedFS sends its log of rows up to the length that fits the data; we send nothing here
+            var request = VolumeServerPb_CopyFileRequest(".idx", of: first)
+            request.stopOffset = status.idxFileSize
+            request.ignoreSourceFileNotFound = true
+            let before = order.copied.load(ordering: .relaxed)
+            try await copy.take(request, incoming.writeIndex)
+            if order.copied.load(ordering: .relaxed) == before, status.idxFileSize > 0 {
+                origin.indexedLength = length
+                try await copy.take(.init(".idx", of: first), incoming.writeIndex)
+                // its rows may name what was appended while they were read
+                status = try await copy.status(after: status, copied: length)
+                if status.datFileSize > length {
+                    (length, status) = try await copy.rounds(status, from: length)
+                }
             }
-            let problem = try await client.serverStreaming(Pb.copyFile, wanted) {
-                try await take($0, order, incoming.write)
+            if status.hasGapBytes {
+                origin.gaps = .init(bytes: status.gapBytes, isReadOnly: status.isReadOnlyForGaps)
             }
-            if let problem { return .failure(problem) }
-            copied = end
-            let now = try await fileStatus(of: id, at: source.long).status
-            guard now.compactionRevision == revision, now.datFileSize >= copied else {
-                return .failure(
-                    RPCError(
-                        code: .failedPrecondition,
-                        message: "volume \(id) was compacted while it was copied: copy it again"))
-            }
-            end = now.datFileSize
-            let isEnough =
-                order.isMoving
-                && (end - copied <= VolumeRPCService.laterBytes
-                    || round == VolumeRPCService.copyRounds)
-            guard end > copied, !isEnough else { return .success(now.idxFileSize) }
-            let length = end
-            do {
-                try await run(on: service.diskPool) { _ in try incoming.grow(to: length) }
-            } catch let error as RPCError {
-                return .failure(error)
-            }
+            return .success(CopiedData(length: length, origin: origin))
+        } catch let failure as DataCopy.Failure {
+            return .failure(failure.status)
         }
-        return .failure(
-            RPCError(
-                code: .failedPrecondition,
-                message: "volume \(id) changes all the time: \(end - copied) bytes are new after "
-                    + "\(VolumeRPCService.copyRounds) rounds of copying; mark it read only on the "
-                    + "source and copy it again"))
     }
 
     /// What slows the copying of a file from an offset on.
@@ -115,5 +96,88 @@ extension VolumeRPCService {
             if pause > .zero { try await Task.sleep(for: pause) }
         }
         return nil
+    }
+}
+
+/// The data file and index that came from a source.
+struct CopiedData: Sendable {
+    /// How much of the source's data file came.
+    let length: UInt64
+    let origin: CopyOrigin
+}
+
+/// The calls by which one volume's data comes from its source.
+private struct DataCopy {
+    /// What went wrong here, and is not the source's fault.
+    struct Failure: Error {
+        let status: RPCError
+    }
+
+    typealias FileStatus = VolumeRPCService.FileStatus
+    typealias Pb = VolumeServerPb_VolumeServer
+
+    let rpc: VolumeRPCService
+    let source: PeerAddress
+    let client: RPCClient
+    let incoming: IncomingVolume
+    let order: CopyOrder
+
+    /// Copies the data file from `start` on, then what was appended meanwhile, until nothing was; of a volume that
+    /// moves, until little was.
+    /// - Returns: how much of it is here, and the source's last status.
+    func rounds(
+        _ first: FileStatus, from start: UInt64
+    ) async throws -> (length: UInt64, status: FileStatus) {
+        var (copied, now) = (start, first)
+        for round in 1...VolumeRPCService.copyRounds {
+            let (end, incoming) = (now.datFileSize, incoming)
+            do {
+                try await rpc.run(on: rpc.service.diskPool) { _ in try incoming.grow(to: end) }
+            } catch let error as RPCError {
+                throw Failure(status: error)
+            }
+            var request = VolumeServerPb_CopyFileRequest(".dat", of: first)
+            request.startOffset = copied
+            request.stopOffset = end
+            // who moves it sees to what changes meanwhile
+            request.holder = order.isMoving ? "" : rpc.service.url
+            try await take(request, incoming.write)
+            copied = end
+            now = try await status(after: first, copied: copied)
+            let left = now.datFileSize - copied
+            let isEnough =
+                order.isMoving
+                && (left <= VolumeRPCService.laterBytes || round == VolumeRPCService.copyRounds)
+            if left == 0 || isEnough { return (copied, now) }
+        }
+        throw refusal(
+            "volume \(first.volumeID) changes all the time: \(now.datFileSize - copied) bytes are new "
+                + "after \(VolumeRPCService.copyRounds) rounds of copying; mark it read only on the "
+                + "source and copy it again")
+    }
+
+    /// The source's status now; fails unless the bytes copied so far are still those of its data file.
+    func status(after earlier: FileStatus, copied: UInt64) async throws -> FileStatus {
+        let id = earlier.volumeID
+        let now = try await rpc.fileStatus(of: id, at: source.long).status
+        guard now.compactionRevision == earlier.compactionRevision, now.datFileSize >= copied else {
+            throw refusal("volume \(id) was compacted while it was copied: copy it again")
+        }
+        return now
+    }
+
+    /// Writes the pieces that answer a request.
+    func take(
+        _ request: VolumeServerPb_CopyFileRequest,
+        _ write: @escaping @Sendable ([UInt8], UInt64) throws -> Void
+    ) async throws {
+        let problem = try await client.serverStreaming(Pb.copyFile, request) {
+            try await rpc.take($0, order, write)
+        }
+        if let problem { throw Failure(status: problem) }
+    }
+
+    private func refusal(_ message: String) -> Failure {
+        Failure(status: RPCError(code: .failedPrecondition, message: message))
     }
 }

@@ -217,6 +217,9 @@ extension VolumeRPCService {
             $0.collection = info.collection
             $0.diskType = info.diskType
             $0.version = UInt32(info.version)
+            let gaps = volume.inheritedGaps
+            $0.gapBytes = gaps.bytes
+            $0.isReadOnlyForGaps = gaps.isReadOnly
         }
     }
 }

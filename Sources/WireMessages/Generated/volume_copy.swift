@@ -358,6 +358,8 @@ public struct VolumeServerPb_ReadVolumeFileStatusRequest: WireMessage {
     }
 }
 
+/// gap_bytes and is_read_only_for_gaps are of this project: the bytes of damage over which the index was rebuilt without
+/// knowing what they held. A server that sends gap_bytes, even 0, has every other damaged file in its index.
 public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
     public var volumeID: UInt32 = 0
     public var idxFileTimestampSeconds: UInt64 = 0
@@ -376,6 +378,14 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
     public mutating func clearVolumeInfo() { _volumeInfo = nil }
     private var _volumeInfo: VolumeServerPb_VolumeInfo?
     public var version: UInt32 = 0
+    public var gapBytes: UInt64 {
+        get { _gapBytes ?? 0 }
+        set { _gapBytes = newValue }
+    }
+    public var hasGapBytes: Bool { _gapBytes != nil }
+    public mutating func clearGapBytes() { _gapBytes = nil }
+    private var _gapBytes: UInt64?
+    public var isReadOnlyForGaps = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -391,6 +401,8 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
         case 9: try reader.read(&diskType)
         case 10: try reader.read(&_volumeInfo)
         case 11: try reader.read(&version)
+        case 1001: try reader.read(&_gapBytes)
+        case 1002: try reader.read(&isReadOnlyForGaps)
         default: reader.keep()
         }
     }
@@ -406,6 +418,8 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
         writer.write(9, diskType)
         writer.write(10, _volumeInfo)
         writer.write(11, version)
+        writer.write(1001, _gapBytes)
+        writer.write(1002, isReadOnlyForGaps)
     }
 }
 

@@ -45,9 +45,10 @@ typealias Pb = VolumeServerPb_VolumeServer
 
     static func run(
         announce: VolumeRPCService.Announcement? = nil, whiteList: [String] = [],
-        masters: Set<String> = [], _ body: (Remote) async throws -> Void
+        masters: Set<String> = [], master: (any MasterPeer)? = nil,
+        _ body: (Remote) async throws -> Void
     ) async throws {
-        try await ServiceFixture.run({ $0.whiteList = whiteList }) { fixture in
+        try await ServiceFixture.run({ $0.whiteList = whiteList }, master: master) { fixture in
             let channels = PeerChannels(loops: .shared)
             var logger = Logger(label: "test")
             logger.logLevel = .critical

@@ -1,0 +1,247 @@
+internal import Bytes
+internal import Model
+internal import Platform
+
+/// What the source of a copy says beyond its files.
+package struct CopyOrigin: Sendable {
+    /// Damage over which an index was rebuilt, and of which nobody knows what it held.
+    package struct Gaps: Sendable {
+        /// Its length in all.
+        package let bytes: UInt64
+        /// Whether the volume is read-only because of it.
+        package let isReadOnly: Bool
+
+        /// Gaps as a source reports them.
+        package init(bytes: UInt64, isReadOnly: Bool) {
+            self.bytes = bytes
+            self.isReadOnly = isReadOnly
+        }
+    }
+
+    /// The length of the data file before the index was read.
+    ///
+    /// `nil` if the index is a log that ends with the copied data, as SeaweedFS's does.
+    package var indexedLength: UInt64?
+    /// `nil` if the source does not say: then all damage that its index does not explain is a gap.
+    package var gaps: Gaps?
+    /// The format version of the volume; 0 if the source does not say.
+    package var version: UInt32 = 0
+
+    /// A source that says nothing.
+    package init() {}
+}
+
+/// Makes a copied data file agree with the index of its source, and builds the copy's own index.
+///
+/// A scan alone would skip a damaged record and so uncover an older version or a deleted file. Where the two
+/// disagree, a record is appended that says what the source's index says, so the result also survives the loss of
+/// the new index. Intact copies are left byte for byte as they came.
+///
+/// One thread at a time.
+struct CopyCheck {
+    private let paths: VolumePaths
+    private let data: DataFile
+    private var builder: IndexBuilder
+    private var end: UInt64
+    /// The append time of corrections: not after the source's last record, from which a tail continues.
+    private let time: UInt64
+    private let isReadOnly: Bool
+    private var endsDamaged: Bool
+    /// The files that cannot be read.
+    private(set) var damaged: [NeedleKey: IndexEntry] = [:]
+
+    /// Checks `file` against `rows`, the source's `.idx`.
+    ///
+    /// `nil` if recovery can do the work: there is no usable index, or it is SeaweedFS's and all is intact.
+    init?(
+        _ file: any DiskFile, rows: any DiskFile, paths: VolumePaths, origin: CopyOrigin,
+        now: UInt64
+    ) throws(NeedleError) {
+        let id = paths.name.id
+        let data = try DataFile(volume: id, opening: file)
+        guard origin.version == 0 || origin.version == data.version else {
+            throw .damaged(
+                id, offset: 0, expected: "format version \(origin.version)",
+                found: "\(data.version): copy the volume from another replica")
+        }
+        let length = try disk { () throws(DiskError) in try file.length() }
+        guard let rows = try LegacyIndex(received: rows, data: data, length: length) else {
+            return nil
+        }
+        CopyCheck.discard(paths)
+        try VolumeStore.makeDirectories(CopyCheck.folder(paths))
+        let index = try NeedleIndex(volume: id, path: CopyCheck.folder(paths) + "/index")
+        var builder = IndexBuilder(index: index, data: data, from: nil)
+        var scan = try CopyScan(data, length: length, rows: rows, indexed: origin.indexedLength)
+        try scan.run(into: &builder)
+        guard origin.indexedLength != nil || scan.skipped.all > 0 else {
+            index.close()
+            CopyCheck.discard(paths)
+            return nil
+        }
+        builder.counts.damagedBytes = origin.gaps?.bytes ?? scan.skipped.unexplained
+        isReadOnly = origin.gaps?.isReadOnly ?? (scan.skipped.unexplained > 0)
+        // without any intact record: a volume with a time to live must not look expired
+        let fallback = data.superBlock.ttl.isNone ? RecordScanner.earliestTime + 1 : now
+        time = builder.counts.lastAppend > 0 ? builder.counts.lastAppend : fallback
+        end = (scan.end + 7) & ~7
+        endsDamaged = scan.damageEnd == scan.end
+        self.paths = paths
+        self.data = data
+        self.builder = builder
+        try reconcile(rows, scan, isAuthoritative: origin.gaps != nil)
+    }
+
+    /// Where the index is built; the next start removes it.
+    private static func folder(_ paths: VolumePaths) -> String {
+        "\(paths.indexDirectory)/\(paths.name).lmdb\(VolumePaths.incomingSuffix)"
+    }
+
+    /// Removes what a check has left.
+    static func discard(_ paths: VolumePaths) { try? PosixDisk().remove(folder(paths)) }
+
+    private mutating func reconcile(
+        _ rows: LegacyIndex, _ scan: CopyScan, isAuthoritative: Bool
+    ) throws(NeedleError) {
+        // the last row of a key counts, and only those that disagree are remembered
+        var differing: [NeedleKey: LegacyIndex.Row] = [:]
+        try rows.forEachRow { [builder] (row) throws(NeedleError) in
+            let live = try builder.entry(row.key).flatMap { $0.isDeleted ? nil : $0.offset }
+            // an earlier release rebuilt its index without the damaged record
+            let wasSkipped =
+                !isAuthoritative && live == scan.sealed[row.key] && live ?? 0 > row.offset
+            let agrees = live == (row.isDelete ? nil : row.offset)
+            differing[row.key] = agrees || wasSkipped || scan.newer.contains(row.key) ? nil : row
+        }
+        for (key, row) in differing.sorted(by: { $0.key < $1.key }) {
+            if !row.isDelete {
+                try restore(key, IndexEntry(offset: row.offset, size: UInt32(row.size)))
+            } else if let live = try builder.entry(key) {
+                let cookie = try data.header(at: live.offset)?.cookie ?? Record.replayedCookie
+                try appended(
+                    data.appendDelete(of: key, cookie: cookie, at: end, time: time), isDelete: true)
+            }
+        }
+        for (key, offset) in scan.sealed where differing[key] == nil {
+            guard let entry = try builder.entry(key), !entry.isDeleted, entry.offset == offset
+            else { continue }
+            damaged[key] = entry
+        }
+    }
+
+    /// Makes the record that the source's index names the newest of its key.
+    private mutating func restore(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
+        let needle: StoredNeedle
+        do throws(NeedleError) {
+            needle = try data.read(key, entry)
+        } catch .damaged {
+            damaged[key] = entry
+            return
+        }
+        let known = try builder.entry(key)
+        var record = ScannedRecord(
+            offset: entry.offset, header: RecordHeader(buffer: key, size: entry.size),
+            length: data.length(size: entry.size), appendedAt: 0, isMarkedEmpty: false)
+        if entry.size > 0, known.map({ !$0.isDeleted && $0.offset < entry.offset }) ?? true {
+            // intact, but with a padding that is no seal
+            let last = max(builder.lastRecord, entry.offset)
+            try builder.apply(record, isDelete: false)
+            return builder.noteLastRecord(last)
+        }
+        let (place, file, length) = (end, data.file, record.length)
+        var size = entry.size
+        if size > 0 {
+            try disk { () throws(DiskError) in
+                try file.copy(from: file, at: entry.offset, to: place, length: length)
+            }
+        } else {
+            // an empty file of SeaweedFS, which a scan takes for a delete
+            var buffer = ByteBuffer()
+            size = try Record.encode(
+                (key, needle.cookie), NeedleContent(body: .bytes(ByteBuffer())), checksum: 0,
+                version: data.version, volumeTTL: .none, now: time, at: place, into: &buffer
+            ).size
+            try disk { () throws(DiskError) in try file.write(buffer.readableBytesSpan, at: place) }
+        }
+        record = ScannedRecord(
+            offset: place, header: RecordHeader(buffer: key, size: size),
+            length: data.length(size: size), appendedAt: time, isMarkedEmpty: false)
+        try appended(record)
+    }
+
+    private mutating func appended(
+        _ record: ScannedRecord, isDelete: Bool = false
+    ) throws(NeedleError) {
+        try builder.apply(record, isDelete: isDelete)
+        end = record.end
+        endsDamaged = false
+    }
+
+    /// Replaces a damaged file with its record from another replica.
+    /// - Returns: `false` if that record is damaged too, or is another version of the file.
+    mutating func replace(_ key: NeedleKey, with bytes: [UInt8]) throws(NeedleError) -> Bool {
+        guard let entry = damaged[key] else { return false }
+        let (place, file) = (end, data.file)
+        // what is refused is overwritten, or cut off at the end
+        try disk { () throws(DiskError) in try unsafe file.write(bytes.span.bytes, at: place) }
+        var scanner = RecordScanner(data, from: place, to: place + UInt64(bytes.count))
+        guard case .record(let record) = try scanner.next(), record.header.id == key,
+            record.header.size > 0, record.seal != .broken, record.length == bytes.count,
+            try isSameVersion(record, as: entry)
+        else { return false }
+        try appended(
+            ScannedRecord(
+                offset: place, header: record.header, length: record.length, appendedAt: time,
+                isMarkedEmpty: false))
+        damaged[key] = nil
+        return true
+    }
+
+    /// Whether what is left of a damaged record fits an intact one: its checksum if that is certain, else its
+    /// length.
+    private func isSameVersion(
+        _ record: ScannedRecord, as entry: IndexEntry
+    ) throws(NeedleError) -> Bool {
+        let isSameLength = record.length == data.length(size: entry.size)
+        guard let frame = try data.frame(at: entry.offset) else { return isSameLength }
+        if frame.isEnvelope { return frame.data.count == record.length }
+        let crc = try data.checksum(at: frame.data.lowerBound, length: UInt64(frame.data.count))
+        if [crc, frame.checksum].contains(where: { VolumeContents.isSame($0, record.checksum) }) {
+            return true
+        }
+        return isSameLength && !frame.isSealed && !Record.isRight(stored: frame.checksum, for: crc)
+    }
+
+    /// Records which files stay damaged, and makes the data file and the new index durable.
+    mutating func complete() throws(NeedleError) {
+        for (key, entry) in damaged.ascending {
+            let isNewest = try builder.entry(key) == entry
+            if isNewest, try data.sealedFrame(of: key, entry) != nil { continue }
+            try appended(data.appendEnvelope(for: key, entry, in: data, at: end, time: time))
+            endsDamaged = true
+        }
+        if endsDamaged { end = try builder.appendTerminator(at: end, time: time) }
+        var mark = Checkpoint()
+        mark.revision = data.superBlock.revision
+        mark.watermark = end
+        mark.lastRecord = builder.lastRecord
+        mark.counts = builder.counts
+        mark.fingerprint = try Volume.fingerprint(data, record: mark.lastRecord)
+        mark.isDamaged = isReadOnly
+        mark.isComplete = true
+        let (file, length) = (data.file, end)
+        try disk { () throws(DiskError) in
+            try file.truncate(to: length)
+            try file.sync()
+        }
+        try builder.flush(mark)
+        builder.index.close()
+    }
+
+    /// Puts the index where the volume looks for it, after ``complete()``.
+    func installIndex() throws(DiskError) {
+        try PosixDisk().rename(builder.index.path, to: paths.index(1))
+        try PosixDisk().syncDirectory(paths.indexDirectory)
+        CopyCheck.discard(paths)
+    }
+}

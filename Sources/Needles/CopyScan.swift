@@ -1,0 +1,145 @@
+internal import Model
+internal import Platform
+
+/// Reads a data file that came from another server, and indexes the records that verify.
+///
+/// The source's index says where records begin and end, so damage hides no other record, and records inside a
+/// stored file are not taken for needles.
+struct CopyScan {
+    /// Bytes of the data file for which the places in the source's index are kept in memory.
+    private static let windowBytes: UInt64 = 64 << 20
+
+    private let data: DataFile
+    private let rows: LegacyIndex
+    private let length: UInt64
+    /// The source's index knows every record that begins below this offset.
+    private let indexed: UInt64
+    /// Whether the data file ends with a whole record, as a source that runs this program promises.
+    private let isExact: Bool
+    /// The places that the index names in `window`, ascending.
+    private var places: [Range<UInt64>] = []
+    private var window: Range<UInt64> = 0..<0
+
+    /// Where the records end; what follows is an unfinished write.
+    private(set) var end: UInt64
+    /// Bytes that were skipped, and those of them of which nothing says what they held.
+    private(set) var skipped: (all: UInt64, unexplained: UInt64) = (0, 0)
+    /// Where the last damage ends.
+    private(set) var damageEnd: UInt64 = 0
+    /// Keys with records that are newer than the source's index.
+    private(set) var newer: Set<NeedleKey> = []
+    /// For each key, its last record whose data alone is damaged; these are indexed.
+    private(set) var sealed: [NeedleKey: UInt64] = [:]
+
+    init(_ data: DataFile, length: UInt64, rows: LegacyIndex, indexed: UInt64?) throws(NeedleError)
+    {
+        self.data = data
+        self.rows = rows
+        self.length = length
+        end = data.superBlock.firstRecord
+        isExact = indexed != nil
+        var furthest: UInt64 = 0
+        if indexed == nil {
+            try rows.forEachRow { (row) throws(NeedleError) in
+                furthest = max(furthest, CopyScan.place(of: row, in: data).upperBound)
+            }
+        }
+        self.indexed = min(indexed ?? furthest, length)
+    }
+
+    /// Where the record lies that a row names; empty for a row without one.
+    static func place(of row: LegacyIndex.Row, in data: DataFile) -> Range<UInt64> {
+        guard row.offset > 0 else { return 0..<0 }
+        return row.offset..<row.offset + data.length(size: UInt32(max(row.size, 0)))
+    }
+
+    /// Reads all of the file.
+    mutating func run(into builder: inout IndexBuilder) throws(NeedleError) {
+        var scanner = RecordScanner(data, from: end, to: length)
+        while true {
+            let start = scanner.position
+            switch try scanner.next() {
+            case .end: return
+            case .record(let record) where record.seal != .broken || start >= indexed && !isExact:
+                if start >= indexed { newer.insert(record.header.id) }
+                try builder.apply(
+                    record, isDelete: record.header.size == 0 && !record.isMarkedEmpty)
+            case .record, .damage:
+                scanner.skip(to: start)
+                guard try skipDamage(&scanner, &builder) else { return }
+                skipped.all += scanner.position - start
+                damageEnd = scanner.position
+            }
+            end = scanner.position
+        }
+    }
+
+    /// Moves past damage; `false` if it is an unfinished write at the end of the file.
+    private mutating func skipDamage(
+        _ scanner: inout RecordScanner, _ builder: inout IndexBuilder
+    ) throws(NeedleError) -> Bool {
+        let start = scanner.position
+        guard start < indexed else {
+            guard !isExact else {
+                throw .invalid(
+                    "volume \(data.volume): the record at offset \(start), written while the volume "
+                        + "was copied, is damaged: copy the volume again")
+            }
+            guard try scanner.resynchronise(since: RecordScanner.earliestTime) != nil else {
+                return false
+            }
+            skipped.unexplained += scanner.position - start
+            return true
+        }
+        let (named, next) = try bounds(at: start)
+        if let frame = try data.frame(at: start), frame.isSealed,
+            start + data.length(size: frame.header.size) <= next
+        {
+            let record = ScannedRecord(
+                offset: start, header: frame.header, length: data.length(size: frame.header.size),
+                appendedAt: frame.appendedAt, isMarkedEmpty: false)
+            try builder.apply(record, isDelete: false)
+            sealed[frame.header.id] = start
+            scanner.skip(to: record.end)
+        } else if let named {
+            scanner.skip(to: min(named, next))
+        } else {
+            let since = RecordScanner.earliestTime
+            if try scanner.resynchronise(since: since, distance: next - start) == nil {
+                scanner.skip(to: next)
+            }
+            skipped.unexplained += scanner.position - start
+        }
+        return true
+    }
+
+    /// Where the source's index says that a record at `offset` ends, and where the next one that it names begins.
+    private mutating func bounds(
+        at offset: UInt64
+    ) throws(NeedleError) -> (end: UInt64?, next: UInt64) {
+        if !window.contains(offset) {
+            let wanted = offset..<offset + CopyScan.windowBytes
+            var ends: [UInt64: UInt64] = [:]
+            var beyond = indexed
+            try rows.forEachRow { [data] (row) throws(NeedleError) in
+                if wanted.contains(row.offset) {
+                    let end = CopyScan.place(of: row, in: data).upperBound
+                    ends[row.offset] = max(ends[row.offset] ?? 0, end)
+                } else if row.offset > offset {
+                    beyond = min(beyond, row.offset)
+                }
+            }
+            places = ends.map { $0.key..<$0.value } + [beyond..<beyond]
+            places.sort { $0.lowerBound < $1.lowerBound }
+            window = wanted
+        }
+        var (low, high) = (0, places.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if places[middle].lowerBound <= offset { low = middle + 1 } else { high = middle }
+        }
+        let here = low > 0 && places[low - 1].lowerBound == offset ? places[low - 1] : nil
+        let next = low < places.count ? min(places[low].lowerBound, indexed) : indexed
+        return (here?.upperBound, next)
+    }
+}
