@@ -142,7 +142,7 @@ let package = Package(
         .testTarget(
             name: "WeedTests",
             dependencies: [
-                "weed", "Bytes", "Flags", "HTTPServer", "Log", "Model", "Platform", "RPC",
+                "weed", "Bytes", "Flags", "HTTPServer", "Log", "Model", "Platform", "RPC", "Raft",
                 "Sockets",
                 "TestSupport", "Wire", "WireMessages",
             ], swiftSettings: strict),

@@ -22,7 +22,10 @@ extension Contents {
             standing: try standing(txn.reading, &refuse), hardState: before,
             link: try last(txn.reading, &refuse))
         for batch in batches { try apply(batch, to: &tail, of: node, txn, &refuse) }
-        if tail.hardState != before { try putHardState(tail.hardState, txn) }
+        // Also when it is unchanged: that is how a slow disk is measured again.
+        if tail.hardState != before || batches.contains(where: { $0.hardState != nil }) {
+            try putHardState(tail.hardState, txn)
+        }
         let isMember = try isMember(node, tail, since: before.commit, txn.reading, &refuse)
         if isMember, tail.standing.phase == .pledged || tail.standing.phase == .joining {
             tail.standing.phase = .member

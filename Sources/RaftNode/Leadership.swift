@@ -31,6 +31,10 @@ public struct Leadership: Sendable, Hashable {
     public var waiting: [String] = []
     /// On a leader: what each other member has.
     public var progress: [RaftStatus.Progress] = []
+    /// Measured delays and the timeouts in effect.
+    public var timing = RaftTiming()
+    /// Whether it stores what its leader commits, without falling behind; true for a leader.
+    public var isCurrent = false
     /// Why this node serves no more: removed, of another epoch, storage failure.
     public var stopped: String?
     /// `host:port` this node gives to others.

@@ -3,8 +3,10 @@ import Sockets
 
 /// Asks a running master as the command line does.
 public enum RaftAdminClient {
-    /// Time for an answer.
+    /// Time for the list of members.
     public static let timeout = Duration.seconds(15)
+    /// Time for a change, which waits for the masters' disks; longer than any master waits itself.
+    public static let changeTimeout = Duration.seconds(35)
 
     /// Asks the master at `host:port`; it asks the leader if it is none itself.
     ///
@@ -16,6 +18,7 @@ public enum RaftAdminClient {
             node: UInt64.random(in: 1 ... .max), boot: UInt64.random(in: 1 ... .max),
             phase: .blank, advertise: "")
         let question = Frame(kind: .adminRequest, payload: [0] + request.encoded)
+        let timeout = request == .list ? RaftAdminClient.timeout : changeTimeout
         let loop = Loops.shared.next()
         let result = await withCheckedContinuation { waiting in
             loop.execute {

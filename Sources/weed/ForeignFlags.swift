@@ -14,8 +14,6 @@ extension FlagReader {
         ignored(prefix + "raftHashicorp", isSwitch: true, "there is one implementation")
         ignored(prefix + "raftBootstrap", isSwitch: true, "a new directory bootstraps itself")
         ignored(prefix + "volumePreallocate", isSwitch: true, "space is taken as needed")
-        ignored(prefix + "electionTimeout", "elections take less than a second")
-        ignored(prefix + "heartbeatInterval", "elections take less than a second")
         ignored(prefix + "maxParallelVacuumPerServer", "one volume is compacted at a time")
         ignored(prefix + "pulseSeconds", "volume servers say when they report")
         ignored(

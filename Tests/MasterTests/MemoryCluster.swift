@@ -18,6 +18,7 @@ final class MemoryCluster: Sendable {
         var isHandover = false
         var successor: NodeID?
         var members: [NodeID: String] = [1: "127.0.0.1:9333"]
+        var alteration: (@Sendable (inout Standing) -> Void)?
         var removed: [NodeID] = []
         var added: [String] = []
         var observers: [@Sendable () -> Void] = []
@@ -85,6 +86,12 @@ final class MemoryCluster: Sendable {
         tell()
     }
 
+    /// Changes what every master is told of itself from now on.
+    func alter(isAnnounced: Bool, _ body: @escaping @Sendable (inout Standing) -> Void) {
+        kept.withLock { $0.alteration = body }
+        if isAnnounced { tell() }
+    }
+
     private func tell() { for observer in kept.withLock({ $0.observers }) { observer() } }
 
     fileprivate func observe(_ body: @escaping @Sendable () -> Void) {
@@ -104,6 +111,7 @@ final class MemoryCluster: Sendable {
             standing.isServing = standing.isLeading && kept.serves
             standing.leader = kept.leader.flatMap { standing.membership[$0] }
             standing.successor = kept.successor.flatMap { standing.membership[$0] }
+            kept.alteration?(&standing)
             return standing
         }
     }

@@ -61,8 +61,8 @@ struct JoinDeskTests {
         office.join(4, at: "d:4")
         office.run(6000)
         let reason =
-            "no leader is known: more than half of the masters must run (if so many are gone for good: "
-            + "weed raft recover)"
+            "no leader is known: more than half of the masters must run and reach each other; "
+            + "weed raft list names the missing ones"
         #expect(office.answers.last == .retry(reason: reason))
     }
 
@@ -287,6 +287,18 @@ struct JoinDeskTests {
         }
         #expect(members.map(\.member.id) == [1, 2, 3])
         #expect(members[0].isLeader && !members[1].isLeader)
+    }
+
+    @Test func aTransferWaitsUntilItsTargetHasCaughtUp() {
+        var office = Office()
+        office.isCaughtUp = false
+        office.report()
+        office.desk.admin(.transfer(2), id: 1, now: office.now)
+        office.run(1000)
+        #expect(office.actions == [])
+        office.isCaughtUp = true
+        office.report()
+        #expect(office.actions == [.transfer(2)])
     }
 
     @Test func aLeaderThatIsRemovedHandsOverFirst() {

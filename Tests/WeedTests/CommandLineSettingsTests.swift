@@ -155,7 +155,7 @@ struct CommandLineSettingsTests {
         #expect(
             try Line.notes(["volume", "-index", "leveldb", "-hasSlowRead", "-dir=x"]).count == 2)
         #expect(
-            try Line.notes(["master", "-telemetry=false", "-electionTimeout", "3s"]).count == 2)
+            try Line.notes(["master", "-telemetry=false", "-pulseSeconds", "3"]).count == 2)
     }
 
     @Test("a master and a volume server report what they are")

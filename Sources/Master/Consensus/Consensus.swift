@@ -72,12 +72,25 @@ struct Standing: Sendable, Hashable {
     var lastIndex: LogIndex = 0
     /// On a leader: how far the other members are.
     var progress: [RaftStatus.Progress] = []
+    /// Measured delays and the timeouts in effect.
+    var timing = RaftTiming()
+    /// It lacks entries that the leader has committed, or takes seconds to store them.
+    var isCatchingUp = false
     /// Why there is no cluster yet, one line each.
     var waiting: [String] = []
     /// Why this master serves no more.
     var stopped: String?
     /// `host:port` this master gives to others; empty before its port is bound.
     var advertise = ""
+
+    /// What to add to a wait for an election or a few commits; zero on fast disks and networks.
+    var extraWait: Duration { .milliseconds(timing.extraWait) }
+
+    /// Whether another standing has the same term, leader and members.
+    func hasSameRoles(as other: Standing) -> Bool {
+        term == other.term && isLeading == other.isLeading && leader == other.leader
+            && membership == other.membership && stopped == other.stopped
+    }
 
     /// Why nobody leads as far as this master knows.
     var whyNoLeader: String {

@@ -91,6 +91,8 @@ extension Standing {
         commit = leadership.commit
         lastIndex = leadership.lastIndex
         progress = leadership.progress
+        timing = leadership.timing
+        isCatchingUp = !leadership.isCurrent
         waiting = leadership.waiting
         stopped = leadership.stopped
         advertise = leadership.advertise

@@ -17,7 +17,9 @@ extension MasterHandler {
         case .health: return .empty(200)
         case .ready, .clusterHealth:
             guard isReading else { return .methodNotAllowed("GET, HEAD") }
-            return .empty(core.leader == nil ? 503 : 200)
+            let isWell =
+                route == .ready ? core.currentMasters.whyNotReady == nil : core.leader != nil
+            return .empty(isWell ? 200 : 503)
         case .clusterStatus:
             let pretty = !(request.query["pretty"] ?? "").isEmpty
             return isReading ? clusterStatus(pretty: pretty) : .methodNotAllowed("GET, HEAD")

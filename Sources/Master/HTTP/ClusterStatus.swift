@@ -8,12 +8,10 @@ import Wire
 extension MasterHandler {
     /// `/cluster/status`: the fields of the original, then what this master knows beyond them.
     func clusterStatus(pretty: Bool) -> Reply {
-        var view = core.masters.withLock { $0 }
-        // What is counted changes without news.
-        let standing = core.consensus.standing
-        view.standing = standing
+        let view = core.currentMasters
+        let standing = view.standing
         let own = core.ownAddress
-        let peers = core.masterAddresses.filter { $0 != own }
+        let peers = core.masterAddresses(of: standing).filter { $0 != own }
         let max = core.largestVolumeID
         return .json(pretty: pretty) {
             $0.object {
@@ -36,6 +34,7 @@ extension MasterHandler {
                 if !standing.waiting.isEmpty {
                     $0.array("Waiting") { for line in standing.waiting { $0.value(line) } }
                 }
+                if let reason = view.whyNotReady { $0.field("NotReady", reason) }
                 if let stopped = standing.stopped { $0.field("Stopped", stopped) }
             }
         }
@@ -54,6 +53,8 @@ struct MemberRow: Sendable, Hashable {
     var isSilent = false
     /// On the leader: it lacks entries that it had acknowledged.
     var hasRegressed = false
+    /// On the leader: it answers, but stores no entries.
+    var isStalled = false
 
     fileprivate func write(to json: inout JSONWriter) {
         json.object {
@@ -63,15 +64,43 @@ struct MemberRow: Sendable, Hashable {
             if isLeader { $0.field("IsLeader", true) }
             if let behind { $0.field("Behind", behind) }
             if hasRegressed { $0.field("HasLostEntries", true) }
+            if isStalled { $0.field("IsStalled", true) }
         }
     }
 }
 
+extension MastersView {
+    /// Why this master could not stand in if another stopped; `nil` when it is ready.
+    var whyNotReady: String? {
+        if let stopped = standing.stopped { return stopped }
+        if standing.timing.isDiskStalled {
+            return "a write to the Raft log has not finished for "
+                + "\(standing.timing.pendingWrite / 1000) s"
+        }
+        guard leader != nil else { return "no leader is known" }
+        guard standing.membership.isVoter(standing.node) else {
+            return "this master has no vote yet"
+        }
+        return standing.isCatchingUp ? "this master is catching up with the leader's log" : nil
+    }
+}
+
 extension MasterCore {
+    /// The masters at one moment, with current counters.
+    ///
+    /// Counters change without notice, so they are read anew. If the term or the leader has changed
+    /// too, ``masters`` is about to follow, and is given as it is until then.
+    var currentMasters: MastersView {
+        var view = masters.withLock { $0 }
+        let standing = consensus.standing
+        if standing.hasSameRoles(as: view.standing) { view.standing = standing }
+        return view
+    }
+
     /// The largest volume id in use, as far as this master knows.
     var largestVolumeID: VolumeID {
-        isLeading
-            ? shared.withLock { $0.topology.acceptedVolumeID } : consensus.state.maxVolumeID
+        shared.withLock { $0.reign == nil ? nil : $0.topology.acceptedVolumeID }
+            ?? consensus.state.maxVolumeID
     }
 
     /// The members, by address.
@@ -87,7 +116,8 @@ extension MasterCore {
                 behind: view.isOwn && !isOwn
                     ? progress.map { standing.lastIndex - min($0.match, standing.lastIndex) } : nil,
                 isSilent: view.isOwn && !isOwn && progress?.isAlive != true,
-                hasRegressed: progress?.hasRegressed ?? false)
+                hasRegressed: progress?.hasRegressed ?? false,
+                isStalled: progress?.isStalled ?? false)
         }
         return rows.sorted { $0.address < $1.address }
     }

@@ -18,7 +18,7 @@ extension MasterHandler {
     func passOn(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
         // Masters that disagree about who leads would send it round in circles.
         guard !request.hasHeader("x-weed-forwarded") else {
-            return serveSoon(route, request, exchange)
+            return serveSoon(route, request, exchange, since: .now)
         }
         passOn(route, request, exchange, since: .now, failed: nil)
     }
@@ -26,15 +26,20 @@ extension MasterHandler {
     /// Answers a request that another master passed on to this one before it serves.
     ///
     /// In a handover it waits a moment, in place of being asked again and again.
-    private func serveSoon(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
-        let left = core.patienceForLeader(since: .now - MasterCore.leaderPatience)
+    private func serveSoon(
+        _ route: Route, _ request: HTTPRequest, _ exchange: Exchange,
+        since start: ContinuousClock.Instant
+    ) {
+        let left = core.patienceForLeader(since: start - MasterCore.leaderPatience)
         guard core.isElected, left > .zero else {
             return noLeader(request, exchange, isPassedOn: true)
         }
         Task {
             await core.standingNews.wait(within: left) { !core.isElected }
             exchange.loop.execute {
-                guard core.isLeading else { return serveSoon(route, request, exchange) }
+                guard core.isLeading else {
+                    return serveSoon(route, request, exchange, since: start)
+                }
                 serve(route, request, exchange)
             }
         }

@@ -28,9 +28,7 @@ struct ClusterView {
 extension MasterCore {
     /// What this master knows now.
     var clusterView: ClusterView {
-        var view = masters.withLock { $0 }
-        // What is counted changes without news.
-        view.standing = consensus.standing
+        let view = currentMasters
         return shared.withLock { shared in
             ClusterView(
                 masters: view, topology: shared.topology, foreigner: shared.foreigner,

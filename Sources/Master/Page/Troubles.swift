@@ -25,8 +25,9 @@ extension MasterCore {
             seconds: view.leaderlessSince?.secondsAgo, reasons: [view.standing.whyNoLeader],
             remedy: "After a leader has gone another leads within seconds. If none does, start "
                 + (others.isEmpty ? "the other masters" : others.listed(separator: " and "))
-                + " again, each with its `-mdir`. When most masters are lost for good: "
-                + "`weed help raft recover`")
+                + " again, each with its `-mdir`. If they run, check name resolution, the network "
+                + "and their disks. Only if the directories of most masters are lost for good: "
+                + "`weed help raft recover`, which can lose recent changes")
     }
 
     private func silentMasters(_ view: MastersView) -> [Trouble] {
@@ -38,6 +39,11 @@ extension MasterCore {
                         "Its directory was put back from a backup, or its disk lies. Take it out, "
                         + "`weed raft remove \(row.id) -master=\(advertised)`, and start it with an "
                         + "empty `-mdir`.")
+            }
+            if row.isStalled || row.isLeader && view.standing.timing.isDiskStalled {
+                return Trouble(
+                    .attention, "The master \(row.address) does not store new Raft entries",
+                    remedy: "Check the disk of its `-mdir`, and stop no other master until then.")
             }
             guard row.isSilent else { return nil }
             return Trouble(

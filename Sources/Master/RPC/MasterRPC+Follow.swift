@@ -96,7 +96,7 @@ extension MasterRPC {
     private func nextLeader() async throws -> PeerAddress {
         guard
             let leader = await core.leader(
-                within: MasterRPC.successorPatience, orSuccessor: true)
+                within: MasterRPC.successorPatience + core.extraWait, orSuccessor: true)
         else { throw noLeader }
         return leader
     }

@@ -9,8 +9,7 @@ extension MasterRPC {
     func raftListClusterServers(
         request: MasterPb_RaftListClusterServersRequest, context: ServerContext
     ) async throws -> MasterPb_RaftListClusterServersResponse {
-        let standing = core.masters.withLock { $0.standing }
-        let leader = core.shownLeader
+        let (standing, leader) = core.masters.withLock { ($0.standing, $0.shownLeader) }
         let own = core.ownAddress
         return .with {
             $0.clusterServers = standing.membership.members.map { member in
@@ -70,7 +69,7 @@ extension MasterRPC {
         let before = core.longAddress
         try await core.consensus.transfer(to: target)
         let after = await core.leader(
-            within: MasterRPC.successorPatience, otherThan: core.ownAddress)
+            within: MasterRPC.successorPatience + core.extraWait, otherThan: core.ownAddress)
         return .with {
             $0.previousLeader = before
             $0.newLeader = after?.long ?? ""

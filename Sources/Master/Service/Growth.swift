@@ -183,7 +183,9 @@ extension MasterCore {
     /// Runs a growth that is already entered in `growths`.
     private func startGrowth(_ plan: GrowthPlan, _ reign: Reign?) {
         let overdue = Task {
-            guard (try? await Task.sleep(for: MasterCore.growthPatience)) != nil else { return }
+            guard (try? await Task.sleep(for: MasterCore.growthPatience)) != nil,
+                (try? await Task.sleep(for: extraWait)) != nil
+            else { return }
             wake(plan.layout, reign, .timedOut) { $0.growths[plan.layout]?.isOverdue = true }
         }
         Task {

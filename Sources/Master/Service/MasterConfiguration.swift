@@ -13,6 +13,8 @@ public struct MasterConfiguration: Sendable {
     public var isAdvertisedExplicitly = false
     /// The other masters to look for.
     public var peers = PeerList.absent
+    /// The election timeout and heartbeat interval to start from.
+    public var raft = RaftSettings()
     /// Port of its gRPC service, shown to clients; 0 is `port` + 10000.
     public var grpcPort = 0
     /// Masters whose gRPC port is not their port + 10000.

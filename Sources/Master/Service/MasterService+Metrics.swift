@@ -2,6 +2,7 @@ import Allocation
 public import Metrics
 import Model
 import Platform
+import Raft
 import Synchronization
 
 extension MasterService {
@@ -20,6 +21,7 @@ extension MasterCore {
         text.histogram(
             "weed_raft_commit_seconds", "Time until the masters agreed on a change."
         ) { $0.add(consensus.commitTimes) }
+        MasterCore.write(consensus.standing.timing, to: &text)
         guard isLeading else { return }
         let (clients, facts) = shared.withLock { shared in
             (
@@ -31,6 +33,23 @@ extension MasterCore {
             for client in clients { $0.add(["client": client], 1) }
         }
         MasterCore.write(facts, to: &text)
+    }
+
+    private static func write(_ timing: RaftTiming, to text: inout MetricsText) {
+        text.gauge("weed_raft_disk_slow", "1 while writes of the Raft log take 250 ms or more.") {
+            $0.add(timing.isDiskSlow ? 1 : 0)
+        }
+        let times = [
+            (
+                "sync", "The slowest recent write of the Raft log, one under way included.",
+                max(timing.sync, timing.pendingWrite)
+            ),
+            ("network_delay", "The longest recent delay between masters.", timing.network),
+            ("election_timeout", "The election timeout in effect.", timing.electionTimeout),
+        ]
+        for (name, help, time) in times {
+            text.gauge("weed_raft_\(name)_seconds", help) { $0.add(Double(time) / 1000) }
+        }
     }
 
     private static func write(_ facts: TopologyFacts, to text: inout MetricsText) {

@@ -18,6 +18,8 @@ public final class MasterService: Sendable {
     private static let streamGrace = Duration.seconds(2)
     /// How long handing over may take.
     private static let handOverTime = Duration.seconds(1)
+    /// How much longer it may take on slow disks and networks.
+    private static let slowHandOverTime = Duration.seconds(8)
     /// Seconds between two looks at growth.
     private static let tickSeconds = 5
     /// Seconds between two looks for empty volumes whose time is over.
@@ -109,6 +111,7 @@ public final class MasterService: Sendable {
             directory: configuration.directory, advertise: "\(host):\(configuration.port)",
             advertiseIsExplicit: configuration.isAdvertisedExplicitly, peers: configuration.peers
         ) { peers.admits($0) }
+        settings.settings = configuration.raft
         settings.isUntouched = { $0.maxVolumeID == 0 }
         do {
             return try await RaftNode.open(settings, logger: logger)
@@ -173,7 +176,8 @@ public final class MasterService: Sendable {
     ///
     /// Calling it twice does no harm.
     public func handOver() async {
-        await core.consensus.shutdown(grace: MasterService.handOverTime)
+        await core.consensus.shutdown(
+            grace: MasterService.handOverTime + min(core.extraWait, MasterService.slowHandOverTime))
     }
 
     /// Hands over, stops accepting, lets answers under way finish for at most `grace`, then closes the

@@ -112,6 +112,9 @@ extension MasterCore {
     /// The pause before a leader is asked again that has only just been elected.
     static let leaderPause = Duration.milliseconds(5)
 
+    /// What to add to a wait for an election or a few commits; zero on fast disks and networks.
+    var extraWait: Duration { consensus.standing.extraWait }
+
     /// How much longer a request waits for a leader that has done so since `start`; not positive when it
     /// is to be answered that there is none.
     func patienceForLeader(since start: ContinuousClock.Instant) -> Duration {
@@ -120,7 +123,7 @@ extension MasterCore {
         // Handovers that follow one another are no reason to wait for ever.
         let expected = [handover, started].compactMap { $0 }
             .map { min($0, usual) + Self.handoverPatience }
-        return expected.reduce(usual, max) - .now
+        return expected.reduce(usual, max) + extraWait - .now
     }
 
     /// Whether a reign has not ended.
@@ -236,8 +239,11 @@ extension MasterCore {
     /// Every member, this master too, by address.
     ///
     /// A master that belongs to no cluster yet names itself.
-    var masterAddresses: [PeerAddress] {
-        let (standing, own) = (masters.withLock { $0.standing }, ownAddress)
+    var masterAddresses: [PeerAddress] { masterAddresses(of: masters.withLock { $0.standing }) }
+
+    /// The same as of one standing.
+    func masterAddresses(of standing: Standing) -> [PeerAddress] {
+        let own = ownAddress
         let members = standing.membership.members.compactMap { member in
             member.id == standing.node ? own : configuration.master(member.address)
         }

@@ -20,7 +20,7 @@ struct DeskJob: Sendable, Hashable {
     let boot: UInt64
     var address: String
     /// It is answered by then.
-    let until: Milliseconds
+    var until: Milliseconds
     /// Tells who answers at ``address``.
     var probe = Probe.wanted
     /// Tells who answers at the address the member had.

@@ -104,7 +104,7 @@ extension JoinDesk {
         guard pending == nil, now >= proposeAt, status.hasCommittedInTerm,
             status.commit >= status.membershipIndex
         else { return }
-        pending = (change, now + JoinDesk.patience)
+        pending = (change, now + requestTimeout)
         actions.append(.change(change))
     }
 
@@ -151,7 +151,7 @@ extension JoinDesk {
 
     /// Whether it led long enough to know who is alive.
     var knowsTheLiving: Bool {
-        leaderSince.map { statusAt >= $0 + electionTimeout } ?? false
+        leaderSince.map { statusAt >= $0 + timing.responseTimeout } ?? false
     }
 
     /// Whether a member answers, as of the last status.
@@ -160,7 +160,7 @@ extension JoinDesk {
         guard let heard = status.progress.first(where: { $0.id == id })?.lastHeard else {
             return false
         }
-        return silence(heard) <= electionTimeout
+        return silence(heard) <= timing.responseTimeout
     }
 
     /// Whether a member has been silent for so long that another may take its place.
@@ -169,7 +169,7 @@ extension JoinDesk {
     func isLongGone(_ id: NodeID, _ status: RaftStatus) -> Bool {
         let heard = status.progress.first { $0.id == id }?.lastHeard
         guard let since = heard ?? leaderSince else { return false }
-        return id != me && silence(since) > JoinDesk.replacementTimeouts * electionTimeout
+        return id != me && silence(since) > JoinDesk.replacementTimeouts * timing.responseTimeout
     }
 
     /// Whether most voters answer when a member is gone.

@@ -49,7 +49,8 @@ extension JoinDesk {
         let id = Texts.id(holder.id)
         guard isLongGone(holder.id, status) else {
             let heard = status.progress.first { $0.id == holder.id }?.lastHeard
-            let isAlive = heard.map { silence($0) <= electionTimeout / 4 } ?? (holder.id == me)
+            let isAlive =
+                heard.map { silence($0) <= timing.responseTimeout / 4 } ?? (holder.id == me)
             guard isAlive else {
                 job.obstacle = "member \(id) at \(job.address) may still be alive"
                 return .wait
@@ -172,7 +173,7 @@ extension JoinDesk {
                 return .wait
             }
             // nobody took over: it leads on until its own removal is committed
-            if now < asked + JoinDesk.probeTimeout { return .wait }
+            if now < asked + transferTimeout { return .wait }
         }
         return .change(.remove(job.node))
     }
@@ -192,11 +193,21 @@ extension JoinDesk {
             return .done(.refused(reason: "there is no other voter"))
         }
         guard let asked = job.transferAt else {
+            // The core would refuse; on slow disks both conditions last for seconds.
+            guard status.commit >= status.membershipIndex else { return .wait }
+            let successors = status.progress.filter {
+                job.node == 0 ? status.membership.isVoter($0.id) : $0.id == job.node
+            }
+            guard successors.contains(where: \.isCaughtUp) else {
+                job.obstacle = "the master that is to lead has not caught up"
+                return .wait
+            }
             job.transferAt = now
+            job.until = max(job.until, now + transferTimeout)
             actions.append(.transfer(job.node == 0 ? nil : job.node))
             return .wait
         }
-        guard now < asked + JoinDesk.probeTimeout else {
+        guard now < asked + transferTimeout else {
             return .done(.refused(reason: "nobody took over; this master leads on"))
         }
         return .wait

@@ -37,8 +37,8 @@ public struct JoinDesk: Sendable {
     static let patience: Milliseconds = 5000
     /// Why nothing can be changed while nobody leads.
     static let noLeader =
-        "no leader is known: more than half of the masters must run (if so many are gone for good: "
-        + "weed raft recover)"
+        "no leader is known: more than half of the masters must run and reach each other; weed raft "
+        + "list names the missing ones"
     /// Pause after a change that the core did not take.
     static let refusalPause: Milliseconds = 100
     /// A probe without a result is taken for failed after this.
@@ -51,8 +51,12 @@ public struct JoinDesk: Sendable {
     static let learnerInterval: Milliseconds = 30_000
 
     let me: NodeID
-    /// A member not heard of for longer does not answer.
-    let electionTimeout: Milliseconds
+    /// The timeouts of the last status.
+    var timing: RaftTiming { current?.timing ?? RaftTiming() }
+    /// ``patience``, and more on slow disks and networks.
+    var requestTimeout: Milliseconds { JoinDesk.patience + timing.extraWait }
+    /// The time another master has to take over.
+    var transferTimeout: Milliseconds { JoinDesk.probeTimeout + timing.extraWait }
 
     var current: RaftStatus?
     /// When that was so; silence is counted up to then.
@@ -77,10 +81,7 @@ public struct JoinDesk: Sendable {
     }
 
     /// The desk of a node.
-    public init(node: NodeID, electionTimeout: Milliseconds = 300) {
-        me = node
-        self.electionTimeout = electionTimeout
-    }
+    public init(node: NodeID) { me = node }
 
     /// A node wants to become a member; `id` is the driver's, for the answer.
     public mutating func join(
@@ -88,7 +89,7 @@ public struct JoinDesk: Sendable {
     ) {
         let job = DeskJob(
             id: id, kind: .join, node: request.node, boot: request.boot, address: request.address,
-            until: now + JoinDesk.patience)
+            until: now + requestTimeout)
         open(job, identity: request.identity, connection, now)
     }
 
@@ -98,14 +99,14 @@ public struct JoinDesk: Sendable {
     ) {
         let job = DeskJob(
             id: id, kind: .readdress(version: request.version), node: request.node,
-            boot: request.boot, address: request.address, until: now + JoinDesk.patience)
+            boot: request.boot, address: request.address, until: now + requestTimeout)
         open(job, identity: request.identity, connection, now)
     }
 
     /// An administrator asks something.
     public mutating func admin(_ request: AdminRequest, id: UInt64, now: Milliseconds) {
         var job = DeskJob(
-            id: id, kind: .add, node: 0, boot: 0, address: "", until: now + JoinDesk.patience)
+            id: id, kind: .add, node: 0, boot: 0, address: "", until: now + requestTimeout)
         switch request {
         case .list:
             actions.append(.answerAdmin(id, listed(now)))
@@ -212,13 +213,16 @@ public struct JoinDesk: Sendable {
         if !isLeader, let leader = current.leader, !leaderAddress.isEmpty {
             return .redirect(leader: leader, address: leaderAddress)
         }
+        // With a long election timeout a leader outlasts its quorum by seconds.
+        let answering = current.membership.voters.count { isAlive($0, current) }
+        let leader = isLeader && answering < current.membership.quorum ? nil : current.leader
         return .members(
             current.membership.members.map { member in
                 let isMe = member.id == me
                 let progress = current.progress.first { $0.id == member.id }
                 let heard = progress?.lastHeard.map { now > $0 ? now - $0 : 0 }
                 return AdminMember(
-                    member: member, isLeader: member.id == current.leader,
+                    member: member, isLeader: member.id == leader,
                     match: isLeader ? (isMe ? current.durableIndex : progress?.match) : nil,
                     silentFor: isLeader ? (isMe ? 0 : heard) : nil)
             })

@@ -3,11 +3,20 @@ public typealias Milliseconds = UInt64
 
 /// Times and limits of a core.
 public struct RaftSettings: Sendable, Hashable {
+    /// The election timeout unless another is configured.
+    public static let defaultTimeout: Milliseconds = 300
+    /// The heartbeat interval unless another is configured.
+    public static let defaultHeartbeat: Milliseconds = 50
+
     /// Time between two heartbeats of a leader.
-    public var heartbeat: Milliseconds = 50
+    public var heartbeat = RaftSettings.defaultHeartbeat
     /// A follower that hears nothing waits between this and twice this for an election; a leader
     /// that hears from no quorum for this long steps down.
-    public var electionTimeout: Milliseconds = 300
+    ///
+    /// It is the lower bound: see ``RaftTiming``.
+    public var electionTimeout = RaftSettings.defaultTimeout
+    /// The longest write or round trip that timeouts follow; 0 keeps them fixed.
+    public var delayLimit: Milliseconds = 5000
     /// Time between two calls of ``RaftCore/tick(now:)``.
     public var tick: Milliseconds = 10
     /// Bytes of entries in one append.
@@ -25,6 +34,9 @@ public struct RaftSettings: Sendable, Hashable {
 
     /// The defaults.
     public init() {}
+
+    /// For waits that do not detect a leader's failure, which a long timeout must not prolong.
+    var shortTimeout: Milliseconds { min(electionTimeout, RaftSettings.defaultTimeout) }
 }
 
 /// What a node is in its term.
@@ -145,6 +157,12 @@ public struct RaftStatus: Sendable, Hashable {
     public var removedAt: LogIndex?
     /// On a leader: what each other member has, and when it was last heard of.
     public var progress: [Progress]
+    /// Measured delays and the timeouts in effect.
+    public var timing = RaftTiming()
+    /// Whether it stores what its leader commits, without falling behind; true for a leader.
+    public var isCurrent = false
+    /// Whether this leader hands over because a quorum of the others writes much faster.
+    public var isOutpaced = false
 
     /// One follower, as its leader sees it.
     public struct Progress: Sendable, Hashable {
@@ -162,6 +180,8 @@ public struct RaftStatus: Sendable, Hashable {
         ///
         /// It should be removed and come back with a new id.
         public var hasRegressed = false
+        /// Answers heartbeats, but has stored none of the entries it lacks for seconds.
+        public var isStalled = false
 
         /// The state of a member.
         public init(id: NodeID, match: LogIndex, lastHeard: Milliseconds?, isCaughtUp: Bool) {

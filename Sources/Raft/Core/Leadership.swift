@@ -7,6 +7,14 @@ struct Leadership: Sendable {
     /// What uncommitted entries cost.
     var uncommittedBytes = 0
     var heartbeatDue: Milliseconds = 0
+    /// Heartbeats leave at the default interval, if the configured one is longer.
+    var isHurried = false
+    /// Until then the first answers may be on their way, and silence is no reason to step down.
+    var quorumDue: Milliseconds = 0
+    /// When uncommitted entries were added; of those of one millisecond, the first.
+    var proposed: [(index: LogIndex, at: Milliseconds)] = []
+    /// The others commit much faster than this node writes.
+    var isOutpaced = false
 
     /// Heartbeat rounds that no quorum has answered yet, and when they were sent.
     var rounds: [(sequence: UInt64, sent: Milliseconds)] = []
@@ -75,9 +83,9 @@ struct Leadership: Sendable {
         leaseFrom = sequence + 1
     }
 
-    /// A quorum has answered a round.
-    mutating func confirm(_ round: UInt64, lease: Milliseconds) {
-        guard round > confirmed else { return }
+    /// A quorum has answered a round; returns when it was sent, unless a pause lies between.
+    mutating func confirm(_ round: UInt64, lease: Milliseconds) -> Milliseconds? {
+        guard round > confirmed else { return nil }
         confirmed = round
         var sent: Milliseconds?
         while let first = rounds.first, first.sequence <= round {
@@ -85,11 +93,13 @@ struct Leadership: Sendable {
             rounds.removeFirst()
         }
         if let sent, transfer == nil, offered == nil { leaseUntil = max(leaseUntil, sent + lease) }
+        return sent
     }
 
     mutating func shift(by gap: Milliseconds, now: Milliseconds, timeout: Milliseconds) {
         for position in peers.indices {
             peers[position].alive = min(peers[position].alive + gap, now)
+            peers[position].advancedAt = min(peers[position].advancedAt + gap, now)
             peers[position].snapshotSince = min(peers[position].snapshotSince + gap, now)
         }
         if let deadline = transfer?.deadline {

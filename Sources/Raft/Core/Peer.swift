@@ -28,6 +28,8 @@ struct Peer: Sendable {
     var snapshotSince: Milliseconds = 0
     /// When it was heard of last, at first when it came to be watched.
     var alive: Milliseconds
+    /// When it last stored an entry, lacked none or was down.
+    var advancedAt: Milliseconds
     /// Whether it was heard of at all.
     var isHeard = false
     /// The last heartbeat round it answered.
@@ -40,6 +42,7 @@ struct Peer: Sendable {
         self.id = id
         self.next = next
         alive = now
+        advancedAt = now
     }
 
     mutating func probe() {

@@ -23,6 +23,8 @@ struct Persistence: Sendable {
     private var truncateFrom: LogIndex?
     private var snapshot: Snapshot?
     private var lastNumber: UInt64 = 0
+    /// When storage last acknowledged a batch.
+    private(set) var lastWriteAt: Milliseconds = 0
 
     init(lastIndex: LogIndex, hardState: HardState) {
         durableIndex = lastIndex
@@ -33,6 +35,9 @@ struct Persistence: Sendable {
 
     /// When the oldest batch under way was given to storage.
     var oldestSince: Milliseconds? { outstanding.first?.since }
+
+    /// When storage began its current write; time in its queue does not count.
+    var busySince: Milliseconds? { oldestSince.map { max($0, lastWriteAt) } }
 
     /// The log was cut.
     mutating func truncated(from index: LogIndex) {
@@ -52,15 +57,18 @@ struct Persistence: Sendable {
 
     /// The next batch, if there is something that must be on disk.
     ///
-    /// A commit index alone is not: it goes along with the next batch.
-    mutating func next(log: EntryLog, hardState: HardState, now: Milliseconds) -> PersistBatch? {
+    /// A commit index alone is not: it goes along with the next batch. With `isProbe` the hard
+    /// state is written in any case.
+    mutating func next(
+        log: EntryLog, hardState: HardState, isProbe: Bool, now: Milliseconds
+    ) -> PersistBatch? {
         var batch = PersistBatch(
             snapshot: snapshot, truncateFrom: truncateFrom,
             entries: Array(log.slice(handedIndex + 1, through: log.lastIndex)))
         let isVoteNew =
             hardState.term != handedHardState.term || hardState.vote != handedHardState.vote
-        guard !batch.isEmpty || isVoteNew else { return nil }
-        if hardState != handedHardState { batch.hardState = hardState }
+        guard !batch.isEmpty || isVoteNew || isProbe else { return nil }
+        if hardState != handedHardState || isProbe { batch.hardState = hardState }
         lastNumber += 1
         batch.number = lastNumber
         outstanding.append(
@@ -79,13 +87,14 @@ struct Persistence: Sendable {
     ///
     /// A batch vouches for its entries only as far as nothing later removes them: the same index,
     /// even with the same term, may be on its way out and back in (the ABA of acknowledgements).
-    mutating func acknowledge(_ number: UInt64, log: EntryLog) -> Snapshot? {
+    mutating func acknowledge(_ number: UInt64, log: EntryLog, now: Milliseconds) -> Snapshot? {
         guard let position = outstanding.lastIndex(where: { $0.number <= number }),
             number <= lastNumber
         else { return nil }
         let batch = outstanding[position]
         let installed = outstanding[...position].last { $0.snapshot != nil }?.snapshot
         outstanding.removeFirst(position + 1)
+        lastWriteAt = now
         durableHardState = batch.hardState
         var limit = batch.lastIndex
         for later in outstanding {
@@ -104,6 +113,7 @@ struct Persistence: Sendable {
 
     /// Time in which nobody could acknowledge does not count.
     mutating func shift(by gap: Milliseconds, now: Milliseconds) {
+        lastWriteAt = min(lastWriteAt + gap, now)
         for position in outstanding.indices {
             outstanding[position].since = min(outstanding[position].since + gap, now)
         }

@@ -32,15 +32,36 @@ extension RaftCore {
         reply(.removed(index: history.asOf(commit).index), to: node)
     }
 
+    /// Whether this node has voted and its disk does not have the vote yet.
+    var isVotePending: Bool {
+        let durable = persistence.durableHardState
+        return vote != 0 && (durable.term != term || durable.vote != vote)
+    }
+
     mutating func electionTimedOut() {
         // With a disk that hangs no vote request would ever leave.
-        let isStuck = persistence.oldestSince.map { now - $0 >= settings.electionTimeout } ?? false
-        if mayCampaign, !isStuck {
-            preCampaign()
-        } else {
+        let isStuck = persistence.oldestSince.map { now - $0 >= electionTimeout } ?? false
+        guard mayCampaign, !isStuck, !isVotePending else {
             leader = nil
-            resetElectionTimer()
+            return resetElectionTimer()
         }
+        let votes = role == .candidate ? granted : lapsedVotes
+        if role == .candidate {
+            delays.failedElections = min(delays.failedElections + 1, Delays.backoffLimit)
+        }
+        preCampaign()
+        if role == .preCandidate { lapsedVotes = votes }
+    }
+
+    /// A vote of this term has arrived.
+    ///
+    /// One from a slow disk still counts after the election has timed out: another election
+    /// would only have to wait for that disk again.
+    mutating func voteGranted(by voter: NodeID) {
+        if role == .preCandidate, let votes = lapsedVotes {
+            (role, granted, lapsedVotes) = (.candidate, votes, nil)
+        }
+        if role == .candidate { recordVote(of: voter) }
     }
 
     /// Asks whether an election would be won, without disturbing anybody (thesis, 9.6).
@@ -84,9 +105,11 @@ extension RaftCore {
             tellRemoved(message.from)
             return
         }
+        if role == .leader { hurryHeartbeats() }
         let isFree =
             message.term > term || vote == message.from || vote == 0 && leader == nil
-        if isRecent, isFree, !isLoyal(against: message.from) {
+        // While its vote is being written an election is under way, which a new one would undo.
+        if isRecent, isFree, !isVotePending, !isLoyal(against: message.from) {
             // Neither the timer nor the hard state knows of it.
             send(.preVoteReply(isGranted: true), to: message.from, term: message.term)
         } else {

@@ -6,6 +6,9 @@ extension RaftCore {
     mutating func lead() {
         become(.leader, term: term, leader: id)
         leadership = Leadership()
+        // The votes took a round trip and a write of a quorum, as a commit does.
+        delays.commit.record(now - votedAt, now: now)
+        leadership.quorumDue = now + 2 * delays.commit.value
         leadership.follow(
             history.latest.membership, as: id, next: log.lastIndex + 1, now: now)
         for entry in log.slice(commit + 1, through: log.lastIndex) {
@@ -28,12 +31,16 @@ extension RaftCore {
             index: log.lastIndex + 1, term: term, type: type.rawValue, payload: payload)
         log.append(entry)
         leadership.uncommittedBytes += entry.cost
+        if leadership.proposed.last?.at != now { leadership.proposed.append((entry.index, now)) }
         return entry
     }
 
     mutating func tickLeader() {
         let membership = history.latest.membership
-        let heard = leadership.peers.count { membership.isVoter($0.id) && isAlive($0) }
+        let timeout = electionTimeout
+        let heard = leadership.peers.count {
+            membership.isVoter($0.id) && (now - $0.alive < timeout || now < leadership.quorumDue)
+        }
         guard heard + (membership.isVoter(id) ? 1 : 0) >= membership.quorum else {
             become(.follower, term: term, leader: nil)
             return
@@ -43,9 +50,10 @@ extension RaftCore {
         giveUpToVoter()
         for position in leadership.peers.indices {
             let peer = leadership.peers[position]
-            if peer.flow == .snapshot,
-                now - peer.snapshotSince >= 2 * settings.electionTimeout
-            {
+            if peer.match == log.lastIndex || !isAlive(peer) {
+                leadership.peers[position].advancedAt = now
+            }
+            if peer.flow == .snapshot, now - peer.snapshotSince >= 2 * responseTimeout {
                 leadership.peers[position].probe()
             }
         }
@@ -61,25 +69,37 @@ extension RaftCore {
         try? transfer(to: nil, now: now)
     }
 
-    /// A leader whose disk hangs hands over; `false` when it has stepped down.
+    /// A leader whose disk is much slower than the others' hands over; `false` when it has
+    /// stepped down.
     ///
     /// Its heartbeats do not wait for the disk, so without this it would stay the leader of a
-    /// cluster that it cannot serve.
+    /// cluster that it cannot serve. The others are faster only if they have committed, without
+    /// it, what it is still writing; otherwise a successor would wait for the same disks.
     private mutating func checkDisk() -> Bool {
-        guard let since = persistence.oldestSince else { return true }
-        let timeout = settings.electionTimeout
-        guard now - since >= timeout, leadership.transfer == nil,
-            history.latest.membership.voters != [id]
-        else { return true }
-        if now - since < 3 * timeout, (try? transfer(to: nil, now: now)) != nil { return true }
+        guard leadership.transfer == nil else { return true }
+        let waited = persistence.oldestSince.map { now - $0 } ?? 0
+        let timeout = max(settings.electionTimeout, 4 * delays.commit.value)
+        leadership.isOutpaced =
+            waited >= timeout && hasCommittedInTerm && commit > persistence.durableIndex
+        guard leadership.isOutpaced else { return true }
+        if (try? transfer(to: nil, now: now)) != nil, waited < 3 * timeout { return true }
         become(.follower, term: term, leader: nil)
         return false
+    }
+
+    /// A member has missed heartbeats: it may run with a shorter timeout than this leader's
+    /// interval allows, as during an upgrade.
+    mutating func hurryHeartbeats() {
+        guard !leadership.isHurried else { return }
+        leadership.isHurried = true
+        leadership.heartbeatDue = min(leadership.heartbeatDue, now + RaftSettings.defaultHeartbeat)
     }
 
     /// Sends heartbeats to all; answers of a quorum prove that there is no newer leader.
     mutating func startRound() {
         leadership.sequence += 1
-        leadership.heartbeatDue = now + settings.heartbeat
+        let longest = leadership.isHurried ? RaftSettings.defaultHeartbeat : settings.heartbeat
+        leadership.heartbeatDue = now + min(settings.heartbeat, longest)
         leadership.rounds.append((sequence: leadership.sequence, sent: now))
         if leadership.rounds.count > Leadership.roundLimit { leadership.rounds.removeFirst() }
         for position in leadership.peers.indices {
@@ -116,6 +136,7 @@ extension RaftCore {
     private mutating func appended(_ position: Int, match: LogIndex) {
         // What the leader does not have nobody can have from it.
         guard match <= log.lastIndex else { return }
+        if match > leadership.peers[position].match { leadership.peers[position].advancedAt = now }
         leadership.peers[position].acknowledged(
             match, base: log.baseIndex, round: leadership.sequence)
         offerElection()
@@ -146,7 +167,9 @@ extension RaftCore {
         var sequences = leadership.peers.filter { membership.isVoter($0.id) }.map(\.sequence)
         if membership.isVoter(id) { sequences.append(leadership.sequence) }
         guard let round = Leadership.quorum(sequences, of: membership) else { return }
-        leadership.confirm(round, lease: settings.electionTimeout / 2)
+        if let sent = leadership.confirm(round, lease: settings.shortTimeout / 2), !wasJustPaused {
+            delays.network.record(now - sent, now: now)
+        }
         let confirmed = leadership.confirmed
         leadership.reads.removeAll { read in
             guard let sequence = read.sequence, sequence <= confirmed else { return false }
@@ -170,6 +193,10 @@ extension RaftCore {
             log.term(at: index) == term
         else { return }
         setCommit(index)
+        if let first = leadership.proposed.first, first.index <= index {
+            delays.commit.record(now - first.at, now: now)
+            leadership.proposed.removeAll { $0.index <= index }
+        }
         for gone in leadership.leaving where gone.index <= commit {
             send(.removed(index: gone.index), to: gone.id)
         }

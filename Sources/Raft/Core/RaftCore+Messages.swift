@@ -93,9 +93,10 @@ extension RaftCore {
             askedForVote(
                 message, lastIndex: lastIndex, lastTerm: lastTerm, isTransfer: isTransfer)
         case .voteReply(let isGranted):
-            if isGranted, role == .candidate { recordVote(of: message.from) }
+            if isGranted { voteGranted(by: message.from) }
         case .append(let previousIndex, let previousTerm, let commit, let entries):
             try followLeader(message)
+            catchUp.aim(at: commit, now: now)
             try append(
                 from: message.from, previousIndex: previousIndex, previousTerm: previousTerm,
                 commit: commit, entries: entries)
@@ -161,8 +162,12 @@ extension RaftCore {
         if leader != nil {
             leaderHeard = now
             isCalledUpon = false
+            delays.failedElections = 0
+            delays.commit.reset()
         }
         granted = []
+        lapsedVotes = nil
+        catchUp = CatchUp()
         resetElectionTimer()
     }
 
@@ -176,12 +181,13 @@ extension RaftCore {
         if role != .follower || leader == nil {
             become(.follower, term: term, leader: message.from)
         }
+        measureHeartbeatGap()
         leaderHeard = now
         resetElectionTimer()
     }
 
     mutating func resetElectionTimer() {
-        let timeout = settings.electionTimeout
+        let timeout = leader == nil ? retryTimeout : electionTimeout
         electionDeadline = now + random.number(from: timeout, to: 2 * timeout)
     }
 }

@@ -98,7 +98,7 @@ extension RaftCore {
     // MARK: Handing over
 
     /// Hands leadership to a voter, by default to the one that holds most; until it has taken over
-    /// or an election timeout has passed, nothing can be proposed.
+    /// or ``RaftTiming/transferTimeout`` has passed, nothing can be proposed.
     public mutating func transfer(to target: NodeID?, now: Milliseconds) throws(ProposalRefusal) {
         advance(now)
         try requireOffice()
@@ -113,7 +113,7 @@ extension RaftCore {
             throw .invalidChange("node \(target) is silent or lacks entries")
         }
         leadership.transfer = .init(
-            target: target, deadline: self.now + settings.electionTimeout, isOffered: false)
+            target: target, deadline: self.now + timing.transferTimeout, isOffered: false)
         leadership.voidLease()
         offerElection()
     }

@@ -18,7 +18,8 @@ extension RaftCore {
         }
         var ready = Ready()
         let hardState = HardState(term: term, vote: vote, commit: commit)
-        ready.persist = persistence.next(log: log, hardState: hardState, now: now)
+        ready.persist = persistence.next(
+            log: log, hardState: hardState, isProbe: isDiskProbeDue, now: now)
         ready.send = out.send
         ready.sendAfterPersist = out.afterPersist
         ready.reads = out.reads
@@ -32,6 +33,7 @@ extension RaftCore {
             appliedIndex = max(appliedIndex, snapshot.index)
         }
         let end = min(commit, persistence.durableIndex)
+        catchUp.reached(end, now: now)
         if applying < end, applying >= log.baseIndex {
             ready.apply = Array(log.slice(applying + 1, through: end))
             applying = end

@@ -18,6 +18,7 @@ public struct RaftCore: Sendable {
     var log: EntryLog
     var history: MembershipHistory
     var persistence: Persistence
+    var delays: Delays
 
     var role = RaftRole.follower
     var leader: NodeID?
@@ -30,6 +31,11 @@ public struct RaftCore: Sendable {
     var isHandover = false
     /// Those who grant this election or the question for it, each once.
     var granted: [NodeID] = []
+    /// As a pre-candidate whose election timed out: the votes it had by then in this term.
+    var lapsedVotes: [NodeID]?
+    /// When this node's own vote became durable, and its vote requests left.
+    var votedAt: Milliseconds = 0
+    var catchUp = CatchUp()
     /// As a follower: up to here the log is known to equal the leader's.
     var leaderMatch: LogIndex = 0
     /// As a follower: the last heartbeat round of this term's leader that arrived.
@@ -83,6 +89,7 @@ public struct RaftCore: Sendable {
         self.now = now
         random = SplitMix64(seed: seed)
         lastTick = now
+        delays = Delays(limit: settings.delayLimit)
         var hardState = image.hardState
         persistence = Persistence(lastIndex: log.lastIndex, hardState: hardState)
         if hardState.term < log.lastTerm { hardState.vote = 0 }
@@ -99,7 +106,7 @@ public struct RaftCore: Sendable {
         noteRemoval(from: 0)
         resetElectionTimer()
         let isAlone = history.latest.membership.voters == [id]
-        if term > 1, !isAlone { votesHeldUntil = now + settings.electionTimeout }
+        if term > 1, !isAlone { votesHeldUntil = now + settings.shortTimeout }
         if isAlone, mayCampaign { campaign(isTransfer: false) }
     }
 
@@ -163,20 +170,30 @@ public struct RaftCore: Sendable {
     public mutating func pause(now: Milliseconds) {
         advance(now)
         let away = self.now - lastTick
+        if away > Delays.pause { delays.resumedAt = self.now }
         lastTick = self.now
         leadership.voidLease()
         guard away > settings.tick else { return }
         let gap = away - settings.tick
-        let latest = self.now + 2 * settings.electionTimeout
+        let latest = self.now + 2 * max(electionTimeout, retryTimeout)
         electionDeadline = max(electionDeadline, min(electionDeadline + gap, latest))
-        leadership.shift(by: gap, now: self.now, timeout: settings.electionTimeout)
+        leadership.shift(by: gap, now: self.now, timeout: timing.transferTimeout)
         persistence.shift(by: gap, now: self.now)
     }
 
     /// Storage has made a batch durable, and all before it.
     public mutating func persisted(_ batch: UInt64, now: Milliseconds) {
         advance(now)
-        if let snapshot = persistence.acknowledge(batch, log: log) { install = snapshot }
+        let (busySince, wasVoting) = (persistence.busySince, isVotePending)
+        if let snapshot = persistence.acknowledge(batch, log: log, now: self.now) {
+            install = snapshot
+        }
+        if let busySince, !wasJustPaused { delays.sync.record(self.now - busySince, now: self.now) }
+        if wasVoting, !isVotePending, leader == nil {
+            // Only now do the others hear of the vote.
+            votedAt = self.now
+            resetElectionTimer()
+        }
         let durable = persistence.durableHardState
         if role == .candidate, durable.term == term, durable.vote == id {
             recordVote(of: id)
@@ -226,6 +243,7 @@ public struct RaftCore: Sendable {
     /// What others may know.
     public var status: RaftStatus {
         let latest = history.latest
+        let isLeader = role == .leader
         return RaftStatus(
             id: id, role: role, term: term, isHandover: isHandover, leader: leader,
             successor: isHandover && leader == nil && ![0, id].contains(vote) ? vote : nil,
@@ -233,7 +251,9 @@ public struct RaftCore: Sendable {
             durableIndex: persistence.durableIndex, identity: latest.identity,
             membership: latest.membership, membershipIndex: latest.index,
             hasCommittedInTerm: hasCommittedInTerm, removedAt: removedAt,
-            progress: role == .leader ? leadership.peers.map(progress) : [])
+            progress: isLeader ? leadership.peers.map(progress) : [], timing: timing,
+            isCurrent: isLeader || leader != nil && catchUp.isCurrent(now: now),
+            isOutpaced: isLeader && leadership.isOutpaced)
     }
 
     private func progress(_ peer: Peer) -> RaftStatus.Progress {
@@ -242,6 +262,7 @@ public struct RaftCore: Sendable {
             isCaughtUp: isCaughtUp(peer))
         progress.isAlive = peer.isHeard && isAlive(peer)
         progress.hasRegressed = peer.hasRegressed
+        progress.isStalled = progress.isAlive && now - peer.advancedAt >= RaftTiming.stall
         return progress
     }
 
@@ -249,7 +270,7 @@ public struct RaftCore: Sendable {
         !peer.hasRegressed && peer.isHeard && isAlive(peer) && peer.match >= commit && commit > 0
     }
 
-    func isAlive(_ peer: Peer) -> Bool { now - peer.alive < settings.electionTimeout }
+    func isAlive(_ peer: Peer) -> Bool { now - peer.alive < responseTimeout }
 
     mutating func advance(_ time: Milliseconds) { now = max(now, time) }
 }

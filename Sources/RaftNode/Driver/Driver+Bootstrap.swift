@@ -92,7 +92,7 @@ extension Driver {
     ) {
         Inquiry.ask(
             address, as: hello(to: nil, dialedAs: address), request, on: loop,
-            timeout: Self.forwardTimeout
+            timeout: forwardTimeout
         ) { [weak self, logger] result in
             do {
                 guard let frame = try result.get().answer else { return }
@@ -150,8 +150,8 @@ extension Driver {
     private func noteRole(_ before: RaftStatus?, _ current: RaftStatus, _ time: Milliseconds) {
         let led = before?.role == .leader
         if led, current.role != .leader || current.term != before?.term {
-            holdUntil = time + settings.electionTimeout / 2
-            orphanedAt = time + settings.electionTimeout
+            holdUntil = time + timing.responseTimeout / 2 + timing.extraWait
+            orphanedAt = time + timing.responseTimeout + timing.extraWait
             handOverUntil = 0
         }
         if current.role == .leader, !led || current.term != before?.term { servesFrom = nil }

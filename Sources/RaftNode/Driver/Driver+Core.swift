@@ -15,11 +15,11 @@ extension Driver {
         propose(time)
         startReads(time)
         guard var ready = core?.ready() else { return false }
-        if let batch = ready.persist { persist(batch, time) }
+        if let batch = ready.persist { persist(batch) }
         for message in ready.send { send(message) }
         if !ready.sendAfterPersist.isEmpty {
             if let last = outstanding.last {
-                held.append((last.number, ready.sendAfterPersist))
+                if held.count < Self.heldLimit { held.append((last, ready.sendAfterPersist)) }
             } else {
                 for message in ready.sendAfterPersist { send(message) }
             }
@@ -50,8 +50,8 @@ extension Driver {
 
     // MARK: Storage
 
-    private func persist(_ batch: PersistBatch, _ time: Milliseconds) {
-        outstanding.append((batch.number, time))
+    private func persist(_ batch: PersistBatch) {
+        outstanding.append(batch.number)
         let number = batch.number
         storage.submit(batch) { [weak self] result in
             self?.post(.call { $0.persisted(number, result) })
@@ -61,7 +61,7 @@ extension Driver {
     private func persisted(_ number: UInt64, _ result: Result<Void, RaftLogError>) {
         if case .failure(let error) = result { return halt("its log cannot be written: \(error)") }
         guard stopped == nil else { return }
-        while let first = outstanding.first, first.number <= number {
+        while let first = outstanding.first, first <= number {
             _ = outstanding.popFirst()
         }
         core?.persisted(number, now: now)
@@ -69,19 +69,6 @@ extension Driver {
             _ = held.popFirst()
             for message in first.messages { send(message) }
         }
-    }
-
-    /// A leader whose own disk does not answer lets another lead.
-    func watchStorage(_ time: Milliseconds) {
-        guard let oldest = outstanding.first, status?.role == .leader,
-            time - oldest.since > settings.electionTimeout, time >= stalledTransferAt,
-            (status?.membership.voters.count ?? 0) > 1
-        else { return }
-        stalledTransferAt = time + settings.electionTimeout
-        logger.warning(
-            "the log takes long to write: handing leadership over",
-            metadata: ["milliseconds": "\(time - oldest.since)"])
-        startTransfer(to: nil, time)
     }
 
     func snapshot() -> Snapshot? { core?.makeSnapshot(index: applied, state: state.encoded) }
@@ -281,7 +268,7 @@ extension Driver {
     func startTransfer(to target: NodeID?, _ time: Milliseconds) -> ProposalRefusal? {
         do throws(ProposalRefusal) {
             try core?.transfer(to: target, now: time)
-            handOverUntil = time + settings.electionTimeout + 2 * settings.tick
+            handOverUntil = time + timing.transferTimeout + 2 * settings.tick
             return nil
         } catch {
             return error

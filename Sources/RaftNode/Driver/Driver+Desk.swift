@@ -13,8 +13,8 @@ extension Driver {
     /// Requests under way, at most.
     static var clientLimit: Int { 256 }
     /// Time for a probe or a forwarded request.
-    static var inquiryTimeout: Duration { .seconds(1) }
-    static var forwardTimeout: Duration { .seconds(10) }
+    var inquiryTimeout: Duration { .milliseconds(max(1000, 3 * timing.network)) }
+    var forwardTimeout: Duration { .milliseconds(10_000 + timing.extraWait) }
 
     /// A number under which the desk answers a client.
     func client(_ client: DeskClient) -> UInt64 {
@@ -58,7 +58,7 @@ extension Driver {
     private func probe(_ address: String) {
         Inquiry.ask(
             address, as: hello(to: nil, dialedAs: address), on: loop,
-            timeout: Self.inquiryTimeout
+            timeout: inquiryTimeout
         ) { [weak self, logger] result in
             logger.debug(
                 "probed",
@@ -104,7 +104,7 @@ extension Driver {
         let forwarded = Frame(kind: .adminRequest, payload: [1] + request.encoded)
         Inquiry.ask(
             address, as: hello(to: nil, dialedAs: address), forwarded, on: loop,
-            timeout: Self.forwardTimeout
+            timeout: forwardTimeout
         ) { result in
             switch result {
             case .success(let finding): reply(AdminAnswer(from: finding))

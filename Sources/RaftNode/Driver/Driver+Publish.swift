@@ -34,6 +34,7 @@ extension Driver {
         current.commit = status.commit
         current.applied = status.applied
         current.lastIndex = status.lastIndex
+        current.timing = status.timing
         guard stopped == nil else {
             current.leader = successor?.member
             current.leaderRoute = successor?.route
@@ -44,6 +45,7 @@ extension Driver {
         current.leaderRoute = status.leader.flatMap(route)
         current.successor = status.successor.flatMap(member)
         current.progress = status.progress
+        current.isCurrent = status.isCurrent
         current.isServing =
             status.role == .leader && status.hasCommittedInTerm && time >= handOverUntil
             && servesFrom.map { applied >= $0 } ?? false
@@ -56,5 +58,5 @@ extension RaftSettings {
     ///
     /// On a bad network TCP has sent a segment three times by then; a new connection would have to get its
     /// first packets through too.
-    var stallLimit: Milliseconds { 5 * electionTimeout }
+    var stallLimit: Milliseconds { max(5 * RaftSettings.defaultTimeout, electionTimeout) }
 }

@@ -60,6 +60,8 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// Entries and bytes proposed at once.
     static var batchEntries: Int { 128 }
     static var batchBytes: Int { 64 << 10 }
+    /// Groups of messages that wait for the disk; more are dropped, and sent again by Raft.
+    static var heldLimit: Int { 8192 }
     /// Batches handed off in one turn.
     static var roundsPerTurn: Int { 16 }
 
@@ -85,8 +87,8 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     var state = State()
     var applied: LogIndex = 0
     var hasCommands = false
-    /// Batches not yet durable, and since when.
-    var outstanding = Queue<(number: UInt64, since: Milliseconds)>()
+    /// The numbers of batches that are not yet durable.
+    var outstanding = Queue<UInt64>()
     /// What leaves when a batch is durable.
     var held = Queue<(number: UInt64, messages: [Message])>()
     var proposals = Queue<Proposal>()
@@ -117,7 +119,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     var holdUntil: Milliseconds = 0
     /// When those whose entries' fate is unknown are told so.
     var orphanedAt: Milliseconds?
-    var stalledTransferAt: Milliseconds = 0
+    var disk = DiskWarnings()
     /// Nodes the core was told of, since the last slow tick, that messages to them were dropped.
     var unreached: [NodeID] = []
     var isSaving = false
@@ -152,7 +154,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         self.admits = admits
         self.isUntouched = isUntouched
         node = storage.log.nodeID
-        desk = JoinDesk(node: node, electionTimeout: settings.electionTimeout)
+        desk = JoinDesk(node: node)
         shared = Mutex(Shared(leadership: Leadership(node: node), state: State()))
     }
 
@@ -172,6 +174,9 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         let elapsed = ContinuousClock.now - origin
         return Milliseconds(max(0, elapsed / .milliseconds(1))) + 1
     }
+
+    /// The measured delays and the timeouts in effect.
+    var timing: RaftTiming { core?.timing ?? RaftTiming() }
 
     /// A number for a connection.
     func nextNumber() -> UInt64 { connectionNumber.wrappingAdd(1, ordering: .relaxed).newValue }

@@ -3,6 +3,8 @@ internal import Model
 
 /// What a running master says of itself at `/cluster/status`, as far as commands need it.
 struct MasterStatus: Sendable, Decodable {
+    /// Its node id.
+    let node: String?
     /// Its cluster; `nil` while it has none.
     let topologyID: String?
     /// Counts forced recoveries of the cluster; `nil` without any.
@@ -15,6 +17,7 @@ struct MasterStatus: Sendable, Decodable {
     let waiting: [String]?
 
     private enum CodingKeys: String, CodingKey {
+        case node = "Node"
         case topologyID = "TopologyId"
         case topologyEpoch = "TopologyEpoch"
         case isLeader = "IsLeader"
@@ -42,11 +45,13 @@ struct MasterStatus: Sendable, Decodable {
     }
 
     /// Asks masters, all at once; whoever does not answer in time is left out.
-    static func ask(_ masters: MasterList) throws(CommandFailure) -> [String: MasterStatus] {
+    static func ask(
+        _ masters: MasterList, within timeout: Duration = patience
+    ) throws(CommandFailure) -> [String: MasterStatus] {
         try ClusterClient.with(masters: masters) { client async throws(CommandFailure) in
             await withTaskGroup(of: (String, MasterStatus?).self) { group in
                 for master in client.masters {
-                    group.addTask { (master, await MasterStatus.ask(master, client)) }
+                    group.addTask { (master, await MasterStatus.ask(master, client, timeout)) }
                 }
                 var found: [String: MasterStatus] = [:]
                 for await (master, status) in group { found[master] = status }
@@ -55,9 +60,11 @@ struct MasterStatus: Sendable, Decodable {
         }
     }
 
-    private static func ask(_ master: String, _ client: ClusterClient) async -> MasterStatus? {
+    private static func ask(_ master: String, _ client: ClusterClient, _ timeout: Duration) async
+        -> MasterStatus?
+    {
         var request = ClusterRequest(master, "/cluster/status")
-        request.patience = patience
+        request.patience = timeout
         return try? await client.ask("asking for the cluster", request).decoded(MasterStatus.self)
     }
 }

@@ -106,6 +106,9 @@ extension RaftCommand {
             details: """
                 weed raft recover -mdir=./master -keep=0123456789abcdef,fedcba9876543210
 
+                First try what loses nothing: start the missing masters, check name resolution, the \
+                network and the disks. Changes that only the lost masters had are gone afterwards.
+
                 Stop every master, compare `weed raft status` of those that are left, and run this \
                 on each of them with the same list. The first id is the one whose log goes on: the \
                 highest term of the last entry, of those the highest index. The others are emptied \
@@ -243,7 +246,8 @@ extension RaftCommand {
             throw .state(
                 "\(living) runs and is a master of this cluster; another first one would split "
                     + "it. To add a master: start it with an empty -mdir and -peers=\(living). If "
-                    + "the majority is gone for good: stop \(living) and use weed raft recover on "
+                    + "it has no leader, start the other masters. Only if most of their directories "
+                    + "are lost for good: stop \(living) and use weed raft recover on "
                     + "its -mdir. To give up what it knows: stop it, then adopt")
         }
     }

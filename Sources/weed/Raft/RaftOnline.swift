@@ -89,33 +89,6 @@ extension RaftCommand {
         }
     }
 
-    /// `weed raft list`.
-    struct List: Runnable {
-        static let command = Command(
-            "list",
-            "Show the members of a running cluster: ids, addresses, roles, how far each is.",
-            List.init)
-
-        let master: MasterOnline
-
-        init(_ flags: FlagReader) { master = MasterOnline(flags) }
-
-        func run() throws {
-            for row in try master.members().map(List.row) { Terminal.out(row) }
-        }
-
-        private static func row(_ found: AdminMember) -> String {
-            let member = found.member
-            var row = "\(Hexadecimal.text(member.id))  \(member.address)  "
-            row += found.isLeader ? "leader" : member.role == .voter ? "voter" : "learner"
-            if let match = found.match { row += "  entry \(match)" }
-            if let silent = found.silentFor, !found.isLeader {
-                row += "  heard of \(silent) ms ago"
-            }
-            return row
-        }
-    }
-
     /// `weed raft add`.
     struct Add: Runnable {
         static let command = Command(

@@ -105,6 +105,7 @@ extension MasterConfiguration {
         advertisedHost = process.address.host
         isAdvertisedExplicitly = process.isAddressGiven
         peers = settings.peers
+        raft = settings.raft
         unusualMasters = settings.unusualPeers
         grpcPort = settings.ports.grpc
         volumeSizeLimitMB = settings.volumeSizeLimit >> 20

@@ -87,6 +87,7 @@ struct MasterFlags {
     let defaultReplication: String
     let garbageThreshold: Double
     let peers: String
+    let raft: RaftFlags
     let vacuumIntervalSeconds: Int
     let repairAfterSeconds: Int
     let balanceIntervalSeconds: Int
@@ -123,6 +124,7 @@ struct MasterFlags {
             The masters of the cluster, separated by commas; "none" for a single one. A new cluster \
             is formed when all are named, this one too, and answer; else it joins theirs.
             """)
+        raft = RaftFlags(flags, prefix: prefix)
         vacuumIntervalSeconds = flags.value(
             prefix + "vacuumIntervalSeconds", default: 840,
             "Seconds between two looks for volumes to compact; 0 is never.")

@@ -74,6 +74,8 @@ struct MasterSettings: Sendable {
     var metricsGateway: MetricsGateway?
     /// The other masters it looks for.
     var peers: PeerList
+    /// The election timeout and heartbeat interval to start from.
+    var raft: RaftSettings
     /// Those of them whose gRPC port is not the usual one.
     var unusualPeers: [PeerAddress]
 
@@ -124,6 +126,7 @@ struct MasterSettings: Sendable {
                 )
             }
         }
+        raft = try RaftSettings(flags.raft)
         peers = try Checked.peers(flags.peers, "\(prefix)peers")
         unusualPeers = Checked.list(flags.peers).compactMap { PeerAddress(argument: $0[...]) }
             .filter { $0.grpcPort != $0.port + PeerAddress.grpcOffset }

@@ -19,6 +19,8 @@ struct MastersCoverage: CustomStringConvertible {
     var partitions = 0
     var oneWayPartitions = 0
     var slowDisks = 0
+    var slowSpells = 0
+    var slowFailovers = 0
     var truncations = 0
     var membershipsReverted = 0
     var changes = 0
@@ -92,6 +94,7 @@ struct MastersCoverage: CustomStringConvertible {
             \.pledgesResumed, \.pledgesWithoutTheirMaker, \.joins, \.joinsResumed, \.newcomers,
             \.disksFull, \.disksBroken, \.logsRefused, \.disksReplaced, \.backupsRestored,
             \.regressionsSeen, \.addressesSwapped, \.clocksJumped, \.removedIdle,
+            \.slowSpells, \.slowFailovers,
         ]
     }
 }

@@ -16,19 +16,22 @@ extension MastersWorld {
         heal()
         for node in masters.indices { try resume(node) }
         if isWhole { try tellAll() }
-        let scar = scar()
+        let scar = slowness == nil ? scar() : Scar()
         for node in masters.indices where node != scar.down { try start(node) }
         let before = operations.count
         try comeRight(since: before, scar)
+        try slowSpell()
         try quiet(since: before, scar)
     }
 
-    /// Twenty election timeouts, of a slow clock, are enough.
+    /// Twenty election timeouts, of a slow clock, are enough, after timers that were set while a
+    /// disk was slow have run out.
     private func comeRight(since before: Int, _ scar: Scar) throws {
         goal = nil
         // a master whose request to join was refused asks again after five seconds
-        let patience: UInt64 = isWhole ? 4 : 1
-        let deadline = now + patience * 20 * 2 * settings.electionTimeout * 1000 * 5 / 4
+        let patience: UInt64 = (isWhole ? 4 : 1) * (slowness?.isActive == true ? 8 : 1)
+        let longest = masters.compactMap { $0.process?.core.timing.electionTimeout }.max() ?? 0
+        let deadline = now + (patience * 20 * settings.electionTimeout + longest) * 2 * 1000 * 5 / 4
         var steps = 0
         // time decides; windows of one entry, reordered, can take some 400 messages for each entry
         while now < deadline, steps < 2_000_000 {

@@ -98,7 +98,7 @@ extension MastersWorld {
         let slow = master.slowUntil > now && !isCalm ? master.slowUntil - now : 0
         events.add(
             .committed(node: node, boot: boot),
-            at: now + slow + UInt64(100 + dice.below(weather.diskTime)))
+            at: now + slow + extraSyncTime(node) + UInt64(100 + dice.below(weather.diskTime)))
     }
 
     func committed(_ node: Int, _ boot: Int) throws {

@@ -9,7 +9,8 @@ extension MastersWorld: MeetingPlace {
     var elapsed: Milliseconds { now / 1000 }
     var lossPercent: UInt64 { isCalm ? 0 : UInt64(weather.dropPermille / 10) }
     var delay: Milliseconds {
-        isCalm ? 1 : UInt64(weather.latency + weather.jitter) / 1000 + 1
+        let slow = slowness.map { $0.affects(nil) ? $0.roundTrip / 2 : 0 } ?? 0
+        return UInt64(slow + (isCalm ? 0 : weather.latency + weather.jitter)) / 1000 + 1
     }
 
     func time(of master: SimulatedMaster) -> Milliseconds { master.clock(now) }
@@ -80,7 +81,7 @@ extension MastersWorld: MeetingPlace {
         let time = master.clock(now)
         master.boot = random(1...UInt64.max)
         master.redials = []
-        master.desk = JoinDesk(node: master.id, electionTimeout: settings.electionTimeout)
+        master.desk = JoinDesk(node: master.id)
         master.bootstrap = Bootstrap(
             stored,
             settings: BootstrapSettings(

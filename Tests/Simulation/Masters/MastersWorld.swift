@@ -61,6 +61,7 @@ final class MastersWorld {
     var events = EventQueue<Event>()
     var masters: [SimulatedMaster] = []
     let weather: Weather
+    var slowness: Slowness?
     let settings: RaftSettings
     /// Links that are cut, by sender and receiver.
     var cut: Set<UInt64> = []
@@ -91,7 +92,9 @@ final class MastersWorld {
         self.mutant = mutant
         dice = Dice(seed: seed)
         weather = Weather(&dice)
+        slowness = Slowness(seed: seed)
         var settings = RaftSettings()
+        if mutant == .fixedTimeouts { settings.delayLimit = 0 }
         settings.keptEntries = dice.pick([4, 16, 64, 8192])
         settings.compactionInterval = dice.pick([4, 16, 64])
         settings.tick = UInt64(dice.pick([10, 30, 50]))
@@ -307,17 +310,19 @@ final class MastersWorld {
                 noteLoss(of: message)
                 continue
             }
+            let latency = weather.latency + extraLatency(message)
             if let way {
-                let delay = weather.latency + dice.below(isCalm ? 500 : weather.jitter)
+                let delay = latency + dice.below(isCalm ? 500 : weather.jitter)
                 way.lastAt = max(way.lastAt, (now + UInt64(delay)) / 1000 + 1)
                 events.add(.deliver(message), at: way.lastAt * 1000)
                 continue
             }
             let copies = !isCalm && dice.permille(weather.duplicatePermille) ? 2 : 1
             for _ in 0..<copies {
-                let jitter = isCalm ? 500 : weather.jitter
+                // Each reordering costs a slow follower a write; one connection has none.
+                let jitter = isCalm ? (slowness == nil ? 500 : 1) : weather.jitter
                 let isLate = !isCalm && dice.permille(weather.latePermille)
-                let delay = weather.latency + dice.below(isLate ? 2_000_000 : jitter)
+                let delay = latency + dice.below(isLate ? 2_000_000 : jitter)
                 events.add(.deliver(message), at: now + UInt64(delay))
             }
         }
@@ -355,29 +360,6 @@ final class MastersWorld {
         try masters[node].process?.core.receive(message, now: time)
         try pump(node)
     }
-}
-
-/// Mistakes of what drives a core; each must be found out.
-enum DriverMutant: String, CaseIterable, Sendable {
-    case voteNotPersisted, termNotPersisted
-    /// Answers leave before what they claim is durable.
-    case sendsBeforePersist
-    /// A batch counts as durable when it is handed to the disk.
-    case countsBeforePersist
-    /// A volume id is computed where it is asked for, not where it is applied.
-    case idComputedAtProposal
-    /// A snapshot lacks the last entry it claims to hold.
-    case staleSnapshot
-    /// Key windows are cut from the state as it is, without asking the log.
-    case windowWithoutLog
-    /// A new leader goes on with the window of the one before it.
-    case windowInherited
-    /// A record that fails its checksum is read all the same.
-    case damageBelieved
-    /// The log is cut off before a record that fails its checksum.
-    case damageCutOff
-
-    var store: StoreMutant? { StoreMutant(rawValue: rawValue) }
 }
 
 extension Message.Body {

@@ -1,0 +1,47 @@
+import Log
+import Raft
+
+/// What the log has last said about the disk.
+struct DiskWarnings {
+    /// A disk that stays slow, or is slow again and again, is reported this often.
+    static let interval: Milliseconds = 60_000
+
+    var warnedAt: Milliseconds?
+    var isSlow = false
+    var isStalled = false
+    /// The last term in which a handover to a faster master was reported.
+    var handoverTerm: Term = 0
+}
+
+extension Driver {
+    /// Logs when the disk of the Raft log becomes slow, stalls or recovers.
+    func watchStorage(_ time: Milliseconds) {
+        guard let status else { return }
+        let timing = status.timing
+        let took = max(timing.sync, timing.pendingWrite)
+        if timing.isDiskStalled, !disk.isStalled {
+            logger.error(
+                "the disk of the Raft log does not finish a write: this master cannot vote or store "
+                    + "entries; check the disk of -mdir",
+                metadata: ["milliseconds": "\(timing.pendingWrite)"])
+            disk.isSlow = true
+        }
+        disk.isStalled = timing.isDiskStalled
+        if timing.isDiskSlow, disk.warnedAt.map({ time - $0 >= DiskWarnings.interval }) ?? true {
+            logger.warning(
+                "the disk of the Raft log is slow: commits and elections take longer; check the "
+                    + "disk of -mdir",
+                metadata: ["milliseconds": "\(took)"])
+            (disk.warnedAt, disk.isSlow) = (time, true)
+        } else if disk.isSlow, !timing.isDiskSlow {
+            logger.notice("the disk of the Raft log has recovered")
+            disk.isSlow = false
+        }
+        if status.isOutpaced, disk.handoverTerm != status.term {
+            disk.handoverTerm = status.term
+            logger.warning(
+                "other masters write their logs faster: handing leadership over",
+                metadata: ["milliseconds": "\(took)"])
+        }
+    }
+}

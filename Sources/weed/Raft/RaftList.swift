@@ -1,0 +1,77 @@
+internal import Flags
+internal import Model
+internal import Raft
+
+extension RaftCommand {
+    /// `weed raft list`.
+    struct List: Runnable {
+        static let command = Command(
+            "list",
+            "Show the members of a running cluster: ids, addresses, roles, how far each is.",
+            List.init)
+
+        /// How long an election may last before the cluster is reported to have no leader.
+        private static let electionWait = Duration.seconds(3)
+        /// Time for each member to answer when there is no leader.
+        private static let probeTimeout = Duration.seconds(2)
+
+        let master: MasterOnline
+
+        init(_ flags: FlagReader) { master = MasterOnline(flags) }
+
+        func run() throws {
+            var members = try master.members()
+            let deadline = ContinuousClock.now + List.electionWait
+            while !members.contains(where: \.isLeader), ContinuousClock.now < deadline {
+                try Work.run { () async throws(CommandFailure) in
+                    _ = try? await Task.sleep(for: MasterOnline.pause)
+                }
+                members = try master.members()
+            }
+            guard members.contains(where: \.isLeader) else { throw try noLeader(members) }
+            for member in members { Terminal.out(List.row(member)) }
+        }
+
+        /// Lists the members with who of them answers; returns what to fail with.
+        private func noLeader(_ members: [AdminMember]) throws(CommandFailure) -> CommandFailure {
+            let addresses = members.compactMap { PeerAddress($0.member.address) }
+            let found = try MasterStatus.ask(
+                MasterList(masters: addresses), within: List.probeTimeout)
+            var missing: [Member] = []
+            for one in members {
+                let status = PeerAddress(one.member.address).flatMap { found[$0.http] }
+                // A master with an emptied directory answers at the address, but is another node.
+                let isThere = status?.node == Hexadecimal.text(one.member.id)
+                if !isThere { missing.append(one.member) }
+                let note = status == nil ? "  no answer" : "  another master answers"
+                Terminal.out(List.row(one) + (isThere ? "" : note))
+            }
+            let voters = members.count { $0.member.role == .voter }
+            let answering = voters - missing.count { $0.role == .voter }
+            let quorum = voters / 2 + 1
+            let names = missing.map(\.address).sorted().joined(separator: ", ")
+            let count =
+                "\(answering) of \(voters) voters answer, \(quorum) are needed"
+                + (missing.isEmpty ? "" : "; missing: \(names)")
+            guard answering < quorum else {
+                return CommandFailure(
+                    "no leader: \(count). Check that the masters reach each other and that their "
+                        + "disks work; their logs say what they wait for")
+            }
+            return CommandFailure(
+                "no quorum: \(count). Start them, each with its -mdir; if they run, check name "
+                    + "resolution and the network")
+        }
+
+        private static func row(_ found: AdminMember) -> String {
+            let member = found.member
+            var row = "\(Hexadecimal.text(member.id))  \(member.address)  "
+            row += found.isLeader ? "leader" : member.role == .voter ? "voter" : "learner"
+            if let match = found.match { row += "  entry \(match)" }
+            if let silent = found.silentFor, !found.isLeader {
+                row += "  heard of \(silent) ms ago"
+            }
+            return row
+        }
+    }
+}

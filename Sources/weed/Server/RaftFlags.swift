@@ -1,0 +1,61 @@
+internal import Flags
+internal import Raft
+
+/// The flags for the times of elections.
+struct RaftFlags {
+    let prefix: String
+    let electionTimeout: String?
+    let heartbeatInterval: String?
+
+    init(_ flags: FlagReader, prefix: String) {
+        self.prefix = prefix
+        electionTimeout = flags.optional(
+            prefix + "electionTimeout",
+            "Silence after which a leader is replaced; slow disks and networks raise it. Default: 300ms."
+        )
+        heartbeatInterval = flags.optional(
+            prefix + "heartbeatInterval",
+            "Time between a leader's heartbeats, at most a third of that. Default: 50ms.")
+    }
+}
+
+extension RaftSettings {
+    /// The times that `-electionTimeout` and `-heartbeatInterval` ask for.
+    ///
+    /// At least three heartbeats fit into the timeout, or one late packet would start an election.
+    init(_ flags: RaftFlags) throws {
+        self.init()
+        func read(_ text: String?, _ name: String, least: Double) throws -> Milliseconds? {
+            guard let text else { return nil }
+            guard let time = RaftSettings.milliseconds(text),
+                (least...3_600_000).contains(time)
+            else {
+                throw UsageError(
+                    "-\(flags.prefix)\(name)=\(text) is not a duration from \(Int(least))ms to 1h, "
+                        + "such as 300ms or 10s")
+            }
+            return Milliseconds(time)
+        }
+        let timeout = try read(flags.electionTimeout, "electionTimeout", least: 30)
+        let interval = try read(flags.heartbeatInterval, "heartbeatInterval", least: 1)
+        electionTimeout = timeout ?? max(electionTimeout, 6 * (interval ?? heartbeat))
+        heartbeat = min(interval ?? heartbeat, electionTimeout / 3)
+    }
+
+    /// Reads a duration as SeaweedFS's flags write it: `300ms`, `1.5s`, `1m30s`.
+    private static func milliseconds(_ text: String) -> Double? {
+        let units: [Substring: Double] = [
+            "ns": 1e-6, "us": 1e-3, "µs": 1e-3, "ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000,
+        ]
+        var rest = text[...]
+        var sum = 0.0
+        repeat {
+            let number = rest.prefix { $0.isNumber || $0 == "." }
+            let unit = rest.dropFirst(number.count).prefix { $0.isLetter }
+            guard let value = Double(number), let factor = units[unit] else { return nil }
+            sum += value * factor
+            rest = rest.dropFirst(number.count + unit.count)
+        } while !rest.isEmpty
+        return sum
+    }
+}
