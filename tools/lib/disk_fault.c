@@ -1,7 +1,7 @@
 // Preloaded into a server under test. While the file named by WEED_FAULT_TRIGGER exists and holds
 // "all SUFFIX" or "sync SUFFIX", writes and syncs (or only syncs) of files whose path ends in
-// SUFFIX fail with EIO; with "slow SUFFIX" their syncs take 0.15 s longer. Everything else goes to
-// the C library.
+// SUFFIX fail with EIO; with "slow SUFFIX" their syncs take WEED_FAULT_DELAY_MS longer, by default
+// 150 ms. Everything else goes to the C library.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -32,7 +32,8 @@ static int faulty(int descriptor, int is_sync) {
     ssize_t length = readlink(link, path, sizeof path - 1);
     ssize_t wanted = strlen(suffix);
     if (length < wanted || memcmp(path + length - wanted, suffix, wanted) != 0) return 0;
-    if (is_slow) usleep(150000);
+    const char *delay = getenv("WEED_FAULT_DELAY_MS");
+    if (is_slow) usleep(1000 * (delay ? atoi(delay) : 150));
     return !is_slow;
 }
 
