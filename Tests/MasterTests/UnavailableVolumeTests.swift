@@ -5,6 +5,22 @@ import Wire
 @testable import Master
 
 @Suite struct UnavailableVolumeTests {
+    @Test func aRestartedMasterRemembersTheVolumesOfAServerThatIsDown() async throws {
+        try await withDirectory { directory in
+            try await withMaster(in: directory) { master in
+                let server = FakeServer("127.0.0.1:8080")
+                for id: VolumeID in [2, 4, 7] { server.add(VolumeInfo(id: id)) }
+                master.core.noteDirectories(Heartbeat(server.report))
+            }
+            try await withMaster(in: directory, change: { $0.warmUpSeconds = 0 }) { master in
+                for (id, status) in [1: 404, 2: 503, 3: 404, 4: 503, 7: 503, 8: 404] {
+                    let answer = try await http(master.port, "GET", "/dir/lookup?volumeId=\(id)")
+                    #expect(answer.status == status, "volume \(id)")
+                }
+            }
+        }
+    }
+
     @Test func volumeOfDisconnectedServerIsUnavailableNotMissing() async throws {
         try await withMaster { master in
             let server = FakeServer("127.0.0.1:8080")

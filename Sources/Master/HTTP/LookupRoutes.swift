@@ -31,7 +31,8 @@ extension MasterCore {
                 : shared.places(of: volume, collection: collection)
             guard places.isEmpty else { return .found(places) }
             if let seconds = shared.patience { return .warmingUp(seconds: seconds) }
-            return shared.topology.unavailability(of: volume).map { .unavailable($0) } ?? .missing
+            return unavailability(of: volume, in: shared.topology).map { .unavailable($0) }
+                ?? .missing
         }
     }
 

@@ -37,6 +37,20 @@ final class KnownDirectories: Sendable {
     /// What is remembered of the server at an address.
     func records(of url: String) -> [DirectoryRecord] { state.withLock { $0.records[url] ?? [] } }
 
+    /// The addresses of the servers that were last known to hold a volume.
+    func servers(holding id: VolumeID) -> [String] {
+        func holds(_ record: DirectoryRecord) -> Bool {
+            var rest = record.volumes[...]
+            while !rest.isEmpty {
+                let middle = (rest.startIndex + rest.endIndex) / 2
+                if rest[middle].id == id { return true }
+                rest = rest[middle].id < id ? rest[(middle + 1)...] : rest[..<middle]
+            }
+            return false
+        }
+        return state.withLock { $0.records }.filter { $0.value.contains(where: holds) }.map(\.key)
+    }
+
     /// Takes note of a heartbeat that was accepted.
     func note(_ beat: Heartbeat) {
         let isFull = beat.listsDirectories

@@ -177,7 +177,9 @@ extension MasterCore {
         if urls.isEmpty, let patience {
             throw PeerError(.failed, "\(AssignRefusal.warmingUp(seconds: patience))")
         }
-        if urls.isEmpty, let message = shared.withLock({ $0.topology.unavailability(of: volume) }) {
+        if urls.isEmpty,
+            let message = shared.withLock({ unavailability(of: volume, in: $0.topology) })
+        {
             throw PeerError(.failed, message)
         }
         return urls

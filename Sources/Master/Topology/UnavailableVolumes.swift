@@ -5,8 +5,12 @@ extension Topology {
     /// The message for a volume that exists although no server serves it; `nil` for any other.
     ///
     /// Clients must not be told "not found" then: they would take its files for deleted.
-    func unavailability(of id: VolumeID) -> String? {
-        guard volumes[id] == nil, isExpectedBack(id) else { return nil }
+    /// `remembered` names the servers that held it before this master restarted.
+    func unavailability(of id: VolumeID, remembered: () -> [String]) -> String? {
+        guard volumes[id] == nil, isExpectedBack(id) || remembered().contains(where: isUnseen)
+        else {
+            return nil
+        }
         // volume servers and SeaweedFS filers recognize "temporarily unavailable"
         return "volume id \(id) is temporarily unavailable: no connected server serves it"
     }
@@ -22,7 +26,18 @@ extension Topology {
         // Only an earlier leader knew it. Had one of its servers connected since, it would be listed
         // unless it was deleted.
         let before = last.holders(of: id)
-        return !before.isEmpty
-            && before.allSatisfy { server(at: $0.url) == nil && !departed.hasServer(at: $0.url) }
+        return !before.isEmpty && before.allSatisfy { isUnseen($0.url) }
+    }
+
+    /// Whether a server has not connected to this leader.
+    private func isUnseen(_ url: String) -> Bool {
+        server(at: url) == nil && !departed.hasServer(at: url)
+    }
+}
+
+extension MasterCore {
+    /// See ``Topology/unavailability(of:remembered:)``.
+    func unavailability(of id: VolumeID, in topology: Topology) -> String? {
+        topology.unavailability(of: id) { hints?.directories.servers(holding: id) ?? [] }
     }
 }

@@ -28,6 +28,9 @@ final class Mender: Sendable {
 
     private let service: VolumeService
     private let began = WallClock.seconds
+    private let beganAt = ContinuousClock.now
+    /// Since when volumes with hints have not been here.
+    private let absentSince = Mutex<[VolumeID: ContinuousClock.Instant]>([:])
     private let firstPause: Double
     private let pauses = Mutex<[VolumeID: Pause]>([:])
     private let task = Mutex<Task<Void, Never>?>(nil)
@@ -71,7 +74,7 @@ final class Mender: Sendable {
     private func payAll() async {
         let now = ContinuousClock.now
         let paused = pauses.withLock { $0 }
-        let isSettled = WallClock.seconds >= began + Mender.oldSeconds
+        let isSettled = now - beganAt >= .seconds(Mender.oldSeconds)
         let due = service.copies.ledger.debts.filter { debt, since in
             (isSettled || since + Mender.oldSeconds > began)
                 && paused[debt.volume].map { $0.until <= now } ?? true
@@ -139,14 +142,19 @@ final class Mender: Sendable {
     private func pay(_ debts: [(Debt, UInt64)], of volume: VolumeID) async -> Problem? {
         let ledger = service.copies.ledger
         guard let local = service.store.volume(volume) else {
-            let now = WallClock.seconds
-            for (debt, since) in debts where since + Mender.absentSeconds < now {
+            let since = absentSince.withLock {
+                $0[volume] = $0[volume] ?? .now
+                return $0[volume] ?? .now
+            }
+            let isOverdue = ContinuousClock.now - since > .seconds(Mender.absentSeconds)
+            for (debt, _) in debts where isOverdue {
                 guard case .absent = service.store.lookup(volume) else { break }
                 service.logger.error("\(debt.fileID): not compared, its volume is not here")
                 ledger.drop(debt)
             }
             return Problem(text: "the volume does not serve here", isExpected: true)
         }
+        absentSince.withLock { $0[volume] = nil }
         // After a failure of the disk nobody knows what is on it.
         guard !local.isFrozen else { return Problem(text: "the volume is read only here") }
         let copies = local.replication.copies
