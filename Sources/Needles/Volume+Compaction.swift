@@ -23,14 +23,17 @@ extension Volume {
         }
         guard begun else { throw .invalid("volume \(id) is being compacted already") }
         do throws(NeedleError) {
+            environment.space.makeRoom(for: compactedBytes)
             try exclusively { () throws(NeedleError) in try self.prepareForChange() }
-            try checkpoint()
+            // on a full disk the index that is about to be replaced must not take the last bytes
+            let isFull = environment.space.reason != nil
+            if !isFull { try checkpoint() }
             let progress: CompactionProgress
             do throws(NeedleError) {
-                progress = try copyAside()
+                progress = try copyAside(withUnindexed: isFull)
             } catch .index(_, let reason) {
                 try repairIndex(reason)
-                progress = try copyAside()
+                progress = try copyAside(withUnindexed: isFull)
             }
             compaction.withLock { $0 = progress }
         } catch {
@@ -86,9 +89,12 @@ extension Volume {
         state.withLock { $0.isCompacting = false }
     }
 
-    private func copyAside() throws(NeedleError) -> CompactionProgress {
-        let source = state.withLock { $0.generation }
-        let from = state.withLock { $0.watermark }
+    /// Copies the live needles of the index, and `withUnindexed` those that are only in memory too.
+    private func copyAside(withUnindexed: Bool) throws(NeedleError) -> CompactionProgress {
+        let (source, from, unindexed) = state.withLock {
+            withUnindexed
+                ? ($0.generation, $0.end, $0.unindexed) : ($0.generation, $0.watermark, RecentMap())
+        }
         var superBlock = source.data.superBlock
         superBlock.revision &+= 1
         superBlock.extraLength = 0
@@ -112,13 +118,16 @@ extension Volume {
                     throw .index(id, "the entry of needle \(hex(key)) has a wrong checksum")
                 }
                 // what was written meanwhile follows when catching up
-                if !entry.isDeleted, entry.offset < from {
+                if !entry.isDeleted, entry.offset < from, unindexed[key] == nil {
                     try copier.copyLive(key, entry, now: now)
                 }
             }
             // LMDB's pages carry no checksums: a damaged branch could hide needles from the walk
             guard seen >= entries else {
                 throw .index(id, "\(entries) entries are counted, \(seen) are found")
+            }
+            for (key, entry) in unindexed.ascending where !entry.isDeleted {
+                try copier.copyLive(key, entry, now: now)
             }
             try copier.finishLive(now: now)
             try disk { () throws(DiskError) in

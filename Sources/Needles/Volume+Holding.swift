@@ -36,6 +36,8 @@ extension Volume {
     /// where the volume goes on.
     public func seal() throws(NeedleError) {
         try disk { () throws(DiskError) in
+            // a volume on a read-only file system takes no changes anyway
+            guard !environment.disk.isReadOnly(at: paths.directory) else { return }
             try VolumeHold.mark(paths, on: environment.disk)
         }
         held.store(VolumeHold.sealed.rawValue, ordering: .releasing)

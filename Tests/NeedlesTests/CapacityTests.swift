@@ -90,7 +90,7 @@ import Testing
         try volume.put(1000, content)
     }
 
-    @Test(arguments: [false])
+    @Test(arguments: [true, false])
     func aDiskWithoutAFreeByteIsFreed(deletesComeFirst: Bool) throws {
         let scratch = Scratch()
         let disk = SmallDisk([(scratch.path, 32 << 20)])
@@ -113,6 +113,31 @@ import Testing
         try volume.put(9, [1])
         // the store allocates it within a second; the suite has a time limit
         while !scratch.names.contains(ReserveFile.name) { usleep(10_000) }
+    }
+
+    @Test func aCompactionBelowTheFloorKeepsWhatIsNotIndexedYet() throws {
+        let bench = Bench()
+        let volume = try bench.create()
+        for key in NeedleKey(1)...4 { try volume.put(key, pattern(key, 100)) }
+        try volume.checkpoint()
+        try volume.put(1, [1])
+        try volume.drop(2)
+        try volume.put(5, [5])
+        try volume.put(6, [6])
+        try volume.drop(6)
+        #expect(volume.environment.space.look(at: "/d", total: 100, free: 0, floor: .percent(1)))
+        let watermark = volume.state.withLock { $0.watermark }
+        try volume.compact()
+        #expect(volume.state.withLock { $0.watermark } == watermark, "the old index is not written")
+        try volume.drop(4)
+        try volume.commitCompaction()
+        let expected: [NeedleKey: [UInt8]] = [1: [1], 3: pattern(3, 100), 5: [5]]
+        #expect(try volume.liveSet() == expected)
+        volume.close()
+        bench.removeIndexes()
+        let rebuilt = try bench.open().volume
+        #expect(try rebuilt.liveSet() == expected)
+        rebuilt.close()
     }
 
     @Test(arguments: [true, false])
@@ -142,6 +167,8 @@ import Testing
         #expect(throws: NeedleError.self) {
             try VolumeStore(.server([scratch.path], disk: disk), logger: quiet)
         }
+        try served.seal()
+        try served.resume()
         let temporary = store.writableDirectories[0]
         store.close()
         #expect(!PosixDisk().exists(temporary))
