@@ -13,7 +13,9 @@ extension Environment {
     public func rest() {
         guard options.restsBetweenWrites else { return }
         writers.withLock { count in
-            guard count == 0, opening.withLock({ $0.isWritable }) else { return }
+            guard count == 0, opening.withLock({ $0.isWritable }), !isWriteLockBlocked else {
+                return
+            }
             do throws(LMDBError) {
                 try reopen { () throws(LMDBError) in
                     try OpenedEnvironment(path: path, options: options, isResting: true)
@@ -51,12 +53,12 @@ extension Environment {
                 options.mapSize = min(
                     max(options.mapSize, 2 * Int(status.st_size)), options.maxMapSize)
             }
-            return try OpenedEnvironment(path: path, options: options)
+            return try OpenedEnvironment.shared(path, options)
         }
     }
 
     /// Goes on with what `open` opened, and returns when nobody uses what was open before.
-    private func reopen(
+    func reopen(
         _ open: () throws(LMDBError) -> OpenedEnvironment?
     ) throws(LMDBError) {
         try enterGate()
@@ -78,7 +80,7 @@ extension Environment {
         for _ in 0..<(Self.patienceMilliseconds * 1000 / pause) {
             let (former, isLate) = opening.withLock { $0.takeFormer() }
             guard isLate else {
-                if let former { unsafe mdb_env_close(former.raw) }
+                former?.close()
                 return
             }
             // most reads take a microsecond

@@ -12,7 +12,9 @@ extension Environment {
     ) throws(LMDBError) -> R {
         let reader = try beginReading()
         defer { endReading(reader) }
-        return try body(unsafe ReadTransaction(raw: reader.raw, environment: self))
+        let result = try body(unsafe ReadTransaction(raw: reader.raw, environment: self))
+        if options.role == .guest { try checkUnlockedRead(reader) }
+        return result
     }
 
     /// The 16-byte value of a key as two big-endian words, `nil` if there is none.
@@ -24,7 +26,9 @@ extension Environment {
     ) throws(LMDBError) -> (UInt64, UInt64)? {
         let reader = try beginReading()
         defer { endReading(reader) }
-        return try unsafe ReadTransaction.value16(reader.raw, key, table, self)
+        let value = try unsafe ReadTransaction.value16(reader.raw, key, table, self)
+        if options.role == .guest { try checkUnlockedRead(reader) }
+        return value
     }
 
     /// Runs `body` in a write transaction, commits it durably when `body` returns and gives it up
@@ -41,6 +45,19 @@ extension Environment {
             !isWriting, "a write transaction inside a write transaction of the same environment")
         try beginWriting()
         defer { endWriting() }
+        if options.role == .owner {
+            return try writeAsOwner { () throws(LMDBError) in try writeGrowing(body) }
+        }
+        guard let result = try writeGrowing(body) else {
+            throw .busy(.init(call: "mdb_txn_begin", path: path))
+        }
+        return result
+    }
+
+    /// Returns `nil` when the write lock was not obtained.
+    private func writeGrowing<R>(
+        _ body: (borrowing WriteTransaction) throws(LMDBError) -> R
+    ) throws(LMDBError) -> R? {
         while true {
             // Ends: every round doubles the map, up to its limit, or throws.
             var mapSize = 0
@@ -58,14 +75,24 @@ extension Environment {
 
     private func writeOnce<R>(
         _ body: (borrowing WriteTransaction) throws(LMDBError) -> R, mapSize: inout Int
-    ) throws(LMDBError) -> R {
+    ) throws(LMDBError) -> R? {
         try enterGate()
         defer { gate.leave() }
         mapSize = mapBytes.load(ordering: .acquiring)
-        var begun: OpaquePointer?
-        let code = unsafe mdb_txn_begin(opening.withLock { $0.handle }.raw, nil, 0, &begun)
-        guard code == 0, let txn = unsafe begun else {
-            throw LMDBError(code: code, call: "mdb_txn_begin", path: path)
+        let handle = opening.withLock { $0.handle }
+        guard let lockFile = handle.lockFile else { return try run(body, in: BegunWrite(handle)) }
+        var outcome: Result<R, LMDBError>?
+        lockFile.withWriteTransaction(in: handle) { begun in
+            outcome = Result { () throws(LMDBError) in try run(body, in: begun) }
+        }
+        return try outcome?.get()
+    }
+
+    private func run<R>(
+        _ body: (borrowing WriteTransaction) throws(LMDBError) -> R, in begun: BegunWrite
+    ) throws(LMDBError) -> R {
+        guard begun.code == 0, let txn = unsafe begun.raw else {
+            throw LMDBError(code: begun.code, call: "mdb_txn_begin", path: path)
         }
         // With LMDB's lock held: the failed commit of the writer before is seen.
         if let fault = writeFault.withLock({ $0 }) {
@@ -129,8 +156,11 @@ extension Environment {
             if code == 0, let raw = unsafe begun {
                 return unsafe ReaderHandle(raw: raw, opening: number)
             }
+            // slots of processes that were killed
+            if code == MDB_READERS_FULL { _ = unsafe mdb_reader_check(handle.raw, nil) }
             opening.withLock { $0.leave(number) }
             gate.leave()
+            if code == MDB_READERS_FULL { continue }
             guard code == MDB_MAP_RESIZED else { break }
             try adoptMapSize()
         }

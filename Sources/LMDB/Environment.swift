@@ -41,6 +41,8 @@ public final class Environment: Sendable {
         /// For files that only this process writes to. A write inside a read of such a file would
         /// wait for itself, a minute long.
         public var restsBetweenWrites = false
+        /// How other processes that open the file are treated.
+        package var role = Role.peer
         /// The usual choices, with these tables.
         public init(tables: [String] = []) { self.tables = tables }
     }
@@ -53,6 +55,8 @@ public final class Environment: Sendable {
     let opening: Mutex<Opening>
     /// Write transactions that want the file open for writing; see `rest`.
     let writers = Mutex(0)
+    /// Held by the one write transaction of an owner; the value is what readers hold back.
+    let ownerWrite = Mutex<PinnedSnapshot?>(nil)
     /// Bytes of the map; changes only while nobody is inside the gate.
     let mapBytes: Atomic<Int>
     /// The thread inside a write closure, 0 for none.
@@ -135,8 +139,8 @@ public final class Environment: Sendable {
         guard !isFinished.exchange(true, ordering: .acquiringAndReleasing) else { return }
         let last = opening.withLock { $0 }
         for reader in last.idle { unsafe mdb_txn_abort(reader.raw) }
-        if let former = last.former { unsafe mdb_env_close(former.raw) }
-        unsafe mdb_env_close(last.handle.raw)
+        last.former?.close()
+        last.handle.close()
         Registry.release(path)
     }
 }

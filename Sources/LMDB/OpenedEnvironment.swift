@@ -1,5 +1,4 @@
 import CLMDB
-import CPosix
 import Glibc
 
 /// An environment while it is being opened; closes it again if that fails.
@@ -11,11 +10,19 @@ import Glibc
     private let options: Environment.Options
     private let isWritable: Bool
     private var witness: SyncWitness?
+    private var lockFile: LockFile?
+
+    var handle: EnvironmentHandle { unsafe EnvironmentHandle(raw: raw) }
 
     /// Opens a file and its tables, for reading only if it rests and has them all.
     static func open(
         _ path: String, _ options: Environment.Options, rests: Bool
     ) throws(LMDBError) -> (OpenedEnvironment, [UInt32]) {
+        if options.role == .owner {
+            removeCopy(of: path)
+            // a process that was killed while it detached may have left a name that is not durable
+            if !options.restsBetweenWrites { try Registry.syncDirectory(of: path) }
+        }
         if rests {
             let opened = try OpenedEnvironment(path: path, options: options, isResting: true)
             do throws(LMDBError) {
@@ -24,7 +31,7 @@ import Glibc
                 guard case .notFound = error else { throw error }
             }
         }
-        let opened = try OpenedEnvironment(path: path, options: options)
+        let opened = try shared(path, options)
         return (opened, try opened.openTables())
     }
 
@@ -57,7 +64,11 @@ import Glibc
         if !isWritable { flags |= UInt32(MDB_RDONLY) }
         if isResting { flags |= UInt32(MDB_NOLOCK) }
         if options.randomAccess { flags |= UInt32(MDB_NORDAHEAD) }
-        if isWritable { try reserveLockFile() }
+        if options.role != .peer, !isResting {
+            lockFile = try LockFile(of: path, options: options)
+        } else if isWritable {
+            try reserveLockFile()
+        }
         try check(unsafe mdb_env_open(raw, path, flags, 0o644), "mdb_env_open")
         if isWritable { witness = try SyncWitness(path: path) }
         // The other two descriptors are opened with O_CLOEXEC by the library.
@@ -69,24 +80,17 @@ import Glibc
     /// Gives the environment away.
     func release() -> Opening {
         isReleased = true
-        return Opening(
-            handle: unsafe EnvironmentHandle(raw: raw), isWritable: isWritable, witness: witness)
+        lockFile?.adopt(handle)
+        lockFile = nil
+        return Opening(handle: handle, isWritable: isWritable, witness: witness)
     }
 
-    /// Has the disk set aside what LMDB writes to its lock file.
-    ///
-    /// It does so through a map: on a full disk the process would die of SIGBUS.
     private func reserveLockFile() throws(LMDBError) {
         let path = path + "-lock"
         let descriptor = unsafe Glibc.open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o644)
         guard descriptor >= 0 else { throw LMDBError(code: errno, call: "open", path: path) }
         defer { close(descriptor) }
-        // 64 bytes for each reader, and fewer than a page for the rest
-        let bytes = off_t(max(options.maxReaders, 1) * 64 + 4096)
-        guard weed_reserve(descriptor, 0, bytes) != 0 else { return }
-        // not every file system can
-        guard errno == ENOSPC || errno == EDQUOT else { return }
-        throw LMDBError(code: errno, call: "fallocate", path: path)
+        try LockFile.reserve(descriptor, readers: options.maxReaders, path: path)
     }
 
     func mapBytes() throws(LMDBError) -> Int {

@@ -32,6 +32,7 @@ final class NeedleIndex: Sendable {
             options.randomAccess = true
             // other processes look into it, the directory's lock keeps writers away
             options.restsBetweenWrites = !readOnly
+            options.role = readOnly ? .guest : .owner
             environment = try Environment(path: path, options: options)
             entries = try environment.table("needles")
             meta = try environment.table("meta")

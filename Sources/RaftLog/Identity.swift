@@ -59,7 +59,9 @@ struct Identity: Equatable {
     func store(_ directory: String, _ disk: PosixDisk) throws(RaftLogError) {
         do throws(DiskError) {
             let path = directory + "/" + Self.fileName
+            let owner = FileOwner(of: path) ?? FileOwner(of: directory + "/data.mdb")
             try disk.replaceFile(path, in: directory, with: Array(text.utf8))
+            owner?.give(path)
         } catch {
             throw RaftLogError(error)
         }

@@ -145,8 +145,12 @@ extension RaftLog {
     }
 
     static func takeLock(_ directory: String) throws(RaftLogError) -> DirectoryLock {
+        let path = directory + "/owner.lock"
+        let isNew = !PosixDisk().exists(path)
+        // an offline command that root runs must not lock the service out
+        defer { if isNew { FileOwner(of: directory + "/data.mdb")?.give(path) } }
         do throws(DirectoryLock.Failure) {
-            return try DirectoryLock(path: directory + "/owner.lock")
+            return try DirectoryLock(path: path)
         } catch {
             switch error {
             case .held(let owner): throw .inUse(directory: parent(directory), process: owner)
@@ -163,6 +167,7 @@ extension RaftLog {
         options.maxMapSize = 1 << 36
         options.createIfMissing = identity == nil && opening == .start
         options.readOnly = opening == .inspection
+        options.role = opening == .inspection ? .guest : .owner
         options.verifiesPages = true
         let path = directory + "/data.mdb"
         do throws(LMDBError) {

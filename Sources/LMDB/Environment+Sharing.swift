@@ -1,0 +1,126 @@
+import CLMDB
+import Glibc
+import Synchronization
+
+/// Through the lock file, another process can block a writer, keep it from reusing pages, or lock it
+/// out. An owner then *detaches*: it copies the data file, gives the copy a new lock file, and renames
+/// both into place. The other process keeps the old, unlinked files: its snapshot stays whole, and
+/// nothing it writes reaches the owner's data.
+extension Environment {
+    /// How a process relates to others that open the same file.
+    package enum Role: Sendable {
+        /// Follows LMDB's rules: waits for writers and preserves every reader's snapshot.
+        case peer
+        /// The only legitimate writer, under a lock of its own; detaches from processes in its way.
+        case owner
+        /// A reader that creates no file, and reads without locks if it cannot use the lock file.
+        case guest
+    }
+
+    /// A snapshot that a reader holds, and the bytes in use when a write first saw it.
+    struct PinnedSnapshot: Sendable {
+        let snapshot: Int
+        let usedBytes: Int
+
+        /// Bytes the file may grow by meanwhile; proportional, so that copies stay rare.
+        var allowance: Int { max(512 << 10, usedBytes / 4) }
+    }
+
+    /// Detaches of one write before it fails with `.busy`.
+    private static let detachLimit = 3
+
+    /// Runs `attempt` as the only writer of this process, detaching first where necessary.
+    ///
+    /// `attempt` returns `nil` when it did not get the write lock.
+    func writeAsOwner<R>(_ attempt: () throws(LMDBError) -> R?) throws(LMDBError) -> R {
+        var outcome = Result<R, LMDBError>.failure(.busy(.init(call: "mdb_txn_begin", path: path)))
+        ownerWrite.withLock { pinned in
+            do throws(LMDBError) {
+                for _ in 0...Self.detachLimit {
+                    if isWriteLockBlocked {
+                        try detach()
+                    } else if try isHeldBackByReaders(&pinned) {
+                        // without room for a copy the write may still succeed
+                        try? detach()
+                    }
+                    guard let result = try attempt() else { continue }
+                    outcome = .success(result)
+                    return
+                }
+            } catch {
+                outcome = .failure(error)
+            }
+        }
+        return try outcome.get()
+    }
+
+    /// Whether a thread was abandoned waiting for the write lock of the current opening.
+    var isWriteLockBlocked: Bool {
+        guard (try? enterGate()) != nil else { return false }
+        defer { gate.leave() }
+        return opening.withLock { $0.handle.lockFile }?.isBlocked == true
+    }
+
+    private func isHeldBackByReaders(_ pinned: inout PinnedSnapshot?) throws(LMDBError) -> Bool {
+        try enterGate()
+        defer { gate.leave() }
+        let handle = opening.withLock { $0.handle }
+        let readers = ReaderTable(handle)
+        guard let oldest = readers.oldestSnapshot else {
+            pinned = nil
+            return readers.isCrowded
+        }
+        let used = handle.usedBytes
+        guard let known = pinned, known.snapshot == oldest else {
+            pinned = PinnedSnapshot(snapshot: oldest, usedBytes: used)
+            return readers.isCrowded
+        }
+        guard used - known.usedBytes > known.allowance else { return readers.isCrowded }
+        pinned = nil
+        return true
+    }
+
+    private func detach() throws(LMDBError) {
+        if let fault = writeFault.withLock({ $0 }) { throw .poisoned(path: path, reason: fault) }
+        var options = options
+        options.mapSize = mapBytes.load(ordering: .acquiring)
+        var isRenamed = false
+        do throws(LMDBError) {
+            try reopen { () throws(LMDBError) in
+                try OpenedEnvironment.detached(path, options, isRenamed: &isRenamed)
+            }
+        } catch {
+            // later writes would go to a file without a name, or without a durable one
+            if isRenamed { writeFault.withLock { $0 = $0 ?? error.description } }
+            throw error
+        }
+    }
+
+    /// Throws `.busy` if a read without locks may have seen pages that a writer reused.
+    ///
+    /// The next transaction frees pages of a snapshot, and the third after it may overwrite them.
+    func checkUnlockedRead(_ reader: ReaderHandle) throws(LMDBError) {
+        let handle = unsafe EnvironmentHandle(raw: mdb_txn_env(reader.raw))
+        guard handle.lockFile == nil, unsafe handle.lastTransaction > mdb_txn_id(reader.raw) + 1
+        else { return }
+        throw .busy(.init(call: "a read without the lock file", path: path))
+    }
+}
+
+extension EnvironmentHandle {
+    /// The last committed transaction, according to the data file.
+    var lastTransaction: Int {
+        var info = unsafe MDB_envinfo()
+        _ = unsafe mdb_env_info(raw, &info)
+        return unsafe info.me_last_txnid
+    }
+
+    /// Bytes up to the last page in use.
+    var usedBytes: Int {
+        var info = unsafe MDB_envinfo()
+        var pages = MDB_stat()
+        _ = unsafe mdb_env_info(raw, &info)
+        _ = unsafe mdb_env_stat(raw, &pages)
+        return unsafe (info.me_last_pgno + 1) * Int(pages.ms_psize)
+    }
+}

@@ -1,0 +1,122 @@
+import CLMDB
+import CPosix
+import Glibc
+import Synchronization
+
+/// LMDB's lock file, for a process that must not wait for the others that use it.
+///
+/// Every process that has the environment open holds a shared record lock on the first byte; the
+/// first one holds it exclusively while it initializes the file. Closing any descriptor of the file
+/// drops all record locks of the process, so this object closes the environment before its own.
+final class LockFile: Sendable {
+    /// How long another process may hold a lock that is needed here.
+    static let timeout = Duration.milliseconds(250)
+
+    private let descriptor: CInt
+    private let environment = Mutex<EnvironmentHandle?>(nil)
+    private let blocked = Atomic(false)
+
+    /// Opens the lock file of the data file `path` and takes the record lock that `mdb_env_open`
+    /// would wait for without a limit.
+    init(of path: String, options: Environment.Options) throws(LMDBError) {
+        let lockPath = path + "-lock"
+        var opened = unsafe open(lockPath, O_RDWR | O_CLOEXEC)
+        if opened < 0, errno == ENOENT, !options.readOnly {
+            opened = unsafe open(lockPath, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o644)
+            if opened >= 0 { LockFile.copyAccess(of: path, to: opened) }
+        }
+        guard opened >= 0 else { throw LMDBError(code: errno, call: "open", path: lockPath) }
+        descriptor = opened
+        try LockFile.reserve(opened, readers: options.maxReaders, path: lockPath)
+        let deadline = ContinuousClock.now + LockFile.timeout
+        while !lock(F_WRLCK), !lock(F_RDLCK) {
+            let code = errno
+            guard code == EAGAIN || code == EACCES, ContinuousClock.now < deadline else {
+                throw LMDBError(code: code, call: "fcntl", path: lockPath)
+            }
+            usleep(1000)
+        }
+    }
+
+    deinit {
+        if let handle = environment.withLock({ $0 }) { unsafe mdb_env_close(handle.raw) }
+        close(descriptor)
+    }
+
+    /// Reserves disk space for what LMDB writes to its lock file.
+    ///
+    /// It writes through a map: on a full disk the process would die of SIGBUS.
+    static func reserve(_ descriptor: CInt, readers: Int, path: String) throws(LMDBError) {
+        // 64 bytes for each reader, and less than a page for the rest
+        guard weed_reserve(descriptor, 0, off_t(max(readers, 1) * 64 + 4096)) != 0 else { return }
+        // not every file system can
+        guard errno == ENOSPC || errno == EDQUOT else { return }
+        throw LMDBError(code: errno, call: "fallocate", path: path)
+    }
+
+    /// Gives a new file the owner and mode of the file at `path`, as far as this process may.
+    static func copyAccess(of path: String, to descriptor: CInt) {
+        var status = stat()
+        guard unsafe stat(path, &status) == 0 else { return }
+        if fchown(descriptor, status.st_uid, status.st_gid) != 0 {
+            _ = fchown(descriptor, uid_t.max, status.st_gid)
+        }
+        _ = fchmod(descriptor, status.st_mode & 0o666 | 0o600)
+    }
+
+    /// Takes over an environment, which keeps this object until ``EnvironmentHandle/close()``.
+    func adopt(_ handle: EnvironmentHandle) {
+        environment.withLock { $0 = handle }
+        unsafe mdb_env_set_userctx(handle.raw, Unmanaged.passRetained(self).toOpaque())
+    }
+
+    /// Whether LMDB's write lock could not be taken; stays so.
+    var isBlocked: Bool { blocked.load(ordering: .relaxed) }
+
+    private func lock(_ type: CInt) -> Bool {
+        var range = flock()
+        range.l_type = Int16(type)
+        range.l_whence = Int16(SEEK_SET)
+        range.l_len = 1
+        return unsafe fcntl(descriptor, F_SETLK, &range) == 0
+    }
+
+    /// Begins a write transaction and passes it to `body`, which must end it.
+    ///
+    /// If another process holds the write lock for too long, `body` is not called and ``isBlocked``
+    /// becomes true. One caller at a time.
+    func withWriteTransaction(in handle: EnvironmentHandle, _ body: (BegunWrite) -> Void) {
+        var wasCalled = false
+        func run(_ begun: BegunWrite) {
+            // the mutex itself is broken: some LMDB releases destroy it when a process closes
+            guard begun.code != EINVAL, begun.code != ENOTRECOVERABLE else { return }
+            wasCalled = true
+            body(begun)
+        }
+        if lock(F_WRLCK) {
+            // no other process has the environment open, and none can open it meanwhile
+            let begun = BegunWrite(handle)
+            _ = lock(F_RDLCK)
+            run(begun)
+        } else {
+            TimedWrite.run(in: handle, lockFile: self, run)
+        }
+        if !wasCalled { blocked.store(true, ordering: .relaxed) }
+    }
+}
+
+extension EnvironmentHandle {
+    /// The lock file, unless the environment was opened as a peer or without locks.
+    var lockFile: LockFile? {
+        guard let context = unsafe mdb_env_get_userctx(raw) else { return nil }
+        return unsafe Unmanaged<LockFile>.fromOpaque(context).takeUnretainedValue()
+    }
+
+    /// Closes the environment: at once, or when a thread that waits for its write lock has ended.
+    func close() {
+        guard let context = unsafe mdb_env_get_userctx(raw) else {
+            return unsafe mdb_env_close(raw)
+        }
+        unsafe Unmanaged<LockFile>.fromOpaque(context).release()
+    }
+}

@@ -1,0 +1,113 @@
+import CLMDB
+import Glibc
+
+extension OpenedEnvironment {
+    /// Opens a file with its locks.
+    ///
+    /// If the lock file is unusable, an owner detaches and a guest does without.
+    static func shared(
+        _ path: String, _ options: Environment.Options
+    ) throws(LMDBError) -> OpenedEnvironment {
+        do throws(LMDBError) {
+            let opened = try OpenedEnvironment(path: path, options: options)
+            if options.role != .peer { try opened.checkLockFile(of: path, options.role) }
+            return opened
+        } catch let refusal {
+            if options.role == .guest {
+                return try OpenedEnvironment(path: path, options: options, isResting: true)
+            }
+            guard options.role == .owner, isCausedByOthers(refusal, path) else { throw refusal }
+            var isRenamed = false
+            do throws(LMDBError) {
+                return try detached(path, options, isRenamed: &isRenamed)
+            } catch {
+                if case .diskFull = error { throw error }
+                throw isRenamed ? error : refusal
+            }
+        }
+    }
+
+    /// Throws `.busy` if the lock file has no room for this process or belongs to another data file.
+    ///
+    /// LMDB takes the number of the last transaction from the lock file, and would continue from the
+    /// wrong meta page if a process that has an earlier data file open keeps that number alive.
+    private func checkLockFile(of path: String, _ role: Environment.Role) throws(LMDBError) {
+        let busy = LMDBError.busy(.init(call: "lock file", path: path))
+        if role == .owner, ReaderTable(handle).isCrowded { throw busy }
+        // a guest may look between the two steps of a commit
+        for round in 0..<(role == .guest ? 50 : 1) {
+            if round > 0 { usleep(2000) }
+            var begun: OpaquePointer?
+            let code = unsafe mdb_txn_begin(handle.raw, nil, UInt32(MDB_RDONLY), &begun)
+            guard code == 0, let txn = unsafe begun else {
+                throw LMDBError(code: code, call: "mdb_txn_begin", path: path)
+            }
+            defer { unsafe mdb_txn_abort(txn) }
+            if unsafe mdb_txn_id(txn) == handle.lastTransaction { return }
+        }
+        throw busy
+    }
+
+    private static func isCausedByOthers(_ error: LMDBError, _ path: String) -> Bool {
+        switch error {
+        // the last two: the lock file of another LMDB build; a damaged data file cannot be copied
+        case .busy, .readersFull, .invalid, .versionMismatch: return true
+        case .io(_, EINVAL), .io(_, ENOTRECOVERABLE), .io(_, EEXIST): return true
+        case .io(_, EACCES):
+            // files that another user created, but not a data file that its owner made read-only
+            var status = stat()
+            guard unsafe stat(path, &status) == 0 else { return false }
+            return status.st_mode & S_IWUSR != 0
+        default: return false
+        }
+    }
+
+    /// Replaces the data file by a compact copy with a new lock file, and opens that.
+    ///
+    /// The copy is opened before it gets its name, so that no other process initializes its lock file.
+    /// A crash at any point leaves a whole data file with the same contents.
+    static func detached(
+        _ path: String, _ options: Environment.Options, isRenamed: inout Bool
+    ) throws(LMDBError) -> OpenedEnvironment {
+        let copy = path + copySuffix
+        removeCopy(of: path)
+        defer { removeCopy(of: path) }
+        let source = try OpenedEnvironment(path: path, options: options, isResting: true)
+        try source.copy(path, to: copy)
+        let opened = try OpenedEnvironment(path: copy, options: options)
+        _ = try opened.openTables()
+        for suffix in ["", "-lock"] {
+            guard unsafe rename(copy + suffix, path + suffix) == 0 else {
+                throw LMDBError(code: errno, call: "rename", path: copy + suffix)
+            }
+            isRenamed = true
+        }
+        try Registry.syncDirectory(of: path)
+        return opened
+    }
+
+    private static let copySuffix = ".copy"
+
+    /// Removes what an interrupted detach left behind.
+    static func removeCopy(of path: String) {
+        unsafe unlink(path + copySuffix)
+        unsafe unlink(path + copySuffix + "-lock")
+    }
+
+    private func copy(_ path: String, to copy: String) throws(LMDBError) {
+        let descriptor = unsafe Glibc.open(copy, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { throw LMDBError(code: errno, call: "open", path: copy) }
+        defer { close(descriptor) }
+        LockFile.copyAccess(of: path, to: descriptor)
+        let before = handle.lastTransaction
+        let code = unsafe mdb_env_copyfd2(handle.raw, descriptor, UInt32(MDB_CP_COMPACT))
+        guard code == 0 else { throw LMDBError(code: code, call: "mdb_env_copyfd2", path: path) }
+        // it was read without locks
+        guard handle.lastTransaction == before else {
+            throw .busy(.init(call: "mdb_env_copyfd2", path: path))
+        }
+        guard fsync(descriptor) == 0 else {
+            throw LMDBError(code: errno, call: "fsync", path: copy)
+        }
+    }
+}

@@ -1,0 +1,92 @@
+import CLMDB
+import Glibc
+import Synchronization
+
+/// The outcome of `mdb_txn_begin` for a write transaction.
+@safe struct BegunWrite {
+    let code: CInt
+    let raw: OpaquePointer?
+
+    /// Blocks while another thread or process holds the write lock.
+    init(_ handle: EnvironmentHandle) {
+        var begun: OpaquePointer?
+        code = unsafe mdb_txn_begin(handle.raw, nil, 0, &begun)
+        unsafe raw = begun
+    }
+}
+
+/// A write transaction with a timeout on LMDB's write lock.
+///
+/// LMDB has no such timeout, and a transaction belongs to the thread that began it. So it runs on a
+/// thread of its own, which the caller abandons if the lock does not come. That thread ends when the
+/// other process ends its transaction or exits.
+final class TimedWrite {
+    private enum Phase { case starting, waiting, running, abandoned }
+
+    private let handle: EnvironmentHandle
+    /// Keeps the environment open for an abandoned thread.
+    private let lockFile: LockFile
+    private let phase = Mutex(Phase.starting)
+    /// Read by the thread only in the phase `running`, which the caller waits out.
+    private var body: ((BegunWrite) -> Void)?
+
+    private init(_ handle: EnvironmentHandle, _ lockFile: LockFile) {
+        self.handle = handle
+        self.lockFile = lockFile
+    }
+
+    /// Calls `body` with a transaction, unless the lock takes longer than ``LockFile/timeout``.
+    static func run(
+        in handle: EnvironmentHandle, lockFile: LockFile, _ body: (BegunWrite) -> Void
+    ) {
+        withoutActuallyEscaping(body) { body in
+            let write = TimedWrite(handle, lockFile)
+            write.body = body
+            defer { write.body = nil }
+            var thread = pthread_t()
+            let context = unsafe Unmanaged.passRetained(write)
+            let code = unsafe pthread_create(
+                &thread, nil,
+                { context in
+                    guard let context = unsafe context else { return nil }
+                    unsafe Unmanaged<TimedWrite>.fromOpaque(context).takeRetainedValue().main()
+                    return nil
+                }, context.toOpaque())
+            guard code == 0 else {
+                // without a thread, waiting is better than failing the write
+                unsafe context.release()
+                return body(BegunWrite(handle))
+            }
+            if write.waitForLock() {
+                pthread_join(thread, nil)
+            } else {
+                pthread_detach(thread)
+            }
+        }
+    }
+
+    private func main() {
+        phase.withLock { $0 = .waiting }
+        let begun = BegunWrite(handle)
+        let isWanted = phase.withLock { phase in
+            if phase == .waiting { phase = .running }
+            return phase == .running
+        }
+        if isWanted {
+            body?(begun)
+        } else if let raw = unsafe begun.raw {
+            unsafe mdb_txn_abort(raw)
+        }
+    }
+
+    /// Whether the thread got the lock in time; otherwise it is abandoned.
+    private func waitForLock() -> Bool {
+        while phase.withLock({ $0 == .starting }) { usleep(50) }
+        let deadline = ContinuousClock.now + LockFile.timeout
+        while phase.withLock({ $0 == .waiting }), ContinuousClock.now < deadline { usleep(100) }
+        return phase.withLock { phase in
+            if phase == .waiting { phase = .abandoned }
+            return phase == .running
+        }
+    }
+}

@@ -1,0 +1,52 @@
+import Glibc
+
+/// Owner, group and permissions of a file.
+///
+/// For commands that root runs in a service's directory: what they create must stay usable for the service.
+package struct FileOwner: Sendable, Equatable {
+    package let user: UInt32
+    private let group: UInt32
+    private let mode: UInt32
+
+    /// Those of the file at `path`; `nil` when there is none.
+    package init?(of path: String) {
+        guard let status = FileOwner.status(path) else { return nil }
+        user = status.st_uid
+        group = status.st_gid
+        mode = status.st_mode & 0o777
+    }
+
+    /// Whether this process can create files with this owner.
+    package var isAssignable: Bool { geteuid() == 0 || geteuid() == user }
+
+    /// Applies owner and mode to a file or directory that this process created, as far as it may.
+    ///
+    /// The owner can always read and write it. Links are left alone: the directory's owner could have
+    /// pointed them at any file.
+    package func give(_ path: String) {
+        let flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC
+        let descriptor = unsafe open(PathText.path(path), flags)
+        guard descriptor >= 0 else { return }
+        defer { close(descriptor) }
+        var status = stat()
+        guard unsafe fstat(descriptor, &status) == 0, status.st_uid == geteuid() else { return }
+        let isDirectory = status.st_mode & S_IFMT == S_IFDIR
+        guard isDirectory || status.st_nlink == 1 else { return }
+        if fchown(descriptor, user, group) != 0 { _ = fchown(descriptor, uid_t.max, group) }
+        _ = fchmod(descriptor, isDirectory ? mode | 0o700 : mode & 0o666 | 0o600)
+    }
+
+    /// Whether the file at `path` is in `directory`, however either is spelled.
+    package static func isEntry(_ path: String, of directory: String) -> Bool {
+        let name = Substring(path.utf8.split(separator: UInt8(ascii: "/")).last ?? path.utf8[...])
+        guard let one = status(path), let other = status("\(directory)/\(name)") else {
+            return false
+        }
+        return one.st_dev == other.st_dev && one.st_ino == other.st_ino
+    }
+
+    private static func status(_ path: String) -> stat? {
+        var status = stat()
+        return unsafe stat(PathText.path(path), &status) == 0 ? status : nil
+    }
+}
