@@ -1,8 +1,12 @@
 internal import Bytes
+internal import Glibc
 public import Model
 internal import Platform
 
 /// Looks into the index of a volume without changing anything; also while a server uses it.
+///
+/// Results include the records above the last checkpoint. A file that is written or deleted after the
+/// inspector was made appears in its earlier or its later state.
 public struct IndexInspector {
     /// What an index holds.
     public struct Statistics: Sendable, Equatable {
@@ -22,6 +26,12 @@ public struct IndexInspector {
         public let revision: UInt16
         /// Largest key.
         public let maxKey: NeedleKey
+        /// Live files.
+        package let files: Int
+        /// Records above the watermark.
+        package let unindexedRecords: Int
+        /// Why the numbers may be wrong.
+        package let problems: [String]
     }
 
     /// Where a needle lies.
@@ -53,214 +63,162 @@ public struct IndexInspector {
         }
     }
 
+    /// How long a volume that is being created or compacted may take to show a matching index.
+    private static let openTimeout = Duration.seconds(2)
+
     let paths: VolumePaths
     let data: DataFile
     let index: NeedleIndex
     let mark: Checkpoint
     let length: UInt64
+    /// Why a server would rebuild this index instead of using it.
+    let mismatch: String?
+    /// Keys above the watermark that are held in memory; more take further passes over those records.
+    var tailLimit = 1 << 18
 
     /// Opens data file and newest index of a volume for reading.
     public init(directory: String, name: VolumeName) throws(NeedleError) {
-        paths = VolumePaths(directory: directory, indexDirectory: directory, name: name)
-        let paths = paths
-        guard PosixDisk().exists(paths.data) else {
-            throw .io(
-                "volume \(name.id) is not in \(directory): there is no \(paths.data); -dir and "
-                    + "-collection say where to look")
-        }
-        let file = try disk { () throws(DiskError) in try PosixDisk().open(paths.data, .read) }
-        data = try DataFile(volume: name.id, opening: file)
-        length = try disk { () throws(DiskError) in try file.length() }
-        var found: (NeedleIndex, Checkpoint)?
-        for number in paths.indexGenerations() where found == nil {
-            let index = try NeedleIndex(
-                volume: name.id, path: paths.index(number), readOnly: true)
-            if let mark = try index.checkpoint(), mark.revision == data.superBlock.revision {
-                found = (index, mark)
-            }
-        }
-        guard let (index, mark) = found else {
-            throw .invalid(
-                "volume \(name.id) has no index for its data file yet; a server makes it when it opens "
-                    + "the volume")
-        }
-        self.index = index
-        self.mark = mark
+        try self.init(directory: directory, indexDirectory: nil, name: name)
     }
 
-    /// Counts and sizes; walks the whole index.
+    /// Opens a volume whose index may be in another directory.
+    package init(directory: String, indexDirectory: String?, name: VolumeName) throws(NeedleError) {
+        let paths = VolumePaths(
+            directory: directory, indexDirectory: indexDirectory ?? directory, name: name)
+        self = try IndexInspector.open(paths)
+    }
+
+    private static func open(_ paths: VolumePaths) throws(NeedleError) -> IndexInspector {
+        let deadline = ContinuousClock.now + openTimeout
+        while true {
+            let generations = paths.indexGenerations()
+            do throws(NeedleError) {
+                return try IndexInspector(paths, generations)
+            } catch {
+                let isChanging =
+                    generations != paths.indexGenerations()
+                    || LiveScanner.wasModified(paths.data, within: 1)
+                guard isChanging, ContinuousClock.now < deadline else { throw error }
+                usleep(20_000)
+            }
+        }
+    }
+
+    private init(_ paths: VolumePaths, _ generations: [UInt64]) throws(NeedleError) {
+        let id = paths.name.id
+        let file: any DiskFile
+        do throws(DiskError) {
+            file = try PosixDisk().open(paths.data, .read)
+        } catch {
+            guard error.isNotFound else { throw NeedleError(error) }
+            throw .io(
+                "volume \(id) is not in \(paths.directory): there is no \(paths.data); -dir and "
+                    + "-collection say where to look")
+        }
+        self.paths = paths
+        data = try DataFile(volume: id, opening: file)
+        (index, mark) = try IndexInspector.newestIndex(of: data, paths, generations)
+        // after the checkpoint, which a server may have advanced meanwhile
+        length = try disk { () throws(DiskError) in try file.length() }
+        let fingerprint = try Volume.fingerprint(data, record: mark.lastRecord)
+        mismatch =
+            mark.watermark <= length + 8 && mark.fingerprint == fingerprint
+            ? nil : "the last record that \(index.path) covers is not the one in \(paths.data)"
+    }
+
+    /// The newest index of this revision; one that a compaction or repair is building has no checkpoint.
+    private static func newestIndex(
+        of data: DataFile, _ paths: VolumePaths, _ generations: [UInt64]
+    ) throws(NeedleError) -> (NeedleIndex, Checkpoint) {
+        var failure: NeedleError?
+        for number in generations {
+            do throws(NeedleError) {
+                let index = try NeedleIndex(
+                    volume: data.volume, path: paths.index(number), readOnly: true)
+                if let mark = try index.checkpoint(), mark.revision == data.superBlock.revision {
+                    return (index, mark)
+                }
+            } catch {
+                failure = failure ?? error
+            }
+        }
+        throw failure
+            ?? .invalid(
+                "volume \(data.volume) has no index for its data file in \(paths.indexDirectory); if "
+                    + "its server uses -dir.idx, pass that too; otherwise a server builds the index "
+                    + "when it opens the volume")
+    }
+
+    /// Counts and sizes; walks the whole index and the records above the watermark.
     public func statistics() throws(NeedleError) -> Statistics {
-        let counts = try index.statistics()
-        var deleted = 0
-        var live: UInt64 = 0
-        try index.forEach { (_, entry) throws(NeedleError) in
-            guard let entry else { return }
-            if entry.isDeleted { deleted += 1 } else { live += data.length(size: entry.size) }
+        let tree = try index.statistics()
+        var (entries, deleted, files) = (0, 0, 0)
+        var (live, maxKey) = (UInt64(0), mark.counts.maxKey)
+        let walk = try walk(keys: 0...NeedleKey.max) { batch throws(NeedleError) in
+            entries += batch.count
+            for item in batch {
+                guard let entry = item.entry else { continue }
+                maxKey = max(maxKey, item.key)
+                if entry.isDeleted {
+                    deleted += 1
+                } else {
+                    files += 1
+                    live += data.length(size: entry.size)
+                }
+            }
+            return true
         }
         return Statistics(
-            path: index.path, entries: counts.entries, deleted: deleted, depth: counts.depth,
-            usedBytes: counts.usedBytes, liveBytes: live, watermark: mark.watermark,
-            dataLength: length, revision: mark.revision, maxKey: mark.counts.maxKey)
+            path: index.path, entries: entries, deleted: deleted, depth: tree.depth,
+            usedBytes: tree.usedBytes, liveBytes: live, watermark: mark.watermark,
+            dataLength: length, revision: mark.revision, maxKey: maxKey, files: files,
+            unindexedRecords: walk.unindexedRecords, problems: walk.findings.problems)
     }
 
     /// Where a needle lies; `nil` when it is unknown.
     ///
     /// Scans what lies above the watermark.
     public func location(of key: NeedleKey) throws(NeedleError) -> Location? {
-        var entry = try index.lookup(key)
-        var isAbove = false
-        var scanner = RecordScanner(data, from: mark.watermark, to: length)
-        while case .record(let record) = try scanner.next() {
-            guard record.header.id == key else { continue }
-            isAbove = true
-            if record.header.size == 0, !record.isMarkedEmpty {
-                entry?.isDeleted = true
-            } else {
-                entry = IndexEntry(offset: record.offset, size: record.header.size)
-            }
+        var found: Item?
+        _ = try walk(keys: key...key) { batch throws(NeedleError) in
+            found = batch.first
+            return true
         }
-        guard let entry else { return nil }
-        let cookie = try data.header(at: entry.offset)?.cookie ?? 0
+        guard let found else { return nil }
+        guard let entry = found.entry else {
+            throw .index(data.volume, IndexInspector.wrongChecksum(key))
+        }
         return Location(
             offset: entry.offset, size: entry.size, isDeleted: entry.isDeleted,
-            isAboveWatermark: isAbove, cookie: cookie)
+            isAboveWatermark: found.isAboveWatermark,
+            cookie: try data.header(at: entry.offset)?.cookie ?? 0)
     }
 
-    /// Compares index and data file both ways: every entry must name a record that verifies, every
-    /// record must be named by its entry or be older than it.
-    ///
-    /// Reads the whole data file.
-    public func verify() throws(NeedleError) -> Verification {
-        var result = Verification()
-        try verifyEntries(&result)
-        var scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: length)
-        while true {
-            switch try scanner.next() {
-            case .end: return result
-            case .record(let record):
-                result.records += 1
-                if record.offset < mark.watermark { try compare(record, &result) }
-            case .damage(let reason):
-                let place = scanner.position
-                if try data.isZero(from: place, to: length) { return result }
-                let since = RecordScanner.earliestTime
-                let next = try scanner.resynchronise(since: since)
-                result.add(
-                    "at offset \(place) of \(paths.data) expected a needle, found \(reason)"
-                        + (next.map { "; the next one is at \($0.offset)" } ?? "; nothing follows"))
-                if next == nil { return result }
-            }
-        }
+    static func wrongChecksum(_ key: NeedleKey) -> String {
+        "the entry of needle \(hex(key)) has a wrong checksum"
     }
 
-    private func verifyEntries(_ result: inout Verification) throws(NeedleError) {
-        var reader = HeaderReader(data: data, length: length)
-        var found = result
-        try index.forEach { (key, entry) throws(NeedleError) in
-            found.entries += 1
-            guard let entry else {
-                return found.add("the entry of needle \(hex(key)) has a wrong checksum")
-            }
-            let header = try reader.header(at: entry.offset)
-            if header?.id != key || header?.size != entry.size {
-                let text = header.map { "needle \(hex($0.id)) of size \($0.size)" } ?? "nothing"
-                found.add(
-                    "the index has needle \(hex(key)) of size \(entry.size) at offset \(entry.offset), "
-                        + "there is \(text)")
-            }
+    /// Reads from the index; without access to its lock file, a read that checkpoints overtook fails
+    /// and is repeated.
+    func readIndex<R>(_ read: () throws(NeedleError) -> R) throws(NeedleError) -> R {
+        do {
+            return try read()
+        } catch {
+            return try read()
         }
-        result = found
-    }
-
-    private func compare(
-        _ record: ScannedRecord, _ result: inout Verification
-    ) throws(NeedleError) {
-        let key = record.header.id
-        let isDelete = record.header.size == 0 && !record.isMarkedEmpty
-        guard let entry = try? index.lookup(key) else {
-            if !isDelete {
-                result.add("needle \(hex(key)) at offset \(record.offset) is not in the index")
-            }
-            return
-        }
-        if entry.offset == record.offset { return }
-        if entry.offset < record.offset, !isDelete || !entry.isDeleted {
-            result.add(
-                "the index has needle \(hex(key)) at offset \(entry.offset), a newer "
-                    + "\(isDelete ? "delete" : "record") is at \(record.offset)")
-        }
-    }
-
-    /// Which build of the original there is, as the volumes of the directory say; `nil` when none does.
-    public var offsetWidth: OffsetWidth? {
-        if length > OffsetWidth.fourByteLimit { return .five }
-        let known = KnownOffsets()
-        let disk = PosixDisk()
-        for file in (try? disk.list(paths.directory)) ?? [] where file.hasSuffix(".vif") {
-            let info = VolumeInfoFile(reading: "\(paths.directory)/\(file)", on: disk)
-            known.find(info?.offsetWidth)
-        }
-        return known.width
-    }
-
-    /// Writes the original's index, rows for the build that has offsets of `width`, one for every record in
-    /// file order.
-    ///
-    /// Needed to hand a volume with empty files to the original.
-    /// - Returns: rows written.
-    public func export(to path: String, _ width: OffsetWidth) throws(NeedleError) -> Int {
-        let file = try disk { () throws(DiskError) in
-            try PosixDisk().open(path + ".tmp", .createOrTruncate)
-        }
-        var scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: length)
-        var buffer = ByteBuffer()
-        var rows = 0
-        var written: UInt64 = 0
-        while true {
-            let step = try scanner.next()
-            if case .record(let record) = step {
-                LegacyIndex.append(try row(record), width: width.rowBytes, to: &buffer)
-                rows += 1
-                guard buffer.readableBytes >= LegacyIndex.piece else { continue }
-                let place = written
-                try disk { () throws(DiskError) in
-                    try file.write(buffer.readableBytesSpan, at: place)
-                }
-                written += UInt64(buffer.readableBytes)
-                buffer.clear()
-            } else if case .damage = step {
-                let since = RecordScanner.earliestTime
-                if try scanner.resynchronise(since: since) == nil { break }
-            } else {
-                break
-            }
-        }
-        let place = written
-        try disk { () throws(DiskError) in
-            try file.write(buffer.readableBytesSpan, at: place)
-            try file.sync()
-            try PosixDisk().rename(path + ".tmp", to: path)
-        }
-        return rows
-    }
-
-    private func row(_ record: ScannedRecord) throws(NeedleError) -> LegacyIndex.Row {
-        var size = Int32(bitPattern: record.header.size)
-        if size == 0, !record.isMarkedEmpty {
-            let entry = try index.lookup(record.header.id)
-            let isEmptyFile = entry.map { $0.offset == record.offset && !$0.isDeleted } ?? false
-            if !isEmptyFile { size = -1 }
-        }
-        return LegacyIndex.Row(key: record.header.id, offset: record.offset, size: size)
     }
 }
 
 /// Locks a directory of volumes for as long as it lives, so that no server starts on it.
 public struct OfflineDirectory: Sendable {
     private let lock: DirectoryLock
+    let path: String
 
     /// Locks `path`; throws ``NeedleError/inUse(directory:pid:)`` while a server runs.
     public init(_ path: String) throws(NeedleError) {
+        let isNew = !PosixDisk().exists(path + "/volume.lock")
         lock = try DirectoryLock.engine(path)
+        self.path = path
+        if isNew { FileOwner.ofVolumes(in: path)?.give(path + "/volume.lock") }
     }
 }

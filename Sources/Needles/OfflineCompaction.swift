@@ -18,13 +18,29 @@ public enum OfflineCompaction {
 
     /// Locks the directory, compacts, unlocks.
     ///
-    /// Blocks. Crash-safe at every step.
+    /// Blocks. Crash-safe at every step. The volume's files keep their owner and mode.
     /// - Parameter bytesPerSecond: pace of the copy; 0 is no limit.
     public static func run(
         directory: String, name: VolumeName, bytesPerSecond: Int = 0, logger: Logger
     ) throws(NeedleError) -> Report {
-        let lock = try DirectoryLock.engine(directory)
-        defer { withExtendedLifetime(lock) {} }
+        try run(
+            in: try OfflineDirectory(directory), indexDirectory: nil, name: name,
+            bytesPerSecond: bytesPerSecond, logger: logger)
+    }
+
+    /// Compacts a volume of a locked directory; its index may be in another one.
+    package static func run(
+        in directory: OfflineDirectory, indexDirectory: String?, name: VolumeName,
+        bytesPerSecond: Int, logger: Logger
+    ) throws(NeedleError) -> Report {
+        defer { withExtendedLifetime(directory) {} }
+        let paths = VolumePaths(
+            directory: directory.path, indexDirectory: indexDirectory ?? directory.path, name: name)
+        try checkOwner(paths)
+        if indexDirectory == nil { try checkIndexIsNotElsewhere(paths) }
+        let owners = OwnershipKeeper(
+            directories: [directory.path], indexDirectory: indexDirectory, prefix: "\(name).")
+        defer { owners.restore() }
         let committers = WorkerPool(name: "commit", count: 1)
         let maintainers = WorkerPool(name: "maintain", count: 1)
         defer {
@@ -35,14 +51,11 @@ public enum OfflineCompaction {
             disk: PosixDisk(), sync: .always, committers: committers, maintainers: maintainers,
             logger: logger, compactionBytesPerSecond: bytesPerSecond, onChange: {},
             now: { WallClock.nanoseconds })
-        let paths = VolumePaths(directory: directory, indexDirectory: directory, name: name)
-        guard environment.disk.exists(paths.data) else {
-            throw .invalid(
-                "there is no \(paths.data); name the volume with -volumeId and -collection")
-        }
         let (volume, found) = try Volume.open(
             paths: paths, environment: environment, diskID: 0, diskType: "")
         defer { volume.close() }
+        // opening may have built an index, and the command may be killed during the copy
+        owners.restore()
         let before = volume.info
         try volume.compact()
         try volume.commitCompaction()
@@ -51,6 +64,43 @@ public enum OfflineCompaction {
             bytesBefore: before.size, bytesAfter: after.size, needlesBefore: before.fileCount,
             needlesAfter: after.fileCount, revision: after.compactRevision,
             notes: found.notes + found.damages)
+    }
+
+    private static func checkOwner(_ paths: VolumePaths) throws(NeedleError) {
+        guard let owner = FileOwner(of: paths.data) else {
+            throw .invalid(
+                "there is no \(paths.data); name the volume with -volumeId and -collection")
+        }
+        guard owner.isAssignable else {
+            throw .invalid(
+                "\(paths.data) belongs to user \(owner.user), and compaction would change that; run "
+                    + "it as that user or as root")
+        }
+    }
+
+    /// Refuses to compact without an index if a server has used the directory and only its index can tell
+    /// whether a record is a delete or an empty file.
+    private static func checkIndexIsNotElsewhere(_ paths: VolumePaths) throws(NeedleError) {
+        let real = PosixDisk()
+        guard paths.indexGenerations().isEmpty, !real.exists(paths.legacyIndex),
+            real.exists(paths.directory + "/vol_dir.uuid")
+        else { return }
+        let file = try disk { () throws(DiskError) in try real.open(paths.data, .read) }
+        let data = try DataFile(volume: paths.name.id, opening: file)
+        let length = try disk { () throws(DiskError) in try file.length() }
+        var scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: length)
+        while true {
+            switch try scanner.next() {
+            case .end: return
+            case .damage: try scanner.skipDamage()
+            case .record(let record):
+                guard record.header.size == 0, record.seal != .own else { continue }
+                throw .invalid(
+                    "volume \(paths.name.id) has no index in \(paths.directory), and without it empty "
+                        + "files written by SeaweedFS would be dropped; pass the server's -dir.idx, "
+                        + "or set -dir.idx to the data directory if the index is lost")
+            }
+        }
     }
 }
 

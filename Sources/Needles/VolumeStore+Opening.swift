@@ -48,9 +48,12 @@ extension VolumeStore {
         }.sorted { $0.1.id < $1.1.id }
         let began = ContinuousClock.now
         let indexes = findIndexes()
+        let besideData = files.map { VolumePaths.indexGenerations($0 ?? []) }
         for (number, name) in unopened {
             let directory = configuration.paths(number, name).indexDirectory
-            let known = indexes[directory]?["\(name)"] ?? []
+            let isElsewhere = directory != configuration.directories[number].path
+            let hasStrayIndex = isElsewhere && besideData[number]["\(name)"] != nil
+            let known: [UInt64]? = hasStrayIndex ? nil : indexes[directory]?["\(name)"] ?? []
             let places = twins[name.id] ?? [number]
             run(opening: { self.open(places, name, indexes: known) })
         }
@@ -93,7 +96,7 @@ extension VolumeStore {
     /// Volumes that were there at the start and whose index is still being built.
     public var openingVolumes: [VolumeID] { table.state.withLock { $0.unopened.sorted() } }
 
-    func open(_ places: [Int], _ name: VolumeName, indexes: [UInt64]) {
+    func open(_ places: [Int], _ name: VolumeName, indexes: [UInt64]?) {
         var number = places[0]
         let slot: Slot
         var report: [String] = []
@@ -192,6 +195,7 @@ extension Volume {
                 "\(paths.unfinishedCopyNote) marks a copy that was not finished; remove it to use what "
                     + "is there, or remove the volume's files")
         }
+        if indexes == nil { try paths.adoptIndexBesideData(on: environment.disk) }
         var recovery = Recovery(
             paths: paths, disk: environment.disk, logger: environment.logger, indexes: indexes)
         let state = try recovery.open()

@@ -2,73 +2,81 @@ internal import Flags
 internal import Log
 internal import Model
 internal import Needles
+internal import Platform
+internal import Wire
 
-/// `weed compact`: compaction of a volume whose server is stopped.
+/// `weed compact`: compaction of volumes whose server is stopped.
 struct CompactCommand: Runnable {
     static let command = Command(
         "compact", "Compact a volume whose server is stopped: deleted files leave the disk.",
         details: """
             weed compact -dir=./data -volumeId=3
+            weed compact -dir=/disk1,/disk2 -dir.idx=/ssd/index
 
             A running server compacts by itself; curl http://<master>:9333/vol/vacuum asks it to.
             """, CompactCommand.init)
 
-    let volume: VolumeOnDisk
+    let selection: VolumeSelection
     let megabytesPerSecond: Int
+    let output: OutputFormat
 
     init(_ flags: FlagReader) {
-        volume = VolumeOnDisk(flags)
+        selection = VolumeSelection(flags)
         megabytesPerSecond = flags.value(
             "compactionMBps", default: 0, "Megabytes a second to copy at most; 0 is no limit.")
+        output = OutputFormat(flags)
     }
 
     func check() throws {
-        try volume.check()
+        try selection.check()
         guard (0...1_000_000).contains(megabytesPerSecond) else {
             throw UsageError("-compactionMBps must be 0 (no limit) to 1000000")
         }
     }
 
     func run() throws {
-        let report: OfflineCompaction.Report
-        do {
-            report = try OfflineCompaction.run(
-                directory: volume.dir, name: volume.name,
+        if let path = selection.indexDirectory, !PosixDisk().exists(path) {
+            throw CommandFailure.state("-dir.idx=\(path) does not exist")
+        }
+        let volumes = try selection.volumes(missing: CommandFailure.state)
+        // all locks first: no server can start between two volumes
+        var locks: [String: OfflineDirectory] = [:]
+        for volume in volumes where locks[volume.directory] == nil {
+            do throws(NeedleError) {
+                locks[volume.directory] = try OfflineDirectory(volume.directory)
+            } catch {
+                throw CommandFailure(error)
+            }
+        }
+        try selection.report(on: volumes, as: output) { volume throws(NeedleError) in
+            guard let lock = locks[volume.directory] else {
+                preconditionFailure("the directory of every volume is locked")
+            }
+            let report = try OfflineCompaction.run(
+                in: lock,
+                indexDirectory: volume.indexDirectory, name: volume.name,
                 bytesPerSecond: megabytesPerSecond << 20, logger: Logger(label: "weed"))
-        } catch {
-            throw CommandFailure(error)
-        }
-        for note in report.notes { Terminal.error("weed: \(note)") }
-        Terminal.out(
-            """
-            volume \(volume.name): \(report.bytesBefore) bytes before, \(report.bytesAfter) after
-            records: \(report.needlesBefore) before, \(report.needlesAfter) after
-            compaction revision: \(report.revision)
-            """)
-    }
-}
-
-/// Flags that name one volume on disk.
-struct VolumeOnDisk {
-    let dir: String
-    let collection: String
-    let volumeID: VolumeID
-
-    /// Throws when they name none.
-    func check() throws {
-        guard VolumeName.isValid(collection: collection) else {
-            throw UsageError("-collection=\(collection) is not a collection name")
+            return result(report, volume)
         }
     }
 
-    /// The base name of the volume's files.
-    var name: VolumeName { VolumeName(collection: collection, id: volumeID) }
-}
-
-extension VolumeOnDisk {
-    init(_ flags: FlagReader) {
-        dir = flags.value("dir", default: ".", "The directory of the volume.")
-        collection = flags.value("collection", default: "", "The collection of the volume.")
-        volumeID = flags.required("volumeId", "The number of the volume.")
+    private func result(_ report: OfflineCompaction.Report, _ volume: VolumeOnDisk) -> VolumeResult
+    {
+        VolumeResult(
+            text: """
+                volume \(volume.name): \(report.bytesBefore) bytes before, \(report.bytesAfter) after
+                records: \(report.needlesBefore) before, \(report.needlesAfter) after
+                compaction revision: \(report.revision)
+                """,
+            fields: { json in
+                json.field("bytesBefore", report.bytesBefore)
+                json.field("bytesAfter", report.bytesAfter)
+                json.field("recordsBefore", report.needlesBefore)
+                json.field("recordsAfter", report.needlesAfter)
+                json.field("revision", report.revision)
+                json.array("notes") { json in
+                    for note in report.notes { json.value(PathText.shown(note)) }
+                }
+            }, notes: report.notes)
     }
 }

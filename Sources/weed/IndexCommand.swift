@@ -1,33 +1,51 @@
 internal import Flags
 internal import Model
 internal import Needles
+internal import Platform
 internal import Wire
 
 /// `weed index`: looks into the index of a volume, also while its server runs.
 enum IndexCommand {
     static let command = Command(
         "index", "Look into the index of a volume; changes nothing, also while its server runs.",
-        commands: [Stats.command, Get.command, Verify.command, IndexExport.command])
+        commands: [
+            Stats.command, IndexList.command, Get.command, Verify.command, IndexExport.command,
+        ])
+
+    /// The failure of a command that met problems; `nil` for none.
+    static func failure(problems count: Int, _ volume: VolumeOnDisk) -> CommandFailure? {
+        guard count > 0 else { return nil }
+        return CommandFailure(
+            "\(count) problems; a lost or wrong index is made anew by removing "
+                + "the .lmdb files of volume \(volume.name) while its server is stopped")
+    }
 
     /// `weed index stats`.
     struct Stats: Runnable {
         static let command = Command(
-            "stats", "How many files, how many bytes, how far it reaches.", Stats.init)
+            "stats", "Count the files and bytes of a volume, or of each volume in a directory.",
+            Stats.init)
 
-        let volume: VolumeOnDisk
+        let selection: VolumeSelection
         let output: OutputFormat
 
         init(_ flags: FlagReader) {
-            volume = VolumeOnDisk(flags)
+            selection = VolumeSelection(flags)
             output = OutputFormat(flags)
         }
 
-        func check() throws { try volume.check() }
+        func check() throws { try selection.check() }
 
         func run() throws {
-            let found = try volume.inspect { inspector throws(NeedleError) in
-                try inspector.statistics()
+            try selection.report(on: selection.volumes(), as: output) {
+                volume throws(NeedleError) in
+                result(try volume.inspector().statistics(), volume)
             }
+        }
+
+        private func result(
+            _ found: IndexInspector.Statistics, _ volume: VolumeOnDisk
+        ) -> VolumeResult {
             let values: [(name: String, label: String, value: UInt64)] = [
                 ("entries", "entries", UInt64(found.entries)),
                 ("deleted", "of deleted files", UInt64(found.deleted)),
@@ -38,22 +56,19 @@ enum IndexCommand {
                 ("maxKey", "largest key", found.maxKey),
                 ("depth", "depth of the tree", UInt64(found.depth)),
                 ("usedBytes", "bytes of the index in use", UInt64(found.usedBytes)),
+                ("files", "live files", UInt64(found.files)),
+                ("unindexedRecords", "records since checkpoint", UInt64(found.unindexedRecords)),
             ]
-            switch output {
-            case .text:
-                Terminal.out("index \(found.path)")
-                for (_, label, value) in values {
-                    let blanks = String(repeating: " ", count: max(1, 28 - label.count))
-                    Terminal.out("  \(label)\(blanks)\(value)")
-                }
-            case .json:
-                var json = JSONWriter(pretty: true)
-                json.object {
-                    $0.field("path", found.path)
-                    for (name, _, value) in values { $0.field(name, value) }
-                }
-                Terminal.out(json.text)
+            let lines = values.map { _, label, value in
+                "\n  \(label)\(String(repeating: " ", count: max(1, 28 - label.count)))\(value)"
             }
+            return VolumeResult(
+                text: "index \(found.path)" + lines.joined(),
+                fields: { json in
+                    json.field("path", PathText.shown(found.path))
+                    for (name, _, value) in values { json.field(name, value) }
+                }, notes: found.problems,
+                failure: IndexCommand.failure(problems: found.problems.count, volume))
         }
     }
 
@@ -61,58 +76,77 @@ enum IndexCommand {
     struct Get: Runnable {
         static let command = Command(
             "get", "Where one file lies in the data file.",
-            details: "weed index get -dir=./data -volumeId=3 3,01637037d6", Get.init)
+            details: "weed index get -dir=./data 3,01637037d6", Get.init)
 
-        let volume: VolumeOnDisk
+        let selection: VolumeSelection
+        let output: OutputFormat
         let file: String
 
         init(_ flags: FlagReader) {
-            volume = VolumeOnDisk(flags)
+            selection = VolumeSelection(flags, withoutID: "that of the file id")
+            output = OutputFormat(flags)
             file = flags.argument(
                 "file", "A file id (3,01637037d6), or a needle key (decimal, or hex after 0x).")
         }
 
         func check() throws {
-            try volume.check()
-            guard try key != nil else {
-                throw UsageError(
-                    "\"\(file)\" is neither a file id (3,01637037d6) nor a key (1 or 0x01)")
-            }
+            let (selection, _) = try target
+            try selection.check()
         }
 
-        /// The needle's key; `nil` when the argument names none.
-        private var key: NeedleKey? {
+        private var target: (VolumeSelection, NeedleKey) {
             get throws {
-                if file.contains(",") {
-                    guard let id = try? FileID(file) else { return nil }
-                    guard id.volume == volume.volumeID else {
-                        throw UsageError(
-                            "\(file) is in volume \(id.volume), not in \(volume.volumeID)")
-                    }
-                    return id.key
-                }
-                if file.hasPrefix("0x") { return NeedleKey(file.dropFirst(2), radix: 16) }
-                return NeedleKey(file)
+                var selection = selection
+                let key = try selection.key(file)
+                return (selection, key)
             }
         }
 
         func run() throws {
-            guard let key = try key else { return }
-            let found = try volume.inspect { inspector throws(NeedleError) in
-                try inspector.location(of: key)
+            let (selection, key) = try target
+            let volumes = try selection.volumes()
+            var found: [(VolumeOnDisk, Result<IndexInspector.Location, NeedleError>)] = []
+            for volume in volumes {
+                do throws(NeedleError) {
+                    if let place = try volume.inspector().location(of: key) {
+                        found.append((volume, .success(place)))
+                    }
+                } catch {
+                    found.append((volume, .failure(error)))
+                }
             }
-            guard let found else {
-                throw CommandFailure("volume \(volume.volumeID) has no needle \(file)")
+            guard !found.isEmpty else {
+                throw CommandFailure(
+                    selection.volumeID.map { "volume \($0) has no needle \(file)" }
+                        ?? "none of \(volumes.count) volumes has needle \(file)")
             }
-            let id = FileID(volume: volume.volumeID, key: key, cookie: found.cookie)
-            Terminal.out(
-                """
-                \(id)
-                  offset   \(found.offset)
-                  size     \(found.size)
-                  state    \(found.isDeleted ? "deleted" : "live")
-                  found    \(found.isAboveWatermark ? "by scanning behind the index" : "in the index")
-                """)
+            var rest = found[...]
+            try selection.report(on: found.map(\.0), as: output) { volume throws(NeedleError) in
+                result(try rest.removeFirst().1.get(), of: key, volume)
+            }
+        }
+
+        private func result(
+            _ found: IndexInspector.Location, of key: NeedleKey, _ volume: VolumeOnDisk
+        ) -> VolumeResult {
+            let id = FileID(volume: volume.name.id, key: key, cookie: found.cookie)
+            let state = found.isDeleted ? "deleted" : "live"
+            return VolumeResult(
+                text: """
+                    \(id)
+                      offset   \(found.offset)
+                      size     \(found.size)
+                      state    \(state)
+                      found    \(found.isAboveWatermark ? "by scanning behind the index" : "in the index")
+                    """,
+                fields: { json in
+                    json.field("key", key)
+                    json.field("fid", id.description)
+                    json.field("offset", found.offset)
+                    json.field("size", found.size)
+                    json.field("state", state)
+                    json.field("indexed", !found.isAboveWatermark)
+                })
         }
     }
 
@@ -122,36 +156,53 @@ enum IndexCommand {
             "verify", "Check index and data file against each other; exit 1 when one is wrong.",
             Verify.init)
 
-        let volume: VolumeOnDisk
+        let selection: VolumeSelection
+        let output: OutputFormat
 
-        init(_ flags: FlagReader) { volume = VolumeOnDisk(flags) }
+        init(_ flags: FlagReader) {
+            selection = VolumeSelection(flags)
+            output = OutputFormat(flags)
+        }
 
-        func check() throws { try volume.check() }
+        func check() throws { try selection.check() }
 
         func run() throws {
-            let found = try volume.inspect { inspector throws(NeedleError) in
-                try inspector.verify()
-            }
-            for problem in found.problems { Terminal.error("weed: \(problem)") }
-            Terminal.out("\(found.records) records read, \(found.entries) entries compared")
-            guard found.problemCount == 0 else {
-                throw CommandFailure(
-                    "\(found.problemCount) problems; a lost or wrong index is made anew by removing "
-                        + "the .lmdb files of volume \(volume.name) while its server is stopped")
+            try selection.report(on: selection.volumes(), as: output) {
+                volume throws(NeedleError) in
+                let found = try volume.inspector().verify()
+                let label = selection.volumeID == nil ? "volume \(volume.name): " : ""
+                return VolumeResult(
+                    text:
+                        "\(label)\(found.records) records read, \(found.entries) entries compared",
+                    fields: { json in
+                        json.field("records", found.records)
+                        json.field("entries", found.entries)
+                        json.field("problemCount", found.problemCount)
+                        json.array("problems") { json in
+                            for problem in found.problems { json.value(PathText.shown(problem)) }
+                        }
+                    }, notes: found.problems.map { label + $0 },
+                    failure: IndexCommand.failure(problems: found.problemCount, volume))
             }
         }
     }
 }
 
-extension VolumeOnDisk {
-    /// Looks into the volume's index.
-    func inspect<Found>(
-        _ body: (IndexInspector) throws(NeedleError) -> Found
-    ) throws(CommandFailure) -> Found {
-        do {
-            return try body(try IndexInspector(directory: dir, name: name))
-        } catch {
-            throw CommandFailure(error)
+extension VolumeSelection {
+    /// The key that a file id, a decimal or a hexadecimal number names; a file id also selects its volume.
+    mutating func key(_ text: String) throws -> NeedleKey {
+        if text.contains(","), let id = try? FileID(text) {
+            if let volumeID, id.volume != volumeID {
+                throw UsageError("\(text) is in volume \(id.volume), not in \(volumeID)")
+            }
+            volumeID = id.volume
+            return id.key
         }
+        let key = text.hasPrefix("0x") ? NeedleKey(text.dropFirst(2), radix: 16) : NeedleKey(text)
+        guard let key else {
+            throw UsageError(
+                "\"\(text)\" is neither a file id (3,01637037d6) nor a key (1 or 0x01)")
+        }
+        return key
     }
 }

@@ -16,20 +16,12 @@ struct IndexExport: Runnable {
             where the original looks for it.
             """, IndexExport.init)
 
-    let dir: String
-    let indexDirectory: String?
-    let collection: String
-    let volumeID: VolumeID?
+    let selection: VolumeSelection
     let path: String?
     let offsetBytes: Int?
 
     init(_ flags: FlagReader) {
-        dir = flags.value(
-            "dir", default: ".", "The directory of the volume, or several with commas.")
-        indexDirectory = flags.optional(
-            "dir.idx", "Where the directories have their indexes, if not beside the data.")
-        collection = flags.value("collection", default: "", "The collection of the volume.")
-        volumeID = flags.optional("volumeId", "The number of the volume. Default: all there are.")
+        selection = VolumeSelection(flags)
         path = flags.optional(
             "o",
             """
@@ -45,12 +37,12 @@ struct IndexExport: Runnable {
     }
 
     func check() throws {
-        try volume?.check()
+        try selection.check(needsTarget: false)
         guard offsetBytes.map({ OffsetWidth(rawValue: $0) != nil }) ?? true else {
             throw UsageError("-offsetBytes must be 4 or 5")
         }
-        guard volumeID == nil else { return }
-        guard path == nil, collection.isEmpty else {
+        guard selection.volumeID == nil else { return }
+        guard path == nil, selection.collection.isEmpty else {
             throw UsageError("-o and -collection are for one volume: name it with -volumeId")
         }
         for directory in directories where !PosixDisk().exists(directory) {
@@ -58,18 +50,21 @@ struct IndexExport: Runnable {
         }
     }
 
-    private var directories: [String] { Checked.list(dir) }
-
-    private var volume: VolumeOnDisk? {
-        volumeID.map { VolumeOnDisk(dir: dir, collection: collection, volumeID: $0) }
-    }
+    private var directories: [String] { selection.directories }
 
     func run() throws {
-        guard let volume else { return try exportAll() }
+        guard selection.volumeID != nil, let volume = try selection.volumes().first else {
+            return try exportAll()
+        }
         let path = path ?? "\(volume.name).idx"
-        let (rows, width) = try volume.inspect { inspector throws(NeedleError) in
-            let width = offsetBytes.flatMap(OffsetWidth.init) ?? inspector.offsetWidth ?? .five
-            return (try inspector.export(to: path, width), width)
+        let rows: Int
+        let width: OffsetWidth
+        do throws(NeedleError) {
+            let inspector = try volume.inspector()
+            width = offsetBytes.flatMap(OffsetWidth.init) ?? inspector.offsetWidth ?? .five
+            rows = try inspector.export(to: path, width)
+        } catch {
+            throw CommandFailure(error)
         }
         Terminal.out("\(rows) rows written to \(path), for \(build(width)) of the original")
     }
@@ -80,6 +75,8 @@ struct IndexExport: Runnable {
 
     /// A stop leaves them: so does this one.
     private func exportAll() throws(CommandFailure) {
+        let indexDirectory = selection.indexDirectory
+        let owners = OwnershipKeeper(directories: directories, indexDirectory: indexDirectory)
         var configuration = StoreConfiguration(
             directories: directories.map {
                 .init(path: $0, maxVolumes: 0, indexPath: indexDirectory)
@@ -91,8 +88,12 @@ struct IndexExport: Runnable {
         do {
             store = try VolumeStore(configuration, logger: Logger(label: "weed"))
         } catch {
+            // a running server's files are its own
+            if case .inUse = error {} else { owners.restore() }
             throw CommandFailure(error)
         }
+        owners.restore()
+        defer { owners.restore() }
         let wanted = offsetBytes.flatMap(OffsetWidth.init)
         if let wanted { store.tell(wanted) }
         let (width, count, failed) = (store.offsetWidth, store.volumes.count, store.failedVolumes)

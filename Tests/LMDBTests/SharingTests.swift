@@ -6,7 +6,7 @@ import Testing
 
 /// An owner beside other processes that hang, die or write.
 @Suite struct SharingTests {
-    private enum Script: Int, Codable, Sendable { case reads, diesReading, writes }
+    private enum Script: String { case reads, diesReading, writes }
 
     private static let keys = UInt64(0)..<2000
 
@@ -37,59 +37,67 @@ import Testing
         return unsafe stat(path, &status) == 0 ? status.st_ino : 0
     }
 
+    /// Enters a transaction, says so, and waits for a byte of input.
+    ///
+    /// Then a writer commits, and a reader checks that it still sees the value 1.
+    private static let program = """
+        import ctypes as c, os, sys
+        lmdb, env, txn, dbi = c.CDLL("liblmdb.so.0"), c.c_void_p(), c.c_void_p(), c.c_uint()
+        path, script = sys.argv[1:]
+        flags = 0 if script == "writes" else 0x20000
+        class Value(c.Structure):
+            _fields_ = [("size", c.c_size_t), ("data", c.c_char_p)]
+        def call(name, *arguments):
+            assert getattr(lmdb, "mdb_" + name)(*arguments) == 0, name
+        call("env_create", c.byref(env))
+        call("env_set_maxdbs", env, 1)
+        call("env_open", env, path.encode(), flags | 0x4000, 0o644)
+        call("txn_begin", env, None, flags, c.byref(txn))
+        call("dbi_open", txn, b"t", 0, c.byref(dbi))
+        print(flush=True)
+        if script == "diesReading":
+            os._exit(0)
+        sys.stdin.read(1)
+        for number in range(2000):
+            key = c.byref(Value(8, number.to_bytes(8, "big")))
+            if script == "writes":
+                call("put", txn, dbi, key, c.byref(Value(16, b"x" * 16)), 0)
+            else:
+                value = (c.c_size_t * 2)()
+                call("get", txn, dbi, key, value)
+                assert c.string_at(value[1], 8) == (1).to_bytes(8, "big")
+        call("txn_commit", txn)
+        """
+
     /// Runs `body` while another process is inside a transaction, or has died in it.
+    ///
+    /// Not an exit test: one that waits occupies a thread that other tests need.
     private func beside(
         _ script: Script, in directory: TemporaryDirectory, _ body: () throws -> Void
-    ) async throws {
-        async let other: Void = {
-            await #expect(processExitsWith: .success) {
-                [path = directory.path as String, script = script.rawValue as Int] in
-                try SharingTests.run(Script(rawValue: script), path)
-            }
-            try store([], at: directory.file("ended"))
-        }()
-        let signs = script == .diesReading ? ["ended"] : ["inside", "ended"]
-        while !signs.contains(where: { inode(directory.file($0)) != 0 }) {
-            try await Task.sleep(for: .milliseconds(1))
-        }
+    ) throws {
+        let (process, input, output) = (Process(), Pipe(), Pipe())
+        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
+        process.arguments = ["python3", "-c", Self.program, directory.file(), script.rawValue]
+        process.standardInput = input
+        process.standardOutput = output
+        try process.run()
+        let sign = try output.fileHandleForReading.read(upToCount: 1)
+        try #require(sign?.count == 1)
+        if script == .diesReading { process.waitUntilExit() }
         let outcome = Result { try body() }
-        try store([], at: directory.file("go on"))
-        try await other
+        if script != .diesReading { try input.fileHandleForWriting.write(contentsOf: Data([10])) }
+        process.waitUntilExit()
+        #expect(process.terminationStatus == 0)
         try outcome.get()
     }
 
-    private static func run(_ script: Script?, _ path: String) throws {
-        var options = Environment.Options(tables: ["t"])
-        options.readOnly = script != .writes
-        let environment = try Environment(path: path + "/data.mdb", options: options)
-        let table = try environment.table("t")
-        func hang() {
-            close(unsafe Glibc.open(path + "/inside", O_CREAT | O_WRONLY, 0o644))
-            while unsafe access(path + "/go on", F_OK) != 0 { usleep(1000) }
-        }
-        if script == .writes {
-            try environment.write { txn throws(LMDBError) in
-                for key in keys { try txn.put16(666, 0, for: key, in: table) }
-                hang()
-            }
-            return
-        }
-        try environment.read { txn throws(LMDBError) in
-            if script == .diesReading { _exit(0) }
-            hang()
-            for key in keys where try txn.value16(for: key, in: table)?.0 != 1 { exit(3) }
-        }
-    }
-
     @Test(arguments: [false, true])
-    func `a reader that hangs keeps its snapshot, and the file stays small`(rests: Bool)
-        async throws
-    {
+    func `a reader that hangs keeps its snapshot, and the file stays small`(rests: Bool) throws {
         let directory = try TemporaryDirectory()
         let environment = try open(directory.file(), rests: rests)
         try write(1, environment)
         chmod(directory.file(), mode: 0o640)
-        try await beside(.reads, in: directory) {
+        try beside(.reads, in: directory) {
             // each write replaces about 70 KB
             for number in UInt64(2)...40 { try write(number, environment) }
             #expect(try length(of: directory.file()) < 1 << 20)
@@ -100,12 +108,12 @@ import Testing
         #expect(attributes[.posixPermissions] as? Int == 0o640)
     }
 
-    @Test func `a reader that died costs neither space nor a copy`() async throws {
+    @Test func `a reader that died costs neither space nor a copy`() throws {
         let directory = try TemporaryDirectory()
         let environment = try open(directory.file(), rests: false)
         try write(1, environment)
         let before = inode(directory.file())
-        try await beside(.diesReading, in: directory) {
+        try beside(.diesReading, in: directory) {
             for number in UInt64(2)...40 { try write(number, environment) }
         }
         #expect(try length(of: directory.file()) < 512 << 10)
@@ -113,12 +121,11 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a writer that hangs blocks nothing, and its late commit is lost`(rests: Bool) async throws
-    {
+    func `a writer that hangs blocks nothing, and its late commit is lost`(rests: Bool) throws {
         let directory = try TemporaryDirectory()
         let environment = try open(directory.file(), rests: rests)
         try write(1, environment)
-        try await beside(.writes, in: directory) {
+        try beside(.writes, in: directory) {
             try write(2, environment)
             #expect(try values(environment) == [2])
             environment.close()
@@ -128,14 +135,14 @@ import Testing
         #expect(names.filter { $0.hasPrefix("data") }.sorted() == ["data.mdb", "data.mdb-lock"])
     }
 
-    @Test func `a write fails without loss while no copy can be made`() async throws {
+    @Test func `a write fails without loss while no copy can be made`() throws {
         let directory = try TemporaryDirectory()
         let environment = try open(directory.file(), rests: false)
         try write(1, environment)
         let obstacle = directory.file("data.mdb.copy")
         try FileManager.default.createDirectory(
             atPath: obstacle, withIntermediateDirectories: false)
-        try await beside(.writes, in: directory) {
+        try beside(.writes, in: directory) {
             #expect(throws: LMDBError.self) { try write(2, environment) }
             #expect(try values(environment) == [1])
             try FileManager.default.removeItem(atPath: obstacle)
@@ -145,13 +152,14 @@ import Testing
     }
 
     /// The lock file names the last transaction, and so the meta page to continue from.
-    @Test func `a lock file that belongs to an earlier data file is not trusted`() async throws {
+    @Test func `a lock file that belongs to an earlier data file is not trusted`() throws {
         let (directory, other) = (try TemporaryDirectory(), try TemporaryDirectory())
         try write(1, open(directory.file(), rests: false))
         for number in UInt64(1)...2 { try write(number, open(other.file(), rests: false)) }
-        try await beside(.reads, in: directory) {
+        try beside(.reads, in: directory) {
             #expect(unsafe rename(other.file(), directory.file()) == 0)
-            #expect(try values(open(directory.file(), rests: false)) == [2])
+            let found = try values(open(directory.file(), rests: false))
+            #expect(found == [2])
         }
     }
 

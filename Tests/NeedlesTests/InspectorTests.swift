@@ -35,7 +35,7 @@ import Testing
         volume.abandonWithoutClosing()
         let inspector = try IndexInspector(directory: bench.scratch.path, name: bench.name)
         let found = try inspector.statistics()
-        #expect(found.entries == 101 && found.deleted == 10 && found.maxKey == 200)
+        #expect(found.entries == 101 && found.deleted == 11 && found.maxKey == 200)
         #expect(found.watermark < found.dataLength && found.revision == 0)
         #expect(found.dataLength == UInt64(try bench.scratch.bytes("1.dat").count))
         let moved = try #require(try inspector.location(of: 11))

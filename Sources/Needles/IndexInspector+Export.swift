@@ -1,0 +1,84 @@
+internal import Bytes
+internal import Model
+internal import Platform
+
+extension IndexInspector {
+    /// Which build of SeaweedFS the volumes of the directory are for; `nil` when none says.
+    public var offsetWidth: OffsetWidth? {
+        if length > OffsetWidth.fourByteLimit { return .five }
+        let known = KnownOffsets()
+        let disk = PosixDisk()
+        for file in (try? disk.list(paths.directory)) ?? [] where file.hasSuffix(".vif") {
+            let info = VolumeInfoFile(reading: "\(paths.directory)/\(file)", on: disk)
+            known.find(info?.offsetWidth)
+        }
+        return known.width
+    }
+
+    /// Writes a SeaweedFS index with offsets of `width`, one row for every record in file order.
+    ///
+    /// Needed to hand a volume with empty files to SeaweedFS. A file that is replaced keeps its owner and
+    /// mode; a new one in the volume's directories gets those of the data file.
+    /// - Returns: rows written.
+    public func export(to path: String, _ width: OffsetWidth) throws(NeedleError) -> Int {
+        let temporary = path + ".tmp"
+        let file = try disk { () throws(DiskError) in
+            try PosixDisk().remove(temporary)
+            return try PosixDisk().open(temporary, .create)
+        }
+        let isBeside = [paths.directory, paths.indexDirectory].contains {
+            FileOwner.isEntry(temporary, of: $0)
+        }
+        (FileOwner(of: path) ?? (isBeside ? FileOwner(of: paths.data) : nil))?.give(temporary)
+        do throws(NeedleError) {
+            let rows = try writeRows(to: file, width)
+            try disk { () throws(DiskError) in
+                try file.sync()
+                try PosixDisk().rename(temporary, to: path)
+            }
+            return rows
+        } catch {
+            try? PosixDisk().remove(temporary)
+            throw error
+        }
+    }
+
+    private func writeRows(to file: any DiskFile, _ width: OffsetWidth) throws(NeedleError) -> Int {
+        var scanner = LiveScanner(
+            RecordScanner(data, from: data.superBlock.firstRecord, to: length), checkpoint: mark)
+        var emptyFiles = LegacyEmptyFiles(paths: paths, data: data, from: mark.watermark)
+        var buffer = ByteBuffer()
+        var rows = 0
+        var written: UInt64 = 0
+        func flush() throws(NeedleError) {
+            try disk { () throws(DiskError) in try file.write(buffer.readableBytesSpan, at: written)
+            }
+            written += UInt64(buffer.readableBytes)
+            buffer.clear()
+        }
+        while true {
+            switch try scanner.next() {
+            case .damage: continue
+            case .end:
+                try flush()
+                return rows
+            case .record(let record):
+                let isDelete =
+                    try record.offset < mark.watermark
+                    ? isIndexedDelete(record) : emptyFiles.isDelete(record)
+                let row = LegacyIndex.Row(
+                    key: record.header.id, offset: record.offset,
+                    size: isDelete ? -1 : Int32(bitPattern: record.header.size))
+                LegacyIndex.append(row, width: width.rowBytes, to: &buffer)
+                rows += 1
+                if buffer.readableBytes >= LegacyIndex.piece { try flush() }
+            }
+        }
+    }
+
+    private func isIndexedDelete(_ record: ScannedRecord) throws(NeedleError) -> Bool {
+        guard record.header.size == 0, !record.isMarkedEmpty else { return false }
+        let entry = try readIndex { () throws(NeedleError) in try index.lookup(record.header.id) }
+        return entry?.offset != record.offset || entry?.isDeleted == true
+    }
+}

@@ -1,0 +1,84 @@
+internal import Bytes
+package import Model
+
+extension IndexInspector {
+    /// One line of a listing.
+    package struct Row: Sendable, Equatable {
+        /// What became of a file.
+        package enum State: String, Sendable, CaseIterable {
+            case live, deleted
+            /// The entry has a wrong checksum, or the record it points to has another header.
+            case damaged
+        }
+
+        package let key: NeedleKey
+        /// `nil` when the record's header cannot be read.
+        package let cookie: UInt32?
+        /// Offset and size field of the record; `nil` when the entry is damaged.
+        package let offset: UInt64?, size: UInt32?
+        package let state: State
+        package let isAboveWatermark: Bool
+    }
+
+    /// Headers at most this far apart are read in one call, up to a span.
+    private static let readGap: UInt64 = 16 << 10, readSpan: UInt64 = 256 << 10
+
+    /// Passes the files of a key range to `body`, in batches and ascending, until it returns false.
+    ///
+    /// Reads the header of each record, for its cookie, but not its data.
+    /// - Returns: the problems met.
+    package func list(
+        keys: ClosedRange<NeedleKey>, _ body: ([Row]) -> Bool
+    ) throws(NeedleError) -> Verification {
+        var mismatches = Verification()
+        var found = try walk(keys: keys) { batch throws(NeedleError) in
+            let rows = zip(batch, try headers(of: batch)).map { item, header in
+                let entry = item.entry
+                let isRight = header?.id == item.key && header?.size == entry?.size
+                if let entry, !isRight {
+                    mismatches.add(
+                        "the index has needle \(hex(item.key)) of size \(entry.size) at offset "
+                            + "\(entry.offset), there is "
+                            + (header.map { "needle \(hex($0.id)) of size \($0.size)" } ?? "nothing")
+                    )
+                }
+                return Row(
+                    key: item.key, cookie: isRight ? header?.cookie : nil, offset: entry?.offset,
+                    size: entry?.size,
+                    state: entry?.isDeleted == true ? .deleted : isRight ? .live : .damaged,
+                    isAboveWatermark: item.isAboveWatermark)
+            }
+            return body(rows)
+        }.findings
+        for problem in mismatches.problems { found.add(problem) }
+        found.problemCount += mismatches.problemCount - mismatches.problems.count
+        return found
+    }
+
+    /// The record header of each item, read in file order.
+    private func headers(of batch: [Item]) throws(NeedleError) -> [RecordHeader?] {
+        var headers = [RecordHeader?](repeating: nil, count: batch.count)
+        let places = batch.indices.compactMap { index in
+            batch[index].entry.map { (offset: $0.offset, index: index) }
+        }.sorted { $0.offset < $1.offset }
+        var buffer = ByteBuffer()
+        var first = 0
+        while first < places.count {
+            let start = places[first].offset
+            var last = first
+            while last + 1 < places.count, places[last + 1].offset - start <= Self.readSpan,
+                places[last + 1].offset - places[last].offset <= Self.readGap
+            {
+                last += 1
+            }
+            buffer.clear()
+            let count = Int(places[last].offset - start) + RecordHeader.length
+            try readAppending(&buffer, data.file, at: start, count: count)
+            for (offset, index) in places[first...last] {
+                headers[index] = RecordHeader(buffer, at: buffer.readerIndex + Int(offset - start))
+            }
+            first = last + 1
+        }
+        return headers
+    }
+}

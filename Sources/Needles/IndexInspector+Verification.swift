@@ -1,0 +1,47 @@
+internal import Model
+
+extension IndexInspector {
+    /// Compares index and data file both ways: every entry must name a record that verifies, every
+    /// record must be named by its entry or be older than it.
+    ///
+    /// Reads the whole data file, up to the length it had when the inspector was made.
+    public func verify() throws(NeedleError) -> Verification {
+        var entries = 0
+        var result = try list(keys: 0...NeedleKey.max) { rows in
+            entries += rows.count
+            return true
+        }
+        result.entries = entries
+        var scanner = LiveScanner(
+            RecordScanner(data, from: data.superBlock.firstRecord, to: length), checkpoint: mark,
+            waitsForWriter: true)
+        while true {
+            switch try scanner.next() {
+            case .end: return result
+            case .record(let record):
+                result.records += 1
+                if record.offset < mark.watermark { compare(record, &result) }
+            case .damage(let text, _):
+                // the listing has reported damage above the watermark
+                if !result.problems.contains(text) { result.add(text) }
+            }
+        }
+    }
+
+    private func compare(_ record: ScannedRecord, _ result: inout Verification) {
+        let key = record.header.id
+        let isDelete = record.header.size == 0 && !record.isMarkedEmpty
+        let found = try? readIndex { () throws(NeedleError) in try index.lookup(key) }
+        guard let entry = found else {
+            if !isDelete {
+                result.add("needle \(hex(key)) at offset \(record.offset) is not in the index")
+            }
+            return
+        }
+        if entry.offset < record.offset, !isDelete || !entry.isDeleted {
+            result.add(
+                "the index has needle \(hex(key)) at offset \(entry.offset), a newer "
+                    + "\(isDelete ? "delete" : "record") is at \(record.offset)")
+        }
+    }
+}

@@ -1,0 +1,179 @@
+internal import Model
+internal import Platform
+
+/// Merges the index with the records above its watermark, in key order and bounded memory.
+///
+/// Each page of the index is read in its own transaction, so a slow consumer holds no snapshot. A page
+/// may therefore come from a later checkpoint than the scanned records; the higher offset is newer.
+extension IndexInspector {
+    /// The newest state of one key.
+    struct Item {
+        let key: NeedleKey
+        /// `nil` when the index entry has a wrong checksum.
+        var entry: IndexEntry?
+        var isAboveWatermark = false
+    }
+
+    /// What a walk found beside the items.
+    struct Walk {
+        var unindexedRecords = 0
+        var findings = Verification()
+    }
+
+    /// What the records above the watermark did to one key.
+    private struct Change {
+        /// For a delete without a preceding write there, the offset is that of the delete.
+        var entry: IndexEntry
+        var isDeleteOnly = false
+
+        func applied(to indexed: Item) -> Item {
+            guard let old = indexed.entry else {
+                return isDeleteOnly ? indexed : item(indexed.key)
+            }
+            guard old.offset <= entry.offset else { return indexed }
+            var result = item(indexed.key)
+            if isDeleteOnly { result.entry = old }
+            result.entry?.isDeleted = entry.isDeleted || old.offset == entry.offset && old.isDeleted
+            return result
+        }
+
+        func item(_ key: NeedleKey) -> Item { Item(key: key, entry: entry, isAboveWatermark: true) }
+    }
+
+    /// The changes of all keys in a range, ascending.
+    private struct Tail {
+        var changes: ArraySlice<(key: NeedleKey, value: Change)>
+        let keys: ClosedRange<NeedleKey>
+    }
+
+    /// Items of one batch, and entries of one transaction.
+    static let batchSize = 4096
+
+    /// Passes the items of a key range to `body` in batches, until it returns false.
+    func walk(
+        keys: ClosedRange<NeedleKey>, _ body: ([Item]) throws(NeedleError) -> Bool
+    ) throws(NeedleError) -> Walk {
+        var walk = Walk()
+        if let mismatch { walk.findings.add(mismatch) }
+        let expected = try readIndex { () throws(NeedleError) in try index.statistics().entries }
+        var seen = 0
+        var next = keys.lowerBound
+        var tail = try readTail(keys: keys, &walk)
+        while true {
+            let from = next
+            let page = try readIndex { () throws(NeedleError) in
+                try index.page(from: from, limit: IndexInspector.batchSize)
+            }
+            var last = tail.keys.upperBound
+            if page.count == IndexInspector.batchSize { last = min(last, page[page.count - 1].key) }
+            if tail.changes.count > IndexInspector.batchSize {
+                last = min(
+                    last, tail.changes.dropFirst(IndexInspector.batchSize).first?.key ?? last)
+            }
+            guard last >= from else { throw .index(data.volume, "\(index.path) is out of order") }
+            let entries = page.filter { (from...last).contains($0.key) }
+            seen += entries.count
+            let batch = merge(entries, &tail, through: last, &walk)
+            guard try body(batch) else { return walk }
+            guard last < keys.upperBound else { break }
+            next = last + 1
+            if last == tail.keys.upperBound {
+                var repeated = Walk()
+                tail = try readTail(keys: next...keys.upperBound, &repeated)
+            }
+        }
+        // LMDB's pages carry no checksums: a damaged branch could hide entries from the walk
+        if keys == 0...NeedleKey.max, seen < expected {
+            walk.findings.add("\(index.path) counts \(expected) entries, \(seen) were found")
+        }
+        return walk
+    }
+
+    private func merge(
+        _ entries: [(key: NeedleKey, entry: IndexEntry?)], _ tail: inout Tail,
+        through last: NeedleKey, _ walk: inout Walk
+    ) -> [Item] {
+        var batch: [Item] = []
+        batch.reserveCapacity(entries.count)
+        func takeChanges(while isDue: (NeedleKey) -> Bool) {
+            while let (key, change) = tail.changes.first, isDue(key) {
+                tail.changes.removeFirst()
+                if !change.isDeleteOnly { batch.append(change.item(key)) }
+            }
+        }
+        for (key, entry) in entries {
+            takeChanges { $0 < key }
+            var item = Item(key: key, entry: entry)
+            if tail.changes.first?.key == key {
+                item = tail.changes.removeFirst().value.applied(to: item)
+            }
+            if item.entry == nil { walk.findings.add(IndexInspector.wrongChecksum(key)) }
+            batch.append(item)
+        }
+        takeChanges { $0 <= last }
+        return batch
+    }
+
+    /// Scans the records above the watermark; with too many keys the result covers only the lower ones.
+    private func readTail(
+        keys: ClosedRange<NeedleKey>, _ walk: inout Walk
+    ) throws(NeedleError) -> Tail {
+        var keys = keys
+        var changes: [NeedleKey: Change] = [:]
+        let isOwn = !paths.derived.contains { PosixDisk().exists($0) }
+        var scanner = LiveScanner(
+            RecordScanner(data, from: mark.watermark, to: length, rejectsBrokenSeals: isOwn),
+            checkpoint: mark)
+        var emptyFiles = LegacyEmptyFiles(paths: paths, data: data, from: mark.watermark)
+        while true {
+            switch try scanner.next() {
+            case .end: return Tail(changes: changes.sorted { $0.key < $1.key }[...], keys: keys)
+            // an incomplete last record was never acknowledged
+            case .damage(let text, let isLast): if !isLast { walk.findings.add(text) }
+            case .record(let record):
+                walk.unindexedRecords += 1
+                let key = record.header.id
+                guard keys.contains(key) else { continue }
+                let isDelete = try emptyFiles.isDelete(record)
+                if isDelete, changes[key]?.isDeleteOnly == false {
+                    changes[key]?.entry.isDeleted = true
+                } else {
+                    let entry = IndexEntry(
+                        offset: record.offset, size: record.header.size, isDeleted: isDelete)
+                    changes[key] = Change(entry: entry, isDeleteOnly: isDelete)
+                }
+                guard changes.count > tailLimit else { continue }
+                let sorted = changes.keys.sorted()
+                let kept = (sorted.count - 1) * 3 / 4
+                keys = keys.lowerBound...sorted[kept]
+                for key in sorted[(kept + 1)...] { changes[key] = nil }
+            }
+        }
+    }
+}
+
+/// Tells SeaweedFS's empty files from its deletes, which only its `.idx` can; reads that on demand.
+struct LegacyEmptyFiles {
+    let paths: VolumePaths
+    let data: DataFile
+    /// Records below this offset are not asked about.
+    let from: UInt64
+    var offsets: Set<UInt64>?
+
+    mutating func isDelete(_ record: ScannedRecord) throws(NeedleError) -> Bool {
+        guard record.header.size == 0, !record.isMarkedEmpty else { return false }
+        guard record.seal != .own else { return true }
+        if offsets == nil {
+            let disk = PosixDisk()
+            let legacy = try LegacyIndex(
+                opening: paths.foundLegacyIndex(disk), on: disk, data: data,
+                declared: VolumeInfoFile(reading: paths.info, on: disk)?.bytesOffset)
+            var found: Set<UInt64> = []
+            try legacy?.forEachRow { row throws(NeedleError) in
+                if row.size == 0, row.offset >= from { found.insert(row.offset) }
+            }
+            offsets = found
+        }
+        return offsets?.contains(record.offset) != true
+    }
+}

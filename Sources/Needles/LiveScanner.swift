@@ -1,0 +1,87 @@
+internal import Glibc
+internal import Platform
+
+/// Walks a data file that a server may be appending to, and skips damage.
+///
+/// Above the watermark, bytes that are no record may be a record that is being written, or zeros
+/// written ahead that have been overwritten since they were read. They are read again before they count
+/// as damage.
+struct LiveScanner {
+    /// What comes next.
+    enum Step {
+        case record(ScannedRecord)
+        /// A description of the damage, and whether records follow it.
+        case damage(String, isLast: Bool)
+        case end
+    }
+
+    /// Seconds without a change of the file after which nobody is taken to be writing its last record.
+    private static let quietSeconds = 3
+    /// How long an incomplete last record is waited for while the file keeps changing.
+    private static let timeout = Duration.seconds(60)
+
+    private let data: DataFile
+    private let mark: Checkpoint
+    private let waitsForWriter: Bool
+    private var scanner: RecordScanner
+
+    /// With `waitsForWriter` an incomplete last record is given time to be completed.
+    init(_ scanner: RecordScanner, checkpoint: Checkpoint, waitsForWriter: Bool = false) {
+        data = scanner.data
+        mark = checkpoint
+        self.scanner = scanner
+        self.waitsForWriter = waitsForWriter
+    }
+
+    /// Whether a file was written to in the last seconds.
+    static func wasModified(_ path: String, within seconds: Int) -> Bool {
+        var status = stat()
+        guard unsafe stat(PathText.path(path), &status) == 0 else { return false }
+        return abs(Int(WallClock.seconds) - status.st_mtim.tv_sec) <= seconds
+    }
+
+    mutating func next() throws(NeedleError) -> Step {
+        let reason: String
+        switch try scanner.next() {
+        case .end: return .end
+        case .record(let record): return .record(record)
+        case .damage(let found): reason = found
+        }
+        let place = scanner.position
+        let isTail = place >= mark.watermark
+        if let step = try lookAgain(at: place, isTail: isTail) { return step }
+        // above the watermark times rise; older records there are the contents of a stored file
+        let since = isTail ? mark.counts.lastAppend : RecordScanner.earliestTime
+        let next = try scanner.resynchronise(since: since)
+        if next == nil { scanner.skip(to: scanner.end) }
+        let deadline = ContinuousClock.now + LiveScanner.timeout
+        while isTail {
+            if let step = try lookAgain(at: place, isTail: true) { return step }
+            guard next == nil, waitsForWriter, ContinuousClock.now < deadline,
+                LiveScanner.wasModified(data.file.path, within: LiveScanner.quietSeconds)
+            else { break }
+            usleep(100_000)
+        }
+        return .damage(
+            "at offset \(place) of \(data.file.path) expected a needle, found \(reason)"
+                + (next.map { "; the next one is at \($0.offset)" } ?? "; nothing follows"),
+            isLast: next == nil)
+    }
+
+    /// The record that is at `place` by now, or the end if only zeros follow; otherwise `nil`.
+    private mutating func lookAgain(at place: UInt64, isTail: Bool) throws(NeedleError) -> Step? {
+        let (end, isStrict) = (scanner.end, scanner.rejectsBrokenSeals)
+        if isTail {
+            let length = try disk { () throws(DiskError) in try data.file.length() }
+            var fresh = RecordScanner(data, from: place, to: length, rejectsBrokenSeals: isStrict)
+            if case .record(let record) = try fresh.next() {
+                scanner = RecordScanner(
+                    data, from: record.end, to: end, rejectsBrokenSeals: isStrict)
+                return .record(record)
+            }
+        }
+        guard try data.isZero(from: place, to: end) else { return nil }
+        scanner.skip(to: end)
+        return .end
+    }
+}

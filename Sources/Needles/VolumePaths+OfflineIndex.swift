@@ -1,0 +1,52 @@
+internal import LMDB
+internal import Model
+internal import Platform
+
+extension VolumePaths {
+    /// Moves an index that `weed compact` left beside the data into the index directory.
+    ///
+    /// A compaction that was not given `-dir.idx` cannot remove the `.idx` there, whose offsets are then
+    /// those of the old data file. Its own index is durable before the switch, so it is the evidence:
+    /// if it covers the whole data file and is complete, every index in the index directory is stale.
+    func adoptIndexBesideData(on disk: any Disk) throws(NeedleError) {
+        guard indexDirectory != directory else { return }
+        let beside = VolumePaths(directory: directory, indexDirectory: directory, name: name)
+        let (found, stale) = (beside.indexGenerations(), indexGenerations())
+        guard !found.isEmpty else { return }
+        let file = try Needles.disk { () throws(DiskError) in try disk.open(self.data, .read) }
+        let length = try Needles.disk { () throws(DiskError) in try file.length() }
+        let data = try DataFile(volume: name.id, opening: file)
+        func current(_ path: String) -> (NeedleIndex, Checkpoint)? {
+            guard let index = try? NeedleIndex(volume: name.id, path: path, readOnly: true),
+                let mark = try? index.checkpoint(), mark.revision == data.superBlock.revision
+            else { return nil }
+            return (index, mark)
+        }
+        guard data.superBlock.revision > 0, !stale.contains(where: { current(index($0)) != nil })
+        else { return }
+        for number in found {
+            guard let (source, mark) = current(beside.index(number)), mark.isComplete,
+                mark.watermark == length,
+                try mark.fingerprint == Volume.fingerprint(data, record: mark.lastRecord)
+            else { continue }
+            let target = index(max(number, stale.first ?? 0) + 1)
+            let incoming = target + VolumePaths.incomingSuffix
+            try Needles.disk { () throws(DiskError) in
+                for path in derived where !beside.derived.contains(path) { try disk.remove(path) }
+                try disk.syncDirectory(indexDirectory)
+                try PosixDisk().remove(incoming)
+            }
+            do throws(LMDBError) {
+                try source.environment.copy(to: incoming)
+            } catch {
+                throw .index(name.id, error.description)
+            }
+            try Needles.disk { () throws(DiskError) in
+                try PosixDisk().rename(incoming, to: target)
+                try PosixDisk().syncDirectory(indexDirectory)
+            }
+            for number in found { beside.removeIndex(number) }
+            return
+        }
+    }
+}

@@ -1,0 +1,180 @@
+internal import Flags
+internal import Model
+internal import Needles
+internal import Platform
+internal import Wire
+
+/// A volume that an offline command works on.
+struct VolumeOnDisk {
+    let directory: String
+    let indexDirectory: String?
+    let name: VolumeName
+
+    var dataPath: String { "\(directory)/\(name).dat" }
+
+    /// Opens its index and data file for reading.
+    func inspector() throws(NeedleError) -> IndexInspector {
+        try IndexInspector(directory: directory, indexDirectory: indexDirectory, name: name)
+    }
+
+    /// Writes the fields that identify it.
+    func identify(in json: inout JSONWriter) {
+        json.field("volume", name.id)
+        json.field("collection", PathText.shown(name.collection))
+        json.field("dir", PathText.shown(directory))
+    }
+}
+
+/// The flags that choose one volume on disk, or all of some directories.
+struct VolumeSelection {
+    private let dir: String?
+    let indexDirectory: String?
+    let collection: String
+    var volumeID: VolumeID?
+
+    init(_ flags: FlagReader, withoutID: String = "all volumes in -dir") {
+        dir = flags.optional(
+            "dir", "The data directory, or several with commas. Default: the current one.")
+        indexDirectory = flags.optional(
+            "dir.idx", as: String.self, "The index directory, if the server uses one."
+        ).flatMap { $0.isEmpty ? nil : $0 }
+        collection = flags.value("collection", default: "", "Only volumes of this collection.")
+        volumeID = flags.optional("volumeId", "The id of the volume. Default: \(withoutID).")
+    }
+
+    var directories: [String] {
+        guard let dir else { return ["."] }
+        // a directory may have a comma in its name
+        let list = PosixDisk().exists(dir) ? [dir] : Checked.list(dir)
+        return list.isEmpty ? [dir] : list
+    }
+
+    /// Throws if the flags are wrong; with `needsTarget`, also if they name no volume and no directory.
+    func check(needsTarget: Bool = true) throws {
+        guard VolumeName.isValid(collection: collection) else {
+            throw UsageError("-collection=\(collection) is not a collection name")
+        }
+        guard !needsTarget || volumeID != nil || dir != nil else {
+            throw UsageError(
+                "name a volume with -volumeId, or all volumes of a directory with -dir")
+        }
+    }
+
+    /// The chosen volumes, by id; with `-volumeId` exactly one.
+    ///
+    /// `missing` makes the error for an id that is in none of the directories.
+    func volumes(
+        missing: (String) -> CommandFailure = { CommandFailure($0) }
+    ) throws(CommandFailure) -> [VolumeOnDisk] {
+        var found: [VolumeOnDisk] = []
+        for directory in directories {
+            do throws(NeedleError) {
+                found += try VolumeContents.volumes(in: directory).map {
+                    VolumeOnDisk(directory: directory, indexDirectory: indexDirectory, name: $0)
+                }
+            } catch {
+                throw CommandFailure(error)
+            }
+        }
+        let named = found.filter { $0.name.collection.utf8.elementsEqual(collection.utf8) }
+        guard let volumeID else {
+            return (collection.isEmpty ? found : named).sorted { $0.name.id < $1.name.id }
+        }
+        var matches = named.filter { $0.name.id == volumeID }
+        if matches.isEmpty, collection.isEmpty { matches = found.filter { $0.name.id == volumeID } }
+        guard matches.count < 2 else {
+            throw CommandFailure(
+                "volume \(volumeID) exists \(matches.count) times, as "
+                    + matches.map(\.dataPath).joined(separator: " and ")
+                    + "; choose one with -dir or -collection")
+        }
+        guard matches.isEmpty else { return matches }
+        let file = VolumeName(collection: collection, id: volumeID)
+        throw missing(
+            "volume \(volumeID) is not in \(directories.joined(separator: ", ")): there is no "
+                + "\(file).dat\(collection.isEmpty ? " or *_\(volumeID).dat" : ""); -dir and "
+                + "-collection say where to look")
+    }
+}
+
+/// What a command found or did for one volume.
+struct VolumeResult {
+    var text: String
+    /// Writes the fields of its JSON object.
+    var fields: (inout JSONWriter) -> Void
+    /// Lines for standard error.
+    var notes: [String] = []
+    /// Why the command fails although it has a result.
+    var failure: CommandFailure?
+}
+
+extension VolumeSelection {
+    /// Runs `body` on each volume and prints the results.
+    ///
+    /// JSON is an object for `-volumeId`, otherwise an array in which a volume that failed has an `error`.
+    /// One volume's failure does not stop the others.
+    func report(
+        on volumes: [VolumeOnDisk], as format: OutputFormat,
+        _ body: (VolumeOnDisk) throws(NeedleError) -> VolumeResult
+    ) throws(CommandFailure) {
+        var output = StandardOutput()
+        var objects: [(inout JSONWriter) -> Void] = []
+        var failures = VolumeFailures(isSingle: volumeID != nil)
+        for volume in volumes {
+            do throws(NeedleError) {
+                let result = try body(volume)
+                for note in result.notes { Terminal.error("weed: \(note)") }
+                if format == .text { output.line(result.text) }
+                output.flush()
+                objects.append { json in
+                    volume.identify(in: &json)
+                    result.fields(&json)
+                }
+                if let failure = result.failure { failures.add(failure, of: volume) }
+            } catch {
+                guard failures.add(CommandFailure(error), of: volume), volumeID == nil else {
+                    continue
+                }
+                objects.append { json in
+                    volume.identify(in: &json)
+                    json.field("error", PathText.shown(error.description))
+                }
+            }
+        }
+        var json = JSONWriter(pretty: true)
+        if volumeID == nil {
+            json.array { json in for object in objects { json.object(object) } }
+        } else if let object = objects.first {
+            json.object(object)
+        }
+        if format == .json, !json.bytes.isEmpty { output.line(json.text) }
+        if volumes.isEmpty { noteNoVolumes() }
+        try output.finish()
+        try failures.check(of: volumes.count)
+    }
+
+    func noteNoVolumes() {
+        Terminal.error("weed: no matching volumes in \(directories.joined(separator: ", "))")
+    }
+}
+
+/// The failures of a command that goes through several volumes.
+struct VolumeFailures {
+    /// Whether one volume was named: its failure is then the command's, exit code included.
+    let isSingle: Bool
+    var all: [CommandFailure] = []
+
+    /// Counts and prints a failure; returns false if a server has deleted the volume meanwhile.
+    @discardableResult
+    mutating func add(_ failure: CommandFailure, of volume: VolumeOnDisk) -> Bool {
+        guard isSingle || PosixDisk().exists(volume.dataPath) else { return false }
+        if !isSingle { Terminal.error("weed: \(volume.dataPath): \(failure)") }
+        all.append(failure)
+        return true
+    }
+
+    func check(of count: Int) throws(CommandFailure) {
+        guard let first = all.first else { return }
+        throw isSingle ? first : CommandFailure("\(all.count) of \(count) volumes failed")
+    }
+}
