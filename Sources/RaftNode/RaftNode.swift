@@ -45,6 +45,7 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
     let driver: Driver<State>
     private let configuration: Configuration
     private let loops: Loops
+    private let watch = PeerWatch()
     private let proposers = Atomic(0)
     private let hasEnded = Atomic(false)
 
@@ -81,7 +82,10 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
             throw error
         }
         let node = RaftNode(configuration, storage: try storage(log), logger: logger)
-        node.driver.loop.execute { [driver = node.driver] in driver.start() }
+        node.driver.loop.execute { [driver = node.driver, watch = node.watch] in
+            driver.transport.watch = watch
+            driver.start()
+        }
         return node
     }
 
@@ -159,6 +163,16 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
     public func onStop(_ body: @escaping @Sendable (Int32, String) -> Void) {
         driver.shared.withLock { $0.stoppers.append(body) }
     }
+
+    /// Has `body` called on the node's thread when the node has stopped in order to join another cluster.
+    ///
+    /// It was alone and untouched. The owner shuts it down, resets its directory and opens a new node.
+    public func onDeparture(_ body: @escaping @Sendable (Departure) -> Void) {
+        watch.depart.withLock { $0 = body }
+    }
+
+    /// What is wrong between this node and other masters.
+    public var peerIssues: [PeerIssue] { watch.issues.withLock { $0 } }
 
     // MARK: Members
 

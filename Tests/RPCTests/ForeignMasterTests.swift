@@ -55,6 +55,20 @@ import WireMessages
         await pair.end()
     }
 
+    @Test("A server without volumes follows its masters into another cluster")
+    func emptyServer() async throws {
+        let pair = try await HeartbeatPair(topologyID: "theirs", isOrphan: true) { _ in
+            Issue.record("it is not refused")
+        }
+        var hearing = Hearing(pair.master)
+        var empty = report([])
+        empty.directoryProblems = [:]
+        pair.client.update(empty)
+        let first = await hearing.beat()
+        #expect(first.topologyID != "mine" && !first.isOrphaned)
+        await pair.end()
+    }
+
     @Test("A foreign cluster is told whose this server is, one it learns of later is left")
     func foreignCluster() async throws {
         let memory = ClusterMemory(topologyID: "mine")

@@ -27,6 +27,10 @@ public protocol MeetingPlace: AnyObject {
     func after(_ delay: Milliseconds, _ run: @escaping () -> Void)
     /// Whether anything gets from one to the other and back.
     func isReachable(_ from: Node, _ to: Node) -> Bool
+    /// The addresses that a name or a load balancer stands for at present; none for any other address.
+    func backends(of address: String) -> [String]
+    /// The hosts that a lookup of an entry of `-peers` gives at present.
+    func lookUp(_ entry: String) -> [String]
     /// Does what a node's bootstrap and desk ask for.
     func drain(_ node: Node)
 }
@@ -37,15 +41,48 @@ extension MeetingPlace {
         ConnectionEnds(remoteHost: "127.0.0.1", localHost: "127.0.0.1")
     }
 
-    /// Who listens at an address.
+    /// No address is shared.
+    public func backends(of address: String) -> [String] { [] }
+
+    /// A name has the hosts of its backends.
+    public func lookUp(_ entry: String) -> [String] {
+        backends(of: entry).map { String($0.prefix { $0 != ":" }) }
+    }
+
+    /// Who listens at an address; any of them if it is shared.
     public func resolve(_ address: String) -> Node? {
-        nodes.first { $0.isUp && $0.address == address }
+        let shared = backends(of: address)
+        let running = nodes.filter { $0.isUp && shared.contains($0.address) }
+        guard running.isEmpty else { return running[Int(random(0...UInt64(running.count - 1)))] }
+        return nodes.first { $0.isUp && $0.address == address }
+    }
+
+    /// Looks up the names in a node's `-peers`, and asks who answers behind them.
+    private func discover(_ node: Node) {
+        let (boot, now) = (node.boot, time(of: node))
+        for entry in node.bootstrap?.takeDueLookups(now: now) ?? [] {
+            let hosts = lookUp(entry)
+            after(random(1...200)) { [self] in
+                guard node.boot == boot else { return }
+                node.bootstrap?.resolved(entry, to: hosts, now: time(of: node))
+                drain(node)
+            }
+        }
+        for entry in node.bootstrap?.takeDueSamples(now: now) ?? []
+        where !backends(of: entry).isEmpty {
+            guard let other = resolve(entry), isReachable(node, other),
+                let hello = other.bootstrap?.hello(to: node.id, dialedAs: "")
+            else { continue }
+            node.bootstrap?.sampled(hello, now: now)
+            drain(node)
+        }
     }
 
     // MARK: Connections
 
     /// Keeps a link to each address a node wants one to.
     public func dial(_ node: Node) {
+        discover(node)
         let targets = node.bootstrap?.dialTargets ?? []
         for link in links where link.from === node && !targets.contains(link.address) {
             close(link)

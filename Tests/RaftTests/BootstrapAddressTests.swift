@@ -45,9 +45,11 @@ struct BootstrapAddressTests {
         leader.addressVersion = 1
         subject.hear(leader, at: "localhost:9")
         #expect(subject.bootstrap.told(2) == "10.0.0.7:9")
-        // and one that the log knows as localhost is told by what others call it
+        // and one that the log knows as localhost is told so on its machine, and elsewhere by what others call it
         membership.set(Member(id: 2, role: .voter, address: "localhost:9", addressVersion: 2))
         subject.core(Sample.status(1, membership, leader: 2, index: 4))
+        #expect(subject.bootstrap.told(2) == "localhost:9")
+        subject.hear(leader, at: "localhost:9", Sample.remote)
         #expect(subject.bootstrap.told(2) == "b:2")
     }
 
@@ -74,10 +76,12 @@ struct BootstrapAddressTests {
 
     @Test func onlyItselfByAnotherNameIsAlone() {
         let guess = Advertise(address: "10.0.0.1:1", source: .guessed)
-        var subject = Subject(.list(["host:1", "alias:1"]), advertise: guess, own: [])
+        var subject = Subject(.list(["host:1", "host.example:1"]), advertise: guess, own: []) {
+            $0.machineHosts = ["host"]
+        }
         subject.hear(mine(subject), at: "host:1")
         #expect(subject.pledge == nil)
-        subject.hear(mine(subject), at: "alias:1")
+        subject.hear(mine(subject), at: "host.example:1")
         #expect(subject.pledge?.membership.members.count == 1)
     }
 

@@ -119,8 +119,9 @@ struct BootstrapRestartTests {
         subject.fail("c:3", "timed out")
         #expect(
             subject.waiting == [
-                "no quorum: 1/3 reachable (b:2: refused, c:3: timed out). Start them; "
-                    + "if most are gone for good: weed raft recover"
+                "no quorum: 1/3 reachable (b:2: refused, c:3: timed out). Start them, and check DNS, "
+                    + "network and firewalls. Only if most of their directories are lost for good: "
+                    + "weed raft recover, which can lose recent changes"
             ])
         subject.run(6500)
         #expect(subject.texts.filter { $0.hasPrefix("no quorum: 1/3") }.count == 2)
@@ -239,7 +240,7 @@ struct BootstrapRestartTests {
     }
 
     @Test func aSoloClusterAtTheAddressOfAMemberFencesItself() {
-        var subject = Subject(memberOf: [1])
+        var subject = Subject(memberOf: [1], .none)
         var hello = Sample.member(5, of: [5, 6])
         hello.identity = ClusterIdentity(cluster: Sample.other)
         hello.members[1].address = "a:1"

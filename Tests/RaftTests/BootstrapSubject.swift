@@ -63,9 +63,10 @@ struct Subject {
     init(
         _ peers: PeerList, _ stored: StoredPhase = StoredPhase(node: 1),
         advertise: Advertise = Advertise(address: "a:1", source: .flags),
-        own: [String] = ["a:1"]
+        own: [String] = ["a:1"], configure: (inout BootstrapSettings) -> Void = { _ in }
     ) {
-        let settings = BootstrapSettings(peers: peers, advertise: advertise, ownAddresses: own)
+        var settings = BootstrapSettings(peers: peers, advertise: advertise, ownAddresses: own)
+        configure(&settings)
         bootstrap = Bootstrap(
             stored, settings: settings, boot: 100, fresh: Sample.fresh, now: now)
         drain()

@@ -24,6 +24,7 @@ struct SeededGenerator: RandomNumberGenerator {
 final class BootstrapWorld: MeetingPlace {
     final class Node: Station {
         let port: Int
+        var host = "localhost"
         var peers: PeerList
         var disk: StoredPhase
         var bootstrap: Bootstrap?
@@ -37,7 +38,7 @@ final class BootstrapWorld: MeetingPlace {
         var said: [String] = []
         var ended: String?
         var id: NodeID { disk.node }
-        var address: String { "localhost:\(port)" }
+        var address: String { "\(host):\(port)" }
 
         init(port: Int, peers: PeerList, id: NodeID) {
             self.port = port
@@ -69,6 +70,11 @@ final class BootstrapWorld: MeetingPlace {
     var lossPercent: UInt64 = 0
     var delay: Milliseconds = 20
     var callers: [Caller] = []
+    /// The addresses behind ``sharedName``.
+    var published: [String] = []
+    /// Whether that name has one address of its own, which passes connections on.
+    var isBalanced = false
+    static let sharedName = "masters:9333"
     private var events: [(at: Milliseconds, run: () -> Void)] = []
 
     init(seed: UInt64) { generator = SeededGenerator(seed: seed) }
@@ -78,6 +84,14 @@ final class BootstrapWorld: MeetingPlace {
     func time(of node: Node) -> Milliseconds { now }
 
     func isReachable(_ from: Node, _ to: Node) -> Bool { true }
+
+    func backends(of address: String) -> [String] {
+        address == Self.sharedName || address == "10.96.0.1:9333" ? published : []
+    }
+
+    func lookUp(_ entry: String) -> [String] {
+        isBalanced ? ["10.96.0.1"] : published.map { String($0.prefix { $0 != ":" }) }
+    }
 
     func random(_ range: ClosedRange<UInt64>) -> UInt64 {
         UInt64.random(in: range, using: &generator)
@@ -103,11 +117,12 @@ final class BootstrapWorld: MeetingPlace {
         node.core = nil
         node.redials = []
         node.desk = JoinDesk(node: node.disk.node)
+        var settings = BootstrapSettings(
+            peers: node.peers, advertise: advertise, ownAddresses: [node.address])
+        settings.names = node.peers.addresses.filter { $0 == Self.sharedName }
         node.bootstrap = Bootstrap(
-            node.disk,
-            settings: BootstrapSettings(
-                peers: node.peers, advertise: advertise, ownAddresses: [node.address]),
-            boot: node.boot, fresh: ClusterID(using: &generator), now: now)
+            node.disk, settings: settings, boot: node.boot, fresh: ClusterID(using: &generator),
+            now: now)
         drain(node)
     }
 

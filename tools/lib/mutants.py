@@ -152,8 +152,13 @@ MUTANTS = {
         "            phase = .blank\n            identity = genesis.identity"),
     "a cluster is made without asking everybody": (
         BOOTSTRAP + "Bootstrap+Deciding.swift",
-        "guard let hello = contact.hello, hello.phase == .blank, hello.met == met,",
-        "guard let hello = contact.hello else { continue }\n            guard"),
+        "missingPeers.isEmpty && answeringListed.isEmpty && !isUnsureAlone",
+        "answeringListed.isEmpty && !isUnsureAlone"),
+    "a master that reaches itself behind a shared name takes itself to be alone": (
+        BOOTSTRAP + "Bootstrap+Deciding.swift",
+        "answeringListed.isEmpty && !isUnsureAlone",
+        "answeringListed.isEmpty",
+        "BootstrapNameTests"),
     "requests of other clusters are granted": (
         BOOTSTRAP + "JoinDesk.swift",
         "if let mine = current?.identity, mine != identity {",

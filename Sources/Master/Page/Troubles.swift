@@ -5,6 +5,10 @@ import Raft
 extension MasterCore {
     /// Everything that is wrong as far as this master knows.
     func troubles(_ view: ClusterView) -> [Trouble] {
+        peerTroubles + clusterTroubles(view)
+    }
+
+    private func clusterTroubles(_ view: ClusterView) -> [Trouble] {
         guard view.masters.shownLeader != nil else { return [noLeader(view.masters)] }
         guard view.masters.isOwn else { return [] }
         let told =

@@ -50,6 +50,7 @@ extension HeartbeatClient {
                 let found = look.foreign
             else { return true }
             let isOrphaned = await isOrphaned(by: found)
+            if isOrphaned, forgetClusterIfEmpty(for: found) { return true }
             let isTaken = await introduce(to: look, isOrphaned: isOrphaned)
             if isTaken == true { return true }
             if isOrphaned, isTaken == nil { continue }
@@ -73,8 +74,26 @@ extension HeartbeatClient {
                 let found = look.foreign
             else { continue }
             let isOrphaned = await isOrphaned(by: found)
+            if isOrphaned, forgetClusterIfEmpty(for: found) { continue }
             isTold = await introduce(to: look, isOrphaned: isOrphaned) != nil
         }
+    }
+
+    /// Lets a server without volumes follow its masters into another cluster; returns whether it does.
+    ///
+    /// A lone master that has allocated nothing joins another cluster by itself.
+    private func forgetClusterIfEmpty(for found: ForeignMaster) -> Bool {
+        guard let report = state.withLock({ $0.report }), report.volumes.isEmpty,
+            report.openingVolumes.isEmpty, report.heldVolumes.isEmpty,
+            report.directoryProblems.isEmpty, report.closedDirectories.isEmpty
+        else { return false }
+        logger.notice(
+            """
+            the masters of cluster \(found.own.topologyID) now belong to \(found.cluster): this server has \
+            no volumes and follows them
+            """)
+        state.withLock { $0.memory = ClusterMemory() }
+        return true
     }
 
     /// Whether no master of this server's cluster is left as far as it can know: wherever one was, one of

@@ -114,9 +114,9 @@ extension Bootstrap {
     /// Whom to ask: where a redirect pointed, else a leader, else each member in turn.
     private func target(of asking: Asking) -> String? {
         if let redirect = asking.redirect { return redirect }
-        let members = answering.filter {
-            $0.hello.phase == .member && $0.hello.identity == identity
-        }
+        let all = answering.filter { $0.hello.phase == .member && $0.hello.identity == identity }
+        let direct = all.filter { isDirect($0.contact.address, to: $0.hello) }
+        let members = direct.isEmpty ? all : direct
         if members.isEmpty { return nil }
         if asking.turn == 0,
             let leader = members.first(where: { $0.hello.leader?.id == $0.hello.node })

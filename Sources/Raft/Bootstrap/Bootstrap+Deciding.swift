@@ -34,7 +34,7 @@ extension Bootstrap {
     mutating func decide(_ now: Milliseconds) {
         switch phase {
         case .blank:
-            if persisting == nil { decideBlank() }
+            if persisting == nil { decideBlank(now) }
         case .pledged, .member:
             heedRemoval()
             if ending != nil { return }
@@ -50,7 +50,9 @@ extension Bootstrap {
         if probe != nil, now >= probeUntil + settings.requestTimeout { probe = nil }
     }
 
-    private mutating func decideBlank() {
+    private mutating func decideBlank(_ now: Milliseconds) {
+        let met = met
+        if met != lastMet.nodes { lastMet = (met, now) }
         if foundClusters.count > 1 { return }
         if let found = foundCluster {
             join(found.identity, at: found.address)
@@ -59,27 +61,34 @@ extension Bootstrap {
             .first(where: { $0.membership[self.me] != nil })
         {
             pledge(offer)
-        } else if isAlone || isUnanimous {
+        } else if unresolvedNames.isEmpty, isAlone || isUnanimous && !isPairUnsettled(now) {
             pledge(minted)
         }
     }
 
-    /// Every address of `-peers` is this node, or there is none: nobody needs to be asked.
+    /// Every address of `-peers` is this node and nobody else, or there is none.
     private var isAlone: Bool {
-        contacts.filter(\.isListed).allSatisfy(\.isSelf)
+        missingPeers.isEmpty && answeringListed.isEmpty && !isUnsureAlone
+    }
+
+    /// Two masters have met behind a name whose other records may be about to appear.
+    ///
+    /// Three need no such wait: two groups of three are more masters than a cluster usually has.
+    func isPairUnsettled(_ now: Milliseconds) -> Bool {
+        lastMet.nodes.count == 2 && now < lastMet.since + settings.pairDelay
+            && (names.contains { $0.isGroup } || isUnsureAlone)
     }
 
     /// Whether every address of `-peers` answers, blank, and all have met the same nodes, of which
     /// this is the one that makes the cluster: that with the smallest id.
     private var isUnanimous: Bool {
         let met = met
-        guard met.contains(me), met.first == me, met.count <= Membership.limit else { return false }
-        for contact in contacts where contact.isListed && !contact.isSelf {
-            guard let hello = contact.hello, hello.phase == .blank, hello.met == met,
-                isOneProcess(hello)
-            else { return false }
+        guard met.first == me, (2...Membership.limit).contains(met.count), missingPeers.isEmpty,
+            nameAdvertisedTwice == nil
+        else { return false }
+        return answeringListed.allSatisfy { _, hello in
+            hello.phase == .blank && hello.met == met && isOneProcess(hello)
         }
-        return true
     }
 
     /// Whether nobody else with that node's id answers.
@@ -103,12 +112,13 @@ extension Bootstrap {
     /// A new cluster of those who have been met.
     private var minted: Genesis {
         var members = [Member(id: me, role: .voter, address: advertise)]
-        let listed = answeringListed
+        let listed = answeringListed.filter { !mayBeShared($0.contact.address) } + answeringListed
         for (contact, hello) in listed where !members.contains(where: { $0.id == hello.node }) {
             // what everybody was told to dial, rather than what the other has guessed, unless that is
             // localhost
             let isKnown =
                 settings.peers.addresses.contains(hello.advertise)
+                || names.contains { $0.isGroup } && !HostPort.isOnlyHere(hello.advertise)
                 || HostPort.isOnlyHere(contact.address)
             let address = isKnown ? hello.advertise : contact.address
             members.append(Member(id: hello.node, role: .voter, address: address))

@@ -10,9 +10,9 @@ extension Bootstrap {
             heardMyself(hello.boot, dialedAs: hello.dialedAs, address: address)
         } else {
             if let address {
-                answered(hello, at: address, now: now)
+                answered(hello, at: address, connection, now: now)
             } else {
-                visited(hello, connection)
+                visited(hello, connection, now: now)
             }
             heed(hello, at: address ?? hello.advertise)
         }
@@ -72,7 +72,9 @@ extension Bootstrap {
         }
     }
 
-    private mutating func answered(_ hello: Hello, at address: String, now: Milliseconds) {
+    private mutating func answered(
+        _ hello: Hello, at address: String, _ connection: ConnectionEnds, now: Milliseconds
+    ) {
         if probe == address { probe = nil }
         for position in contacts.indices where contacts[position].address == address {
             let last = contacts[position].hello
@@ -80,6 +82,7 @@ extension Bootstrap {
                 contacts[position].heardAt = now
             }
             contacts[position].hello = hello
+            contacts[position].isLocal = connection.isLocal
             contacts[position].isSelf = false
             contacts[position].failure = nil
         }
@@ -87,12 +90,11 @@ extension Bootstrap {
         if hello.identity?.cluster == identity?.cluster { remember(hello.node, at: address) }
     }
 
-    private mutating func visited(_ hello: Hello, _ connection: ConnectionEnds) {
-        let isNew = !visitors.contains {
-            $0.hello.node == hello.node && $0.hello.boot == hello.boot
-        }
+    private mutating func visited(_ hello: Hello, _ connection: ConnectionEnds, now: Milliseconds) {
+        let before = visitors.first { $0.hello.node == hello.node && $0.hello.boot == hello.boot }
+        let isNew = before == nil
         visitors.removeAll { $0.hello.node == hello.node }
-        visitors.append(Visitor(hello: hello, connection: connection))
+        visitors.append(Visitor(hello: hello, connection: connection, since: before?.since ?? now))
         if visitors.count > Visitor.limit { visitors.removeFirst() }
         guard isNew else { return }
         refreshContacts()
@@ -154,7 +156,7 @@ extension Bootstrap {
     /// A cluster dials this node's address to find a member of its own there.
     private mutating func heedClaim(_ hello: Hello) {
         guard phase == .member || phase == .pledged, membership.members.count == 1,
-            !hasAllocated, let claim = Bootstrap.claim(in: hello, against: me)
+            !hasAllocated, !mayDepart, let claim = Bootstrap.claim(in: hello, against: me)
         else { return }
         fallSilent(Texts.claimed(claim, hello, mine: name, isFenced: true))
     }

@@ -1,11 +1,15 @@
 extension Bootstrap {
     /// What the reason of a failure begins with when the other side gave one.
     public static let saying = "it says: "
+    /// What the reason of a failure begins with when a name could not be resolved.
+    public static let lookupFailure = "name lookup: "
+    /// The reason of a failure when nothing listens at the address.
+    public static let refusal = "refused"
 
     /// What keeps this node from working, or will.
     func currentLines(_ now: Milliseconds) -> [StandingLine] {
         switch phase {
-        case .blank: isListed ? formingLines : seekingLines
+        case .blank: isListed ? formingLines(now) : seekingLines
         case .pledged: pledgedLines + foreignLines
         case .joining: joiningLines + foreignLines
         case .member: memberLines(now) + foreignLines
@@ -19,10 +23,12 @@ extension Bootstrap {
     }
 
     /// Listed in its own `-peers`.
-    private var formingLines: [StandingLine] {
+    private func formingLines(_ now: Milliseconds) -> [StandingLine] {
         if let line = severalClustersLine { return [line] }
-        let listed = contacts.filter(\.isListed)
-        let missing = listed.filter { !$0.isSelf && $0.hello == nil }
+        // a name is counted by its addresses
+        let expanded = names.filter { !$0.addresses.isEmpty }.map(\.entry)
+        let listed = contacts.filter { $0.isListed && !expanded.contains($0.address) }
+        let missing = missingPeers.filter { !expanded.contains($0.address) }
         if !missing.isEmpty {
             let names = missing.map { "\($0.address) (\($0.failure ?? "no answer yet"))" }
             return [
@@ -35,6 +41,7 @@ extension Bootstrap {
         }
         let others = answeringListed.compactMap { otherwiseEngaged($0.hello, $0.contact.address) }
         if !others.isEmpty { return others }
+        if let line = namesLine(now) { return [line] }
         let met = met
         if met.count > Membership.limit {
             let text =
@@ -55,6 +62,26 @@ extension Bootstrap {
             "waiting to form a new cluster: \(listed.count)/\(listed.count) answered; "
             + "\(Texts.id(met.first ?? me)) makes it"
         return [StandingLine(subject: "forming", text: text)]
+    }
+
+    /// Why the names in `-peers` do not allow a new cluster yet.
+    private func namesLine(_ now: Milliseconds) -> StandingLine? {
+        let reason: String
+        if let entry = nameAdvertisedTwice {
+            reason = "several masters advertise \(entry). Give each its own address with -ip"
+        } else if !unresolvedNames.isEmpty {
+            reason = "looking up \(unresolvedNames.joined(separator: ", "))"
+        } else if isUnsureAlone, answeringListed.isEmpty {
+            reason =
+                "\(settings.peers.addresses.joined(separator: ", ")) has led only to this master so "
+                + "far, but may stand for others. For a single master, or the first one behind a "
+                + "load balancer: -peers=none"
+        } else if isPairUnsettled(now) {
+            reason = "2 masters answered; waiting \(settings.pairDelay / 1000) s for more"
+        } else {
+            return nil
+        }
+        return StandingLine(subject: "forming", text: "waiting to form a new cluster: \(reason)")
     }
 
     /// Not listed in its own `-peers`, as far as known.

@@ -8,7 +8,7 @@ extension Bootstrap {
     func memberLines(_ now: Milliseconds) -> [StandingLine] {
         var lines: [StandingLine] = []
         if let line = noQuorumLine { lines.append(line) }
-        lines += sharedAddressLines
+        lines += sharedAddressLines + oneWayLines
         for (contact, hello) in answeringListed
         where membership[hello.node] == nil && hello.phase != .joining
             && (hello.identity == nil || hello.identity == identity)
@@ -50,10 +50,12 @@ extension Bootstrap {
             let reason = isOther ? "another node answers" : contact?.failure ?? "no answer yet"
             return "\(address): \(reason)"
         }
+        // Whether they run cannot be told while their names do not resolve.
+        let isLookup = contacts.contains { $0.failure?.hasPrefix(Bootstrap.lookupFailure) == true }
         let text =
             "no quorum: \(reachable)/\(voters.count) reachable "
-            + "(\(reasons.joined(separator: ", "))). Start them; if most are gone for good: "
-            + "weed raft recover"
+            + "(\(reasons.joined(separator: ", "))). Start them, and check DNS, network and firewalls"
+            + (isLookup ? "" : Texts.lastResort)
         return StandingLine(subject: "quorum", text: text)
     }
 
@@ -66,30 +68,27 @@ extension Bootstrap {
         }
     }
 
-    /// Nodes of other clusters, or of this one before a recovery.
-    var foreignLines: [StandingLine] {
-        var lines: [StandingLine] = []
-        for (contact, hello) in answering {
-            guard let theirs = hello.identity, let identity, theirs != identity else { continue }
-            let text =
-                theirs.cluster == identity.cluster
-                ? "\(contact.address) was left behind in epoch \(theirs.epoch) of this cluster, "
-                    + "which is in epoch \(identity.epoch); there: weed raft reset"
-                : "\(contact.address) is in cluster \(theirs.cluster), I am in \(identity.cluster)"
-            lines.append(StandingLine(subject: "foreign \(contact.address)", text: text))
+    /// Members that run, and that cannot connect to this node's address or the other way round.
+    private var oneWayLines: [StandingLine] {
+        membership.members.compactMap { member in
+            guard member.id != me, isReachable(member.id) else { return nil }
+            let text: String
+            if let failure = contact(at: member.address)?.failure, !isOwn(member.address) {
+                text =
+                    "member \(Texts.id(member.id)) runs, but is not reached at its address "
+                    + "\(member.address) (\(failure))"
+            } else if !visitors.contains(where: { $0.hello.node == member.id }) {
+                text =
+                    "\(member.address) answers, but has not connected to this master: "
+                    + "\(advertise) may be unreachable from there"
+            } else {
+                return nil
+            }
+            return StandingLine(
+                subject: "one way \(member.id)", text: text,
+                interval: 12 * settings.lineInterval, issue: .unreachableAddress,
+                hiddenFor: 2 * settings.lineInterval)
         }
-        for visitor in visitors
-        where membership.members.count == 1 && visitor.hello.identity != nil
-            && visitor.hello.identity?.cluster != identity?.cluster
-        {
-            guard let claim = Bootstrap.claim(in: visitor.hello, against: me) else { continue }
-            lines.append(
-                StandingLine(
-                    subject: "claim \(visitor.hello.node)",
-                    text: Texts.claimed(claim, visitor.hello, mine: name, isFenced: false),
-                    severity: .error, interval: 2 * settings.lineInterval))
-        }
-        return lines
     }
 
     /// Says once how many failures an even number of voters stands.

@@ -29,6 +29,12 @@ public struct Bootstrap: Sendable {
     var visitors: [Visitor] = []
     /// Addresses found to be this process, besides those of the settings.
     var ownNames: [String] = []
+    var names: [ListedName]
+    /// Addresses of members that answered behind an entry of `-peers`.
+    var discovered: [String] = []
+    var sampleAt: Milliseconds = 0
+    /// Who has been met at `-peers`, and since when.
+    var lastMet: (nodes: [NodeID], since: Milliseconds) = ([], 0)
     var hints: [AddressHint]
     var joiningVia: [String]
     /// This node's recorded address, until it is clear that no copy of it answers there.
@@ -70,6 +76,7 @@ public struct Bootstrap: Sendable {
         membership = stored.membership
         if membership.members.isEmpty, let genesis { membership = genesis.membership }
         hasAllocated = stored.hasAllocated
+        names = settings.names.map { ListedName(entry: $0) }
         hints = Array(stored.hints.prefix(PeerList.limit))
         joiningVia = Array(stored.joiningVia.prefix(PeerList.limit))
         probeUntil = now + settings.probeWait
@@ -151,7 +158,8 @@ public struct Bootstrap: Sendable {
         hello.addressVersion = addressVersion
         hello.dialedAs = dialedAs
         hello.peers = settings.peers.addresses
-        hello.met = phase == .blank || phase == .pledged ? met : []
+        hello.met =
+            phase == .blank || phase == .pledged ? met : phase == .member ? foreignPeers : []
         if phase == .pledged { hello.genesis = genesis }
         guard phase != .blank else { return hello }
         hello.members = membership.members
@@ -198,7 +206,7 @@ extension Bootstrap {
         if let recorded = membership[me]?.address, !recorded.isEmpty, counts(recorded) {
             return recorded
         }
-        let listed = contacts.filter(\.isListed)
+        let listed = contacts.filter { $0.isListed && !mayBeShared($0.address) }
         if listed.contains(where: { $0.address == own.address }) { return own.address }
         return listed.first { $0.isSelf && counts($0.address) }?.address ?? own.address
     }
@@ -268,4 +276,7 @@ extension Bootstrap {
 
     /// Why nothing goes on, one line each; empty when all is well.
     public var waiting: [String] { lines.texts }
+
+    /// Those of ``waiting`` that are about another master and need an operator.
+    public var peerIssues: [PeerIssue] { lines.issues }
 }

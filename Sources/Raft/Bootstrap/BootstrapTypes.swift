@@ -9,6 +9,12 @@ public struct BootstrapSettings: Sendable, Hashable {
     ///
     /// More are found by dialing.
     public var ownAddresses: [String]
+    /// The entries of ``peers`` that the driver looks up; see ``Bootstrap/takeDueLookups(now:)``.
+    public var names: [String] = []
+    /// The addresses and the short host name of this machine, in lower case.
+    public var machineHosts: [String] = []
+    /// Two masters behind one name found a cluster only when no third has appeared for this long.
+    public var pairDelay: Milliseconds = 5000
     /// The directory's name, for messages.
     public var directory: String
     /// Waiting lines are said this often.

@@ -3,7 +3,7 @@ import Model
 /// One address that is dialed, and who answers there.
 struct Contact: Sendable, Hashable {
     let address: String
-    /// In `-peers`.
+    /// In `-peers`, or behind one of its entries.
     var isListed: Bool
     /// This process itself answers there.
     var isSelf: Bool
@@ -11,6 +11,8 @@ struct Contact: Sendable, Hashable {
     var hello: Hello?
     /// When that connection began to talk.
     var heardAt: Milliseconds = 0
+    /// Whether that connection stays on this machine.
+    var isLocal = false
     /// Why there is no connection; `nil` before the first attempt ended.
     var failure: String?
 }
@@ -19,6 +21,8 @@ struct Contact: Sendable, Hashable {
 struct Visitor: Sendable, Hashable {
     var hello: Hello
     var connection: ConnectionEnds
+    /// When this process of it first called.
+    var since: Milliseconds
 
     /// Visitors that are remembered; the oldest goes first.
     static let limit = 32
@@ -90,6 +94,16 @@ extension Bootstrap {
         return settings.ownAddresses.contains { $0.lowercased() == address.lowercased() }
     }
 
+    /// Whether a new connection to an address leads to the same master again.
+    ///
+    /// Any address but its own, or this machine's with its port, may be a load balancer's or a group's.
+    func isDirect(_ address: String, to hello: Hello) -> Bool {
+        if address == hello.advertise || address == membership[hello.node]?.address { return true }
+        guard let place = HostPort(address) else { return false }
+        return ["localhost", "127.0.0.1", "::1"].contains(place.host)
+            && place.port == HostPort(hello.advertise)?.port
+    }
+
     /// Where a node may be reached, best first: where it answers, where it says it is, where the
     /// log says it is, where others say it is, where it was once.
     public func addresses(of node: NodeID) -> [String] {
@@ -99,7 +113,11 @@ extension Bootstrap {
             if node == me || !isOwn(address) { found.append(address) }
         }
         if node == me { add(advertise) }
-        for (contact, hello) in answering where hello.node == node { add(contact.address) }
+        let answers = answering.filter { $0.hello.node == node }
+        for (contact, hello) in answers where isDirect(contact.address, to: hello) {
+            add(contact.address)
+        }
+        for (contact, _) in answers { add(contact.address) }
         let recorded = membership[node]
         for visitor in visitors where visitor.hello.node == node {
             let isOlder = visitor.hello.addressVersion < (recorded?.addressVersion ?? 0)
@@ -117,7 +135,9 @@ extension Bootstrap {
     }
 
     /// The address of a node that others are told, which is not always the one that is dialed here: its own
-    /// word, else what the log says, and only where that means nothing on other machines, where it answers.
+    /// word, else what the log says, so that all masters name it alike.
+    ///
+    /// Only a master on another machine replaces a loopback address by the one where the node answers.
     public func told(_ node: NodeID) -> String? {
         if node == me { return advertise }
         let recorded = membership[node]
@@ -126,6 +146,10 @@ extension Bootstrap {
         }.max { $0.addressVersion < $1.addressVersion }
         var known = [announced?.advertise ?? "", recorded?.address ?? ""]
         known = known.filter { !$0.isEmpty } + addresses(of: node)
+        let isHere =
+            answering.contains { $0.hello.node == node && $0.contact.isLocal }
+            || visitors.contains { $0.hello.node == node && $0.connection.isLocal }
+        if isHere { return known.first }
         return known.first { !HostPort.isOnlyHere($0) } ?? known.first
     }
 
@@ -145,7 +169,9 @@ extension Bootstrap {
         if phase != .blank {
             for member in membership.members where member.id != me {
                 let known = addresses(of: member.id)
-                let isAnswering = answering.contains { $0.hello.node == member.id }
+                let isAnswering = answering.contains {
+                    $0.hello.node == member.id && isDirect($0.contact.address, to: $0.hello)
+                }
                 needed += isAnswering ? Array(known.prefix(1)) : known
             }
         }

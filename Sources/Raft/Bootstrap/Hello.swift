@@ -43,6 +43,8 @@ public struct Hello: Sendable, Hashable {
     public var peers: [String]
     /// Blank or pledged nodes the speaker has met at its `-peers`, sorted; itself included if it is
     /// in its `-peers`.
+    ///
+    /// From a member: the masters of other clusters that answer at its `-peers`.
     public var met: [NodeID]
     /// What a pledged node has pledged to; it offers that to the others.
     public var genesis: Genesis?

@@ -6,6 +6,9 @@ struct StandingLine: Sendable, Hashable {
     var severity: BootstrapLine.Severity = .warning
     /// Milliseconds between two times it is said; `nil` for the usual.
     var interval: Milliseconds?
+    var issue: PeerIssue.Kind?
+    /// It is neither shown nor said before it has been true for this long.
+    var hiddenFor: Milliseconds = 0
     var since: Milliseconds = 0
     var saidAt: Milliseconds?
 }
@@ -13,9 +16,14 @@ struct StandingLine: Sendable, Hashable {
 /// Lines that are said again and again until they are no longer true.
 struct StandingLines: Sendable {
     private(set) var lines: [StandingLine] = []
+    private var shown: [StandingLine] = []
 
     /// The lines, as `/cluster/status` shows them.
-    var texts: [String] { lines.map(\.text) }
+    var texts: [String] { shown.map(\.text) }
+
+    var issues: [PeerIssue] {
+        shown.compactMap { line in line.issue.map { PeerIssue(kind: $0, text: line.text) } }
+    }
 
     /// These are true now.
     mutating func update(_ current: [StandingLine], _ now: Milliseconds) {
@@ -26,6 +34,7 @@ struct StandingLines: Sendable {
             line.saidAt = known?.saidAt
             return line
         }
+        shown = lines.filter { $0.hiddenFor == 0 || now >= $0.since + $0.hiddenFor }
     }
 
     /// Those to be said now.
@@ -35,7 +44,7 @@ struct StandingLines: Sendable {
             let line = lines[position]
             let next =
                 line.saidAt.map { $0 + (line.interval ?? settings.lineInterval) }
-                ?? line.since + settings.lineDelay
+                ?? line.since + max(settings.lineDelay, line.hiddenFor)
             guard now >= next else { continue }
             lines[position].saidAt = now
             due.append(BootstrapLine(line.text, line.severity, isWaiting: true))

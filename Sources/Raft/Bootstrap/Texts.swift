@@ -33,8 +33,13 @@ enum Texts {
 
     static func noPeersButMembers(_ cluster: String, _ membership: Membership) -> String {
         "-peers=none, but cluster \(cluster) has \(membership.members.count) members: going on "
-            + "with them. To force this master to be alone: weed raft recover"
+            + "with them. To be alone, remove them with weed raft remove" + lastResort
     }
+
+    /// Ends a line whose harmless remedies have been named.
+    static let lastResort =
+        ". Only if most of their directories are lost for good: weed raft recover, which can lose "
+        + "recent changes"
 
     static func removed(_ index: LogIndex) -> String {
         "removed at index \(index); weed raft reset to reuse mdir"

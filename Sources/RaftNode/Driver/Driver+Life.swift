@@ -16,10 +16,11 @@ extension Driver {
             let image = try log.load()
             let recorded = try log.advertise
             let advertise = Self.advertise(host: host, port: port, configuration, recorded)
-            let settings = BootstrapSettings(
+            var settings = BootstrapSettings(
                 peers: configuration.peers, advertise: advertise,
                 ownAddresses: Self.ownAddresses(host: host, port: port),
                 directory: configuration.directory)
+            settings.describeMachine()
             var random = SystemRandomNumberGenerator()
             bootstrap = Bootstrap(
                 try stored(log, image), settings: settings, boot: boot,

@@ -53,7 +53,11 @@ extension Driver {
             transport.closed(connection, reason: reason)
             guard let link, !link.isProbe, let hello = link.hello else { return }
             if connection.dialed == nil {
-                bootstrap?.left(hello.node, boot: hello.boot, now: time)
+                // It may have dialed several addresses of this node.
+                let isStillHere = transport.links.contains {
+                    $0.connection.dialed == nil && !$0.isProbe && $0.hello?.boot == hello.boot
+                }
+                if !isStillHere { bootstrap?.left(hello.node, boot: hello.boot, now: time) }
             } else if let address = connection.dialed {
                 bootstrap?.unreachable(address, reason: "disconnected", now: time)
             }
@@ -133,7 +137,9 @@ extension Driver {
 
     /// Keeps the connections bootstrap wants, tells everybody what is new.
     func connect() {
-        guard let bootstrap, !isClosed else { return }
+        guard !isClosed else { return }
+        discover(now)
+        guard let bootstrap else { return }
         transport.redialLimit = bootstrap.redialLimit
         transport.setTargets(bootstrap.dialTargets)
         transport.greet(hello)

@@ -1,10 +1,11 @@
 import Glibc
 import Model
+import Raft
 import Sockets
 
 /// Opens connections to other masters.
 enum Dialing {
-    /// Time for a connection to come about.
+    /// Time for a connection to come about, once its name is resolved.
     static let connectTimeout = Duration.seconds(1)
 
     /// Connects; `then` is called once, on the loop, with the connection or why there is none, in a word.
@@ -27,10 +28,10 @@ enum Dialing {
         case ETIMEDOUT: "timed out"
         case EHOSTUNREACH, ENETUNREACH: "no route"
         case ECONNRESET: "reset"
-        default: "\(error)"
+        default: error.isLookupFailure ? Bootstrap.lookupFailure + "\(error)" : "\(error)"
         }
     }
 
     /// The reason given when nothing listens at the address.
-    static let refused = "refused"
+    static let refused = Bootstrap.refusal
 }

@@ -64,6 +64,8 @@ final class Transport {
     var redialLimit: Milliseconds = 1000
     let logger: Logger
     var actions: Actions
+    /// Where findings about other masters are published.
+    var watch: PeerWatch?
     private(set) var links: [Link] = []
     private var dials: [Dial] = []
     private var isClosed = false

@@ -3,6 +3,7 @@ internal import Master
 internal import Model
 internal import Platform
 internal import Raft
+internal import RaftLog
 internal import Sockets
 
 /// A master inside a process: its HTTP server, its gRPC service, its state.
@@ -25,6 +26,9 @@ struct MasterPart: Sendable {
     ) async throws(CommandFailure) -> MasterPart {
         var configuration = MasterConfiguration(settings, process)
         configuration.hasVolumeServer = hasVolumeServer
+        if let departure = context.departure {
+            try leaveOwnCluster(for: departure, &configuration, context.logger)
+        }
         dialFromListedAddress(settings, process)
         let loops = Loops(count: max(1, process.threads / 2))
         do {
@@ -34,6 +38,7 @@ struct MasterPart: Sendable {
             ) { code, message in
                 context.fail(code == 78 ? .state(message) : CommandFailure(message))
             }
+            service.onDeparture(context.restart)
             if let path = SecurityFile.find("master.toml") {
                 context.logger.warning(
                     "\(path) is not read: how volumes grow is fixed here, and scripts of it do not run"
@@ -54,6 +59,21 @@ struct MasterPart: Sendable {
             await loops.shutdown()
             throw StartFailure.make(error, bind: process.bind, port: settings.ports.http, flag)
         }
+    }
+
+    /// Moves the log of a cluster that was never used aside, so that the master joins another.
+    private static func leaveOwnCluster(
+        for departure: Departure, _ configuration: inout MasterConfiguration, _ logger: Logger
+    ) throws(CommandFailure) {
+        do {
+            let kept = try RaftOffline.reset(configuration.directory + "/raft")
+            logger.notice("starting again with an empty log; the old one is kept in \(kept)")
+        } catch {
+            throw CommandFailure("cannot join cluster \(departure.cluster): \(error)")
+        }
+        guard !departure.isListed else { return }
+        let others = configuration.peers.addresses.filter { $0 != departure.address }
+        configuration.peers = .list([departure.address] + others.prefix(PeerList.limit - 1))
     }
 
     /// Without `-ip`, other masters know this one by its entry in `-peers`.

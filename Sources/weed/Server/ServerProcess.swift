@@ -3,8 +3,8 @@ internal import Glibc
 internal import HTTPServer
 internal import Log
 internal import Platform
+internal import Raft
 internal import Sockets
-internal import Synchronization
 
 /// The process of a server: starts everything, says so, waits for a signal, stops everything.
 struct ServerProcess: Sendable {
@@ -18,6 +18,10 @@ struct ServerProcess: Sendable {
         let listening: ListenAddress
         /// Takes what has metrics.
         let metrics: MetricsSources
+        /// The cluster that the master is to join, if it asked for this start.
+        let departure: Departure?
+        /// Stops all parts gracefully and starts them again, for the master to join another cluster.
+        let restart: @Sendable (Departure) -> Void
         /// Stops the process gracefully, because it must not go on; of several reasons the first counts.
         let fail: @Sendable (CommandFailure) -> Void
     }
@@ -77,35 +81,46 @@ struct ServerProcess: Sendable {
         }
         listening.adopt(settings, logger: logger)
         let loops = Loops(count: settings.threads)
-        let reason = Mutex<CommandFailure?>(nil)
-        let (stopped, stopping) = AsyncStream.makeStream(of: Void.self)
-        let sources = MetricsSources()
-        let context = Context(loops: loops, logger: logger, listening: listening, metrics: sources)
-        {
-            failure in
-            reason.withLock { if $0 == nil { $0 = failure } }
-            stopping.finish()
-        }
+        let ending = Ending()
+        var departure: Departure?
+        repeat {
+            let context = Context(
+                loops: loops, logger: logger, listening: listening, metrics: MetricsSources(),
+                departure: departure, restart: { ending.restart(for: $0) },
+                fail: { ending.stop(failure: $0) })
+            try await serve(context, signals, until: ending)
+            departure = try ending.takeRestart()
+        } while departure != nil
+        // the event loops end with the process: connections of peers may still have timers on them
+        Terminal.error("weed: stopped; everything answered is on disk")
+    }
+
+    /// Starts all parts, and stops them when that is asked for.
+    private func serve(_ context: Context, _ signals: StopSignals, until ending: Ending)
+        async throws
+    {
         let began = ContinuousClock.now
         let running: Running
         let metrics: HTTPServer?
         do {
-            metrics = try await settings.metrics.start(sources, on: loops, logger: logger)
+            metrics = try await settings.metrics.start(
+                context.metrics, on: context.loops, logger: logger)
             running = try await start(context)
         } catch {
-            await loops.shutdown()
+            await context.loops.shutdown()
             throw error
         }
         signals.onFirst { received in
             Terminal.error(
                 "weed: \(received == SIGINT ? "interrupted" : "asked to stop"): finishing requests under "
                     + "way, at most \(ServerProcess.graceSeconds) s; once more ends it at once")
-            stopping.finish()
+            ending.stop(failure: nil)
         }
         signals.onReload { Task { await ServerProcess.reload(running) } }
         async let ended: Void = {
-            for await _ in stopped {}
-            ServiceManager.stopping()
+            await ending.wait()
+            signals.onReload {}
+            if ending.isFinal { ServiceManager.stopping() }
             for stop in running.stops { await stop() }
             await metrics?.shutdown(grace: .zero)
         }()
@@ -113,9 +128,6 @@ struct ServerProcess: Sendable {
         for line in running.report(ContinuousClock.now - began) { Terminal.error(line) }
         ServiceManager.ready()
         await ended
-        if let failure = reason.withLock({ $0 }) { throw failure }
-        // the event loops end with the process: connections of peers may still have timers on them
-        Terminal.error("weed: stopped; everything answered is on disk")
     }
 
     /// Reads again who may write, and looks for new volumes.

@@ -1,0 +1,120 @@
+/// Something about another master that an operator has to put right.
+public struct PeerIssue: Sendable, Hashable {
+    /// What is wrong.
+    public enum Kind: Sendable, Hashable {
+        /// A master that should be in this cluster is in another.
+        case otherCluster
+        /// A running master is not reached at the address it advertises.
+        case unreachableAddress
+    }
+
+    /// What is wrong.
+    public var kind: Kind
+    /// With whom; one line.
+    public var text: String
+}
+
+/// A cluster that a lone master should join in place of its own.
+public struct Departure: Sendable, Hashable {
+    /// The other cluster.
+    public var cluster: ClusterID
+    /// Where one of its members answers.
+    public var address: String
+    /// Whether `-peers` leads there.
+    public var isListed: Bool
+}
+
+extension Bootstrap {
+    /// Time that a master of another cluster must have answered for.
+    private static let departureDelay: Milliseconds = 1000
+    /// Of two lone masters that list each other, the one with the smaller id waits this long for the other
+    /// to come over.
+    private static let departureGrace: Milliseconds = 5000
+
+    /// The cluster that this node should join if it has allocated nothing, which the driver knows.
+    ///
+    /// The driver then ends this node, and its directory starts again as a blank one.
+    public func departure(now: Milliseconds) -> Departure? {
+        guard mayDepart, ending == nil, phase == .member, membership.members.count == 1,
+            !hellos.contains(where: { $0.identity?.cluster == identity?.cluster })
+        else { return nil }
+        for (contact, hello) in answeringListed {
+            guard hello.phase == .member, let cluster = hello.identity?.cluster else { continue }
+            let mayComeHere = hello.members.count == 1 && !hello.peers.isEmpty && hello.node > me
+            let delay = mayComeHere ? Bootstrap.departureGrace : Bootstrap.departureDelay
+            guard now >= contact.heardAt + delay else { continue }
+            return Departure(cluster: cluster, address: contact.address, isListed: true)
+        }
+        for visitor in visitors {
+            let hello = visitor.hello
+            guard hello.phase == .member, let cluster = hello.identity?.cluster else { continue }
+            // a lone master that lists this one comes here by itself, if it can
+            let delay =
+                hello.members.count == 1 ? 2 * Bootstrap.departureGrace : Bootstrap.departureDelay
+            let isExpected = hello.peers.contains(hello.dialedAs) && now >= visitor.since + delay
+            guard isExpected || Bootstrap.claim(in: hello, against: me) != nil else { continue }
+            return Departure(cluster: cluster, address: hello.advertise, isListed: false)
+        }
+        return nil
+    }
+
+    /// `-peers=none` asks for a master that stays alone.
+    var mayDepart: Bool { settings.peers != .none }
+
+    /// Masters of other clusters that answer at `-peers`; sorted.
+    var foreignPeers: [NodeID] {
+        let found = answeringListed.map(\.hello).filter {
+            $0.identity != nil && $0.identity?.cluster != identity?.cluster
+        }
+        return Set(found.map(\.node)).sorted()
+    }
+
+    /// Nodes of other clusters, or of this one before a recovery.
+    var foreignLines: [StandingLine] {
+        var lines: [StandingLine] = []
+        var named: [NodeID] = []
+        for (contact, hello) in answering where !named.contains(hello.node) {
+            guard let theirs = hello.identity, let identity, theirs != identity else { continue }
+            named.append(hello.node)
+            let address = mayBeShared(contact.address) ? hello.advertise : contact.address
+            let isOther = theirs.cluster != identity.cluster
+            let text =
+                isOther
+                ? "\(address) is in cluster \(theirs.cluster), I am in \(identity.cluster)"
+                : "\(address) was left behind in epoch \(theirs.epoch) of this cluster, "
+                    + "which is in epoch \(identity.epoch); there: weed raft reset"
+            lines.append(
+                StandingLine(
+                    subject: "foreign \(address)", text: text, issue: isOther ? .otherCluster : nil)
+            )
+        }
+        for visitor in visitors
+        where membership.members.count == 1 && visitor.hello.identity != nil
+            && visitor.hello.identity?.cluster != identity?.cluster
+        {
+            guard let claim = Bootstrap.claim(in: visitor.hello, against: me) else { continue }
+            lines.append(
+                StandingLine(
+                    subject: "claim \(visitor.hello.node)",
+                    text: Texts.claimed(claim, visitor.hello, mine: name, isFenced: false),
+                    severity: .error, interval: 2 * settings.lineInterval, issue: .otherCluster))
+        }
+        return lines + reportedForeignLines(besides: named)
+    }
+
+    /// On the leader: what other members have found at their `-peers`, which may differ from its own.
+    private func reportedForeignLines(besides named: [NodeID]) -> [StandingLine] {
+        guard status?.leader == me else { return [] }
+        let hellos = hellos.filter { $0.phase == .member && $0.identity == identity }
+        return membership.members.compactMap { member in
+            guard let hello = hellos.first(where: { $0.node == member.id }),
+                hello.met.contains(where: { !named.contains($0) })
+            else { return nil }
+            let text =
+                "the -peers of \(member.address) (\(hello.peers.joined(separator: ", "))) include a "
+                + "master of another cluster; its /cluster/status names it"
+            return StandingLine(
+                subject: "foreign at \(member.id)", text: text, issue: .otherCluster)
+        }
+    }
+}

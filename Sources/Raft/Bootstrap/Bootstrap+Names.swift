@@ -1,0 +1,164 @@
+import Model
+
+/// An entry of `-peers` that is a host name, and what its lookups gave.
+struct ListedName: Sendable, Hashable {
+    /// `name:port`.
+    let entry: String
+    /// Whether a lookup has ended, with or without addresses.
+    var isLookedUp = false
+    /// Whether a lookup has given addresses.
+    var isResolved = false
+    /// It has had several addresses of one family, so it may stand for several masters.
+    var isGroup = false
+    /// Its addresses as `host:port`, if they are dialed one by one.
+    var addresses: [String] = []
+    var dueAt: Milliseconds = 0
+}
+
+// An entry of `-peers` may stand for several masters: a name with an address for each, or a load balancer
+// that passes each connection to any of them. Reaching oneself there does not prove that one is alone.
+extension Bootstrap {
+    /// Contacts that `-peers` may take up; the rest are kept for members.
+    private static let listedLimit = 48
+    /// Time between two new connections to an entry that may be a load balancer.
+    private static let sampleInterval: Milliseconds = 500
+
+    /// The names to look up now; answer each with ``resolved(_:to:now:)``.
+    public mutating func takeDueLookups(now: Milliseconds) -> [String] {
+        var due: [String] = []
+        for position in names.indices where ending == nil && now >= names[position].dueAt {
+            names[position].dueAt = .max
+            due.append(names[position].entry)
+        }
+        return due
+    }
+
+    /// The numeric hosts of a name in `-peers`; none if the lookup failed.
+    public mutating func resolved(_ entry: String, to hosts: [String], now: Milliseconds) {
+        guard let position = names.firstIndex(where: { $0.entry == entry }),
+            let port = HostPort(entry)?.port
+        else { return }
+        var name = names[position]
+        name.dueAt = now + (phase == .member && status?.leader != nil ? 5000 : 1000)
+        name.isLookedUp = true
+        if !hosts.isEmpty {
+            let ipv6 = hosts.count { $0.contains(":") }
+            name.isResolved = true
+            name.isGroup = name.isGroup || max(ipv6, hosts.count - ipv6) > 1
+            if name.isGroup || !name.addresses.isEmpty || isUnsureAlone {
+                name.addresses = hosts.map { HostPort(host: $0, port: port).description }
+            }
+        }
+        let isChanged = name.addresses != names[position].addresses
+        names[position] = name
+        if isChanged { relist() }
+        settle(now)
+    }
+
+    /// The entries to ask now, on a new connection, who answers; tell ``sampled(_:now:)``.
+    ///
+    /// A standing connection through a load balancer stays with one master, which may be this one or
+    /// another without a cluster.
+    public mutating func takeDueSamples(now: Milliseconds) -> [String] {
+        guard ending == nil, now >= sampleAt else { return [] }
+        sampleAt = now + Bootstrap.sampleInterval
+        if phase == .blank || phase == .member && membership.members.count == 1, isUnsureAlone {
+            return settings.peers.addresses.filter { !isCertainlyMe($0) }
+        }
+        guard phase == .blank, !isListed else { return [] }
+        return settings.peers.addresses.filter { contact(at: $0)?.hello != nil }
+    }
+
+    /// Somebody answered at an entry of ``takeDueSamples(now:)``.
+    public mutating func sampled(_ hello: Hello, now: Milliseconds) {
+        guard ending == nil, hello.phase == .member, hello.node != me,
+            HostPort(hello.advertise) != nil, !discovered.contains(hello.advertise)
+        else { return }
+        discovered = (discovered + [hello.advertise]).suffix(Membership.limit)
+        relist()
+        settle(now)
+    }
+
+    /// Marks the contacts that `-peers` stands for, and adds those that are missing.
+    private mutating func relist() {
+        var listed: [String] = []
+        for address in settings.peers.addresses + discovered + names.flatMap(\.addresses)
+        where !listed.contains(address) && listed.count < Bootstrap.listedLimit {
+            listed.append(address)
+        }
+        for position in contacts.indices {
+            contacts[position].isListed = listed.contains(contacts[position].address)
+        }
+        for address in listed where contact(at: address) == nil {
+            let isSelf = address != probe && (isOwn(address) || address == advertise)
+            contacts.append(Contact(address: address, isListed: true, isSelf: isSelf))
+        }
+    }
+
+    func contact(at address: String) -> Contact? { contacts.first { $0.address == address } }
+
+    /// Whether an entry that reaches this process names this process or its machine.
+    func isCertainlyMe(_ entry: String) -> Bool {
+        let own = settings.advertise.address
+        if (settings.ownAddresses + [own]).contains(where: { $0.lowercased() == entry.lowercased() }
+        ) {
+            return true
+        }
+        guard let place = HostPort(entry.lowercased()), place.port == HostPort(own)?.port else {
+            return false
+        }
+        return settings.machineHosts.contains { place.host == $0 || place.host.hasPrefix($0 + ".") }
+    }
+
+    /// Every entry of `-peers` has led to this process, but one of them may lead to others too.
+    var isUnsureAlone: Bool {
+        let entries = settings.peers.addresses
+        return entries.allSatisfy { contact(at: $0)?.isSelf == true }
+            && !entries.allSatisfy(isCertainlyMe)
+    }
+
+    /// Whether an address may stand for other masters than the one that answered there.
+    func mayBeShared(_ address: String) -> Bool {
+        names.contains { $0.entry == address && $0.isGroup }
+            || settings.peers.addresses.contains(address) && isUnsureAlone
+    }
+
+    /// Names of which it is not known yet how many masters they stand for.
+    var unresolvedNames: [String] {
+        names.filter { name in
+            !name.isResolved && !(name.isLookedUp && contact(at: name.entry)?.isSelf == true)
+        }.map(\.entry)
+    }
+
+    /// Addresses of `-peers` that must answer before a cluster is founded, and do not.
+    var missingPeers: [Contact] {
+        contacts.filter { $0.isListed && !$0.isSelf && $0.hello == nil && !isOptional($0) }
+    }
+
+    /// Whether a silent address is only a further address of a master that answers elsewhere.
+    private func isOptional(_ silent: Contact) -> Bool {
+        let entries = settings.peers.addresses
+        guard !entries.contains(silent.address), !discovered.contains(silent.address) else {
+            return false
+        }
+        return names.filter { $0.addresses.contains(silent.address) }.allSatisfy { name in
+            // a list that names each master by itself, on machines with several addresses
+            let isHostName =
+                name.entry == advertise || contact(at: name.entry)?.hello?.advertise == name.entry
+            if entries.count > 1, isHostName { return true }
+            if entries.count > 2, silent.failure == Bootstrap.refusal { return true }
+            let other = name.addresses.filter { $0.hasPrefix("[") != silent.address.hasPrefix("[") }
+            return 2 * other.count >= name.addresses.count
+                && other.allSatisfy { contact(at: $0).map { $0.isSelf || $0.hello != nil } == true }
+        }
+    }
+
+    /// A name with several addresses that more than one master advertises as its own.
+    var nameAdvertisedTwice: String? {
+        names.first { name in
+            let owners = answeringListed.filter { $0.hello.advertise == name.entry }.map(
+                \.hello.node)
+            return name.isGroup && Set(owners).count + (advertise == name.entry ? 1 : 0) > 1
+        }?.entry
+    }
+}

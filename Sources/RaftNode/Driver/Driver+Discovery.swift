@@ -1,0 +1,65 @@
+import Glibc
+import Log
+import Model
+import Platform
+import Raft
+import Sockets
+import Synchronization
+
+extension Driver {
+    /// Does what bootstrap needs to find all masters behind `-peers`, and to join them.
+    func discover(_ time: Milliseconds) {
+        for entry in bootstrap?.takeDueLookups(now: time) ?? [] {
+            Resolver.shared.lookUp(HostPort(entry)?.host ?? entry) { [weak self] answer in
+                let hosts = (try? answer.get()) ?? []
+                self?.post(.call { $0.bootstrap?.resolved(entry, to: hosts, now: $0.now) })
+            }
+        }
+        for entry in bootstrap?.takeDueSamples(now: time) ?? [] {
+            Inquiry.ask(
+                entry, as: hello(to: nil, dialedAs: entry), on: loop, timeout: .seconds(2)
+            ) { [weak self] result in
+                guard let found = try? result.get().hello else { return }
+                self?.post(.call { $0.bootstrap?.sampled(found, now: $0.now) })
+            }
+        }
+        let issues = bootstrap?.peerIssues ?? []
+        transport.watch?.issues.withLock { $0 = issues }
+        departIfUnused(time)
+    }
+
+    /// Gives up a cluster of this node alone for the one it should be in.
+    ///
+    /// Only with the whole log applied is it certain that nothing was allocated, and nothing can be after
+    /// the stop in the same turn.
+    private func departIfUnused(_ time: Milliseconds) {
+        guard stopped == nil, let other = bootstrap?.departure(now: time),
+            let depart = transport.watch?.depart.withLock({ $0 }),
+            let status = core?.status, status.role == .leader, status.hasCommittedInTerm,
+            status.membership.members.count == 1, applied == status.lastIndex,
+            isUntouched?(state) ?? !hasCommands
+        else { return }
+        let reason =
+            "this master is alone in its cluster and has allocated nothing: it joins cluster "
+            + "\(other.cluster) of \(other.address)"
+        logger.warning("\(reason)")
+        stop(reason)
+        depart(other)
+    }
+}
+
+extension BootstrapSettings {
+    /// Adds what only the system knows: which entries of `-peers` need a lookup, and this machine's names.
+    mutating func describeMachine() {
+        names = peers.addresses.filter { entry in
+            guard let host = HostPort(entry)?.host else { return false }
+            return IPAddress(host) == nil && host.lowercased() != "localhost"
+        }
+        machineHosts = ["localhost", "127.0.0.1", "::1"] + OwnAddresses.all.map(\.address)
+        var name = [CChar](repeating: 0, count: 256)
+        guard unsafe gethostname(&name, name.count - 1) == 0 else { return }
+        let text = String(
+            decoding: name.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
+        machineHosts += text.lowercased().split(separator: ".").prefix(1).map(String.init)
+    }
+}
