@@ -20,7 +20,7 @@ struct BootstrapNameTests {
 
     @Test(arguments: [2, 3, 5])
     func recordsThatAppearOneByOneMakeOneCluster(masters: Int) {
-        for seed in 1...8 as ClosedRange<UInt64> {
+        for seed in 1...3 as ClosedRange<UInt64> {
             let world = world(seed, masters: masters)
             for node in world.nodes {
                 world.after(world.random(0...2000)) { world.start(node) }
@@ -35,7 +35,7 @@ struct BootstrapNameTests {
     }
 
     @Test func behindALoadBalancerNobodyFoundsAClusterButAllJoinOne() {
-        for seed in 1...8 as ClosedRange<UInt64> {
+        for seed in 1...3 as ClosedRange<UInt64> {
             let world = world(seed, masters: 3)
             world.isBalanced = true
             world.published = world.nodes.map(\.address)

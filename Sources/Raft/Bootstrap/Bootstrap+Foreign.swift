@@ -63,10 +63,14 @@ extension Bootstrap {
 
     /// Masters of other clusters that answer at `-peers`; sorted.
     var foreignPeers: [NodeID] {
-        let found = answeringListed.map(\.hello).filter {
-            $0.identity != nil && $0.identity?.cluster != identity?.cluster
+        var found: [NodeID] = []
+        for contact in contacts where contact.isListed {
+            guard let hello = contact.hello, let cluster = hello.identity?.cluster,
+                cluster != identity?.cluster, !found.contains(hello.node)
+            else { continue }
+            found.append(hello.node)
         }
-        return Set(found.map(\.node)).sorted()
+        return found.count > 1 ? found.sorted() : found
     }
 
     /// Nodes of other clusters, or of this one before a recovery.

@@ -105,13 +105,16 @@ public struct Advertise: Sendable, Hashable {
 }
 
 extension HostPort {
-    /// Whether two texts name one address: equal, letters' case aside, or both this machine's
-    /// loopback with one port.
+    /// Whether two texts name one address: equal, letters' case aside, or both `localhost`
+    /// in some spelling, with one port.
     static func same(_ a: String, _ b: String) -> Bool {
         if a == b { return true }
         guard let a = HostPort(a), let b = HostPort(b), a.port == b.port else { return false }
-        return a.host.lowercased() == b.host.lowercased()
-            || (isLoopback(a.host) && isLoopback(b.host))
+        if a.host.lowercased() == b.host.lowercased() { return true }
+        // 127.0.0.2 and 127.0.0.3 can be listened on by different processes
+        return [a.host, b.host].allSatisfy {
+            isLoopback($0) && ($0 == "127.0.0.1" || !$0.hasPrefix("127."))
+        }
     }
 }
 

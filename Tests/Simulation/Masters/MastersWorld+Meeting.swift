@@ -33,9 +33,20 @@ extension MastersWorld: MeetingPlace {
         do { try attend(node) } catch { failure = error }
     }
 
+    /// `all3:1` stands for the first three masters.
+    private static let sharedName = "all"
+
+    /// The name has a single record at first.
+    func backends(of address: String) -> [String] {
+        guard address.hasPrefix(Self.sharedName),
+            let count = Int(address.dropFirst(Self.sharedName.count).dropLast(2))
+        else { return [] }
+        return (0..<(elapsed < 800 ? 1 : count)).map { "m\($0):1" }
+    }
+
     // MARK: Begin
 
-    /// Masters with empty directories: each is told of all, or of the one before it.
+    /// Masters with empty directories: each is told of all, of a name for all, or of the one before it.
     func gather(_ count: Int) {
         coverage.wholeRuns = 1
         let addresses = (0..<count).map { "m\($0):1" }
@@ -44,6 +55,8 @@ extension MastersWorld: MeetingPlace {
             let told = isOneByOne ? Array(addresses[..<place].suffix(1)) : addresses
             addBlank(at: addresses[place], peers: told.isEmpty ? .absent : .list(told))
         }
+        guard !isOneByOne, count > 1, masters[0].id % 3 == 0 else { return }
+        for master in masters { master.peers = .list(["\(Self.sharedName)\(count):1"]) }
     }
 
     /// They start within a second.
@@ -82,12 +95,12 @@ extension MastersWorld: MeetingPlace {
         master.boot = random(1...UInt64.max)
         master.redials = []
         master.desk = JoinDesk(node: master.id)
+        var start = BootstrapSettings(
+            peers: master.peers, advertise: Advertise(address: master.address, source: .flags),
+            ownAddresses: [master.address])
+        start.names = master.peers.addresses.filter { !backends(of: $0).isEmpty }
         master.bootstrap = Bootstrap(
-            stored,
-            settings: BootstrapSettings(
-                peers: master.peers,
-                advertise: Advertise(address: master.address, source: .flags),
-                ownAddresses: [master.address]),
+            stored, settings: start,
             boot: master.boot, fresh: ClusterID(using: &dice), now: time)
         events.add(
             .meet(node: node, boot: master.boots), at: now + UInt64(dice.below(50_000)))
