@@ -14,7 +14,8 @@ enum StatusPage {
         let volumes = StatusJSON.sorted(service.store.volumes)
         let directories = DirectoryRow.rows(service, volumes)
         var page = Page(
-            "weed volume server \(service.url)", troubles: service.troubles(directories, volumes),
+            "weed volume server \(service.url)",
+            troubles: service.missingVolumeTroubles + service.troubles(directories, volumes),
             verdict: volumes.isEmpty
                 ? "Ready for the first volume" : "Every volume here is in order",
             summary: masters(service), sections: [],

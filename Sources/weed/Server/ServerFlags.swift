@@ -177,6 +177,11 @@ struct VolumeFlags {
     let minFreeSpace: FreeSpaceChoice?
     let minFreeSpacePercent: FreeSpaceChoice?
 
+    private static let minFreeSpaceHelp = """
+        Free space below which a directory takes no writes: percent, or 10GiB; one value, or one per \
+        directory. Default: 1% plus the room to vacuum the largest volume.
+        """
+
     init(_ flags: FlagReader, prefix: String) {
         self.prefix = prefix
         let isPart = !prefix.isEmpty
@@ -230,9 +235,7 @@ struct VolumeFlags {
             prefix + "preStopSeconds", default: isPart ? 0 : 10,
             "Seconds to go on serving after leaving the cluster."
                 + (isPart ? " Default: 0, it is one process." : ""))
-        minFreeSpace = flags.optional(
-            prefix + "minFreeSpace",
-            "Free space below which a directory takes no new volumes: percent, or 10GiB.")
+        minFreeSpace = flags.optional(prefix + "minFreeSpace", VolumeFlags.minFreeSpaceHelp)
         minFreeSpacePercent = flags.optional(prefix + "minFreeSpacePercent", "The same in percent.")
         flags.takeForeignVolumeFlags(prefix: prefix)
     }
