@@ -112,6 +112,9 @@ extension RaftCore {
             acknowledge(snapshot.index, to: leader)
             return
         }
+        // The leader repeats a snapshot that is not acknowledged soon. If each replaced the one
+        // being written, a slow disk would never finish any.
+        guard !persistence.outstanding.contains(where: { $0.snapshot != nil }) else { return }
         let wasMember = history.asOf(commit).membership[id] != nil
         log = EntryLog(baseIndex: snapshot.index, baseTerm: snapshot.term)
         history = MembershipHistory(

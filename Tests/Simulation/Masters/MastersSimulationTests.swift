@@ -81,8 +81,9 @@ import Testing
     }
 
     /// Seeds that found something once: a learner that nobody could do without, late denials of a
-    /// member that has lost nothing, a living member removed for one that was at its address last.
-    @Test(arguments: [217_499_611, 1687, 5_096_984])
+    /// member that has lost nothing, a living member removed for one that was at its address last,
+    /// snapshots that came faster than a slow disk wrote them.
+    @Test(arguments: [217_499_611, 1687, 5_096_984, 4508])
     func seedsThatFailedOnceHold(_ seed: UInt64) throws {
         try MastersWorld(seed: seed).run()
     }
