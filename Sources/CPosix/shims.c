@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -14,13 +15,31 @@ ssize_t weed_pread_nowait(int fd, void *buffer, size_t length, off_t offset) {
     return syscall(SYS_preadv2, fd, &v, 1L, (long)offset, (long)((uint64_t)offset >> 32), RWF_NOWAIT);
 }
 
+// Without cachestat: maps the range, which touches no page, and asks mincore.
+static int is_resident(int fd, uint64_t offset, uint64_t end, uint64_t page) {
+    // of a file that the caller may not write, mincore reports every page as resident
+    if ((fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDWR) return 0;
+    unsigned char pages[1024];
+    for (uint64_t start = offset - offset % page; start < end; start += sizeof pages * page) {
+        size_t length = end - start < sizeof pages * page ? end - start : sizeof pages * page;
+        void *map = mmap(0, length, PROT_READ, MAP_SHARED, fd, (off_t)start);
+        if (map == MAP_FAILED) return 0;
+        int is_whole = mincore(map, length, pages) == 0;
+        munmap(map, length);
+        for (size_t i = 0; is_whole && i < (length + page - 1) / page; i++) is_whole = pages[i] & 1;
+        if (!is_whole) return 0;
+    }
+    return 1;
+}
+
 int weed_is_cached(int fd, off_t offset, off_t length) {
     // struct cachestat_range and struct cachestat; older headers have neither them nor the call's number
     struct { uint64_t offset, length; } range = {(uint64_t)offset, (uint64_t)length};
     struct { uint64_t cached, dirty, writeback, evicted, recently_evicted; } pages;
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
-    if (length <= 0 || syscall(451, fd, &range, &pages, 0) != 0) return 0;
+    if (length <= 0) return 0;
     uint64_t end = range.offset + range.length;
+    if (syscall(451, fd, &range, &pages, 0) != 0) return is_resident(fd, range.offset, end, page);
     return pages.cached == (end + page - 1) / page - range.offset / page;
 }
 

@@ -7,6 +7,9 @@ import Synchronization
 /// without waiting. Nothing is written before the last has left the opening that rests, because
 /// LMDB does not see its readers.
 extension Environment {
+    /// Bytes of the map beyond twice the file's size, while it is open for writing.
+    private static let roomToWrite = 4 << 20
+
     /// Gives back what only writing needs, if the options say so; the next write takes it again.
     ///
     /// Does nothing while something is written. Blocks for as long as opening a file takes.
@@ -51,7 +54,8 @@ extension Environment {
             // room to write, or the first transaction would find the map full
             if unsafe stat(path, &status) == 0 {
                 options.mapSize = min(
-                    max(options.mapSize, 2 * Int(status.st_size)), options.maxMapSize)
+                    max(options.mapSize, 2 * Int(status.st_size) + Self.roomToWrite),
+                    options.maxMapSize)
             }
             return try OpenedEnvironment.shared(path, options)
         }

@@ -90,6 +90,16 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
+    /// The process lacks memory, address space, descriptors or permission: that says nothing about the file.
+    package var isLackOfResources: Bool {
+        switch self {
+        case .io(_, let code):
+            [ENOMEM, EMFILE, ENFILE, ENOLCK, EACCES, EPERM, EROFS].contains(code)
+        case .busy, .readersFull, .mapFull, .txnFull, .alreadyOpen: true
+        default: false
+        }
+    }
+
     /// File, call, code and what to do next.
     public var description: String {
         switch self {

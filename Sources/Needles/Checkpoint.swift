@@ -89,7 +89,7 @@ struct Counts: Equatable {
     var lastAppend: UInt64 = 0
     /// Append time of the newest record that is not a delete, unix nanoseconds.
     var lastWrite: UInt64 = 0
-    /// Bytes that were skipped because they are no record.
+    /// See ``Volume/lostBytes``.
     var damagedBytes: UInt64 = 0
 
     /// Counts a record: `old` is the entry it replaces, `isDelete` whether it is a delete.

@@ -35,10 +35,9 @@ struct CommitBatch: ~Copyable {
     private var lastRecord: UInt64
     private var counts: Counts
     private var staged: Changes
-    /// Large records and their checksums, computed over the bytes that the system still holds: the
-    /// next read need not do it again.
-    private var verified: [(record: UInt64, checksum: UInt32)] = []
     private var answers: [Answer] = []
+    /// What the clock said for the write that is being staged.
+    private var clock: UInt64 = 0
     private var mustSync: Bool
     private var forcesEarlier = false
     private var failure: NeedleError?
@@ -62,8 +61,8 @@ struct CommitBatch: ~Copyable {
     private var data: DataFile { generation.data }
     private var position: UInt64 { bufferStart + UInt64(buffer.readableBytes + bodyBytes) }
 
-    /// A time above all earlier ones (`docs/format.md`, append time).
-    private func nextTime() -> UInt64 { max(volume.environment.now(), counts.lastAppend + 1) }
+    /// A time above all earlier ones (`docs/reference/format.md`, append time).
+    private func nextTime(_ clock: UInt64) -> UInt64 { max(clock, counts.lastAppend + 1) }
 
     /// Takes an operation into the batch, or answers it when nothing has to be written.
     mutating func stage(_ operation: Operation) {
@@ -83,7 +82,7 @@ struct CommitBatch: ~Copyable {
         if let readOnly { throw .readOnly(volume.id, reason: readOnly.reason) }
         if write.key == 0, write.cookie == 0 { throw .invalid(Volume.zeroIDRefusal) }
         let old = try existing(write.key, forWriting: true)
-        if let cookie = old?.cookie, cookie != write.cookie {
+        if let old, !isCookie(write.cookie, of: write.key, old) {
             throw .cookieMismatch(volume.id, write.key, write.cookie)
         }
         if let condition = write.condition { try check(condition, write.key, old?.entry) }
@@ -97,7 +96,8 @@ struct CommitBatch: ~Copyable {
                 return
             }
         }
-        let now = nextTime()
+        clock = volume.environment.now()
+        let now = nextTime(clock)
         let offset = position
         let size: UInt32
         let time: UInt64
@@ -127,8 +127,8 @@ struct CommitBatch: ~Copyable {
             minimumWritableBytes: (isCopied ? Int(write.content.body.length) : 0) + 256)
         let (size, headLength, time) = try Record.encode(
             (write.key, write.cookie), write.content, checksum: write.checksum,
-            version: data.version, volumeTTL: data.superBlock.ttl, now: now, at: offset,
-            hasData: isCopied, into: &buffer)
+            version: data.version, volumeTTL: data.superBlock.ttl, now: now, clock: clock,
+            at: offset, hasData: isCopied, into: &buffer)
         do throws(NeedleError) {
             try checkRoom(offset, data.length(size: size))
         } catch {
@@ -140,7 +140,6 @@ struct CommitBatch: ~Copyable {
             bodyBytes += bytes.readableBytes
             isUncached = isUncached || write.isUncached
         }
-        if size > UInt32(Volume.largeBodyBytes) { verified.append((offset, write.checksum)) }
         return (size, time)
     }
 
@@ -154,7 +153,7 @@ struct CommitBatch: ~Copyable {
         guard let old = try existing(delete.key), !old.entry.isDeleted else {
             throw .notFound(volume.id, delete.key)
         }
-        if let cookie = old.cookie, cookie != delete.cookie {
+        if !isCookie(delete.cookie, of: delete.key, old) {
             throw .cookieMismatch(volume.id, delete.key, delete.cookie)
         }
         if staged[delete.key] == nil, isExpired(delete.key, old.entry) {
@@ -167,7 +166,7 @@ struct CommitBatch: ~Copyable {
         {
             size = needle.recordSize
         }
-        let now = nextTime()
+        let now = nextTime(volume.environment.now())
         let offset = position
         let length = data.length(size: 0)
         try checkRoom(offset, length)
@@ -190,9 +189,7 @@ struct CommitBatch: ~Copyable {
         lastRecord = offset
     }
 
-    /// The newest entry of a key and its cookie; the cookie is `nil` when nobody knows it: the
-    /// record is damaged, so that a new write can mend it, or the original's compaction replaced
-    /// it.
+    /// The newest entry of a key, and its cookie if that is known.
     private func existing(
         _ key: NeedleKey, forWriting: Bool = false
     ) throws(NeedleError) -> (entry: IndexEntry, cookie: UInt32?)? {
@@ -202,11 +199,16 @@ struct CommitBatch: ~Copyable {
         else {
             return nil
         }
-        guard let header = try data.header(at: entry.offset), header.id == key,
-            ![0, Record.emptyFileSize].contains(header.size)
-                || header.cookie != Record.replayedCookie
-        else { return (entry, nil) }
-        return (entry, header.cookie)
+        return (entry, try data.cookie(key, entry))
+    }
+
+    /// Whether a cookie is that of a needle; the seal tells where the stored one is damaged.
+    private func isCookie(
+        _ cookie: UInt32, of key: NeedleKey, _ old: (entry: IndexEntry, cookie: UInt32?)
+    ) -> Bool {
+        guard let stored = old.cookie, stored != cookie else { return true }
+        return staged[key] == nil
+            && (try? data.sealFault(old.entry))?.cookieChange == stored ^ cookie
     }
 
     /// Asks a condition about the needle that is there.
@@ -262,8 +264,8 @@ struct CommitBatch: ~Copyable {
         var record = ByteBuffer()
         let (size, headLength, time) = try Record.encode(
             (write.key, write.cookie), write.content, checksum: write.checksum,
-            version: data.version, volumeTTL: data.superBlock.ttl, now: now, at: offset,
-            into: &record)
+            version: data.version, volumeTTL: data.superBlock.ttl, now: now, clock: clock,
+            at: offset, into: &record)
         let length = data.length(size: size)
         try checkRoom(offset, length)
         flush()
@@ -287,12 +289,13 @@ struct CommitBatch: ~Copyable {
         } catch {
             throw fail(error)
         }
-        if size > UInt32(Volume.largeBodyBytes) { verified.append((offset, write.checksum)) }
         return (size, time)
     }
 
     private mutating func flush() {
         guard failure == nil, buffer.readableBytes > 0 else { return }
+        let isWatched = data.watch.beginOwnWrite()
+        defer { if isWatched { data.watch.endOwnWrite() } }
         do throws(DiskError) {
             if bodies.isEmpty {
                 try data.file.write(buffer.readableBytesSpan, at: bufferStart)
@@ -378,18 +381,17 @@ struct CommitBatch: ~Copyable {
     }
 
     private func publish() {
-        // what went past the cache comes from the disk when it is read, and is verified then
-        for known in verified where !isUncached {
-            data.remember(known.checksum, record: known.record)
-        }
         // each by itself: the closure would copy all of the batch
         let (end, isDirty) = (position, !mustSync)
         volume.state.withLock { [staged, lastRecord, counts] state in
             staged.forEach { state.recent.set($0, $1.entry) }
-            if let key = state.damagedLast?.file.key, staged[key] != nil { state.damagedLast = nil }
+            state.forgetDamage(of: staged)
             state.end = end
             state.lastRecord = lastRecord
+            let damagedBytes = state.counts.damagedBytes
             state.counts = counts
+            // not the batch's to change, and it may have changed meanwhile
+            state.counts.damagedBytes = damagedBytes
             state.isDirty = state.isDirty || isDirty
         }
     }

@@ -5,9 +5,9 @@ internal import Synchronization
 
 /// One `.dat` file: the superblock and the records behind it.
 final class DataFile: Sendable {
-    /// Large needles whose checksum was verified since the file was opened; the oldest are
-    /// forgotten.
+    /// Large needles, and blocks of them, whose checksums are kept; beyond either all are forgotten.
     static let rememberedLargeNeedles = 4096
+    static let rememberedBlocks = 1 << 17
     /// Piece in which the data of large needles is verified.
     static let verifyPiece = 1 << 20
 
@@ -16,12 +16,16 @@ final class DataFile: Sendable {
     let superBlock: SuperBlock
     /// Zeros behind the last record.
     let runway = Runway()
-    private let verified = Mutex<[UInt64: UInt32]>([:])
+    /// Notices writes by other programs.
+    let watch: WriteWatch
+    /// Large needles that were verified, by the offsets of their records.
+    private let verified = Mutex((bodies: [UInt64: VerifiedBody](), blocks: 0))
 
     init(volume: VolumeID, file: any DiskFile, superBlock: SuperBlock) {
         self.volume = volume
         self.file = file
         self.superBlock = superBlock
+        watch = WriteWatch(file)
     }
 
     /// Reads the superblock of an open file.
@@ -40,8 +44,8 @@ final class DataFile: Sendable {
     func readCached(_ id: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> StoredNeedle? {
         let count = Int(length(size: entry.size))
         guard entry.size <= UInt32(Volume.largeBodyBytes) else {
-            guard version > 1, let crc = verified.withLock({ $0[entry.offset] }) else { return nil }
-            return try readLarge(id, entry, verified: crc)
+            guard version > 1, verifiedBody(at: entry.offset) != nil else { return nil }
+            return try readLarge(id, entry, mayBlock: false)
         }
         var buffer = ByteBuffer(capacity: count)
         guard try readAppendingCached(&buffer, file, at: entry.offset, count: count) else {
@@ -57,7 +61,7 @@ final class DataFile: Sendable {
         _ id: NeedleKey, _ entry: IndexEntry, inMemory: Bool = false
     ) throws(NeedleError) -> StoredNeedle {
         if entry.size > UInt32(Volume.largeBodyBytes), version > 1, !inMemory,
-            let needle = try readLarge(id, entry, verified: nil)
+            let needle = try readLarge(id, entry, mayBlock: true)
         {
             return needle
         }
@@ -79,6 +83,16 @@ final class DataFile: Sendable {
         RecordHeader(try readBuffer(file, at: offset, count: RecordHeader.length), at: 0)
     }
 
+    /// The cookie of a needle; `nil` when nobody knows it: the record is damaged, so that a new write can
+    /// replace it, or a compaction by SeaweedFS replaced it.
+    func cookie(_ id: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> UInt32? {
+        guard let header = try header(at: entry.offset), header.id == id,
+            ![0, Record.emptyFileSize].contains(header.size)
+                || header.cookie != Record.replayedCookie
+        else { return nil }
+        return header.cookie
+    }
+
     /// Whether there are only zeros between two offsets.
     func isZero(from start: UInt64, to end: UInt64) throws(NeedleError) -> Bool {
         var position = start
@@ -92,22 +106,37 @@ final class DataFile: Sendable {
         return true
     }
 
-    /// Reads the fields of a large needle and verifies its data in pieces, once.
+    /// How the seal of a file's record differs; `nil` when it is right or tells nothing.
+    func sealFault(_ entry: IndexEntry) throws(NeedleError) -> SealFault? {
+        let headLength = RecordHeader.length + (entry.size > 0 ? 4 : 0)
+        let head = try readBuffer(file, at: entry.offset, count: headLength)
+        guard head.readableBytes == headLength else { return nil }
+        let dataLength = head.getInteger(at: RecordHeader.length, as: UInt32.self) ?? 0
+        let start = UInt64(headLength) + UInt64(dataLength)
+        let count = Int(length(size: entry.size)) - Int(start)
+        guard count > 0, count <= Record.longestFields + 20 else { return nil }
+        let rest = try readBuffer(file, at: entry.offset + start, count: count)
+        guard rest.readableBytes == count else { return nil }
+        return SealFault(
+            head: head.readableBytesSpan, rest: rest, size: entry.size, version: version)
+    }
+
+    /// Reads the fields of a large needle, and verifies its data unless its block checksums are known.
     ///
-    /// With `crc`, its checksum as it was verified before, only what memory holds is read: `nil` when that
-    /// is not all.
+    /// Without `mayBlock` only what memory holds is read: `nil` when that is not all.
     private func readLarge(
-        _ id: NeedleKey, _ entry: IndexEntry, verified crc: UInt32?
+        _ id: NeedleKey, _ entry: IndexEntry, mayBlock: Bool
     ) throws(NeedleError) -> StoredNeedle? {
         func read(_ offset: UInt64, _ count: Int) throws(NeedleError) -> ByteBuffer? {
-            guard crc != nil else { return try readBuffer(file, at: offset, count: count) }
+            guard !mayBlock else { return try readBuffer(file, at: offset, count: count) }
             var buffer = ByteBuffer(capacity: count)
             return try readAppendingCached(&buffer, file, at: offset, count: count) ? buffer : nil
         }
         guard let head = try read(entry.offset, RecordHeader.length + 4) else { return nil }
         guard let header = RecordHeader(head, at: 0), header.id == id, header.size == entry.size,
             let dataLength = head.getInteger(at: RecordHeader.length, as: UInt32.self),
-            UInt64(dataLength) + 4 <= UInt64(entry.size)
+            dataLength > 0, UInt64(dataLength) + 4 <= UInt64(entry.size),
+            Int(entry.size) - 4 - Int(dataLength) <= Record.longestFields
         else {
             throw .damaged(
                 volume, offset: entry.offset, expected: "needle \(hex(id)) of size \(entry.size)",
@@ -115,10 +144,8 @@ final class DataFile: Sendable {
         }
         let dataStart = entry.offset + UInt64(RecordHeader.length) + 4
         let fieldsLength = Int(entry.size) - 4 - Int(dataLength)
-        let footer = Record.footerLength(version)
-        guard let rest = try read(dataStart + UInt64(dataLength), fieldsLength + footer) else {
-            return nil
-        }
+        let restLength = Int(length(size: entry.size)) - RecordHeader.length - 4 - Int(dataLength)
+        guard let rest = try read(dataStart + UInt64(dataLength), restLength) else { return nil }
         guard let fields = RecordFields(rest.getSlice(at: 0, length: fieldsLength) ?? ByteBuffer()),
             let stored = rest.getInteger(at: fieldsLength, as: UInt32.self)
         else {
@@ -126,41 +153,55 @@ final class DataFile: Sendable {
                 volume, offset: entry.offset, expected: "fields that fit size \(entry.size)",
                 found: "fields that run past it")
         }
-        let checksum: UInt32
-        if let crc {
-            checksum = crc
-        } else {
-            checksum = try verify(
-                at: dataStart, length: UInt64(dataLength), record: entry.offset)
-        }
-        guard Record.isRight(stored: stored, for: checksum) else {
+        // a last record may lack padding
+        let fault =
+            rest.readableBytes < restLength
+            ? nil
+            : SealFault(
+                head: head.readableBytesSpan, rest: rest, size: entry.size, version: version)
+        guard fault?.changedByte == nil else {
             throw .damaged(
-                volume, offset: entry.offset,
-                expected: "checksum \(hex(stored)) of needle \(hex(id))", found: hex(checksum))
+                volume, offset: entry.offset, expected: "needle \(hex(id))", found: SealFault.text)
         }
-        let time =
-            version == 3 ? rest.getInteger(at: fieldsLength + 4, as: UInt64.self) ?? 0 : 0
-        let body = FileBody(file: file, offset: dataStart, length: UInt64(dataLength))
+        let range = dataStart..<dataStart + UInt64(dataLength)
+        var known = verifiedBody(at: entry.offset).flatMap { $0.range == range ? $0 : nil }
+        if known == nil, mayBlock {
+            known = try verify(id, record: entry.offset, data: range, stored: stored)
+        }
+        guard let body = known else { return nil }
+        try body.compare(stored)
+        let time = version == 3 ? rest.getInteger(at: fieldsLength + 4, as: UInt64.self) ?? 0 : 0
         return StoredNeedle(
-            header: header, body: .file(body), fields: fields, checksum: checksum,
-            appendedAt: time)
+            header: header, body: .file(FileBody(body)), fields: fields, checksum: body.checksum,
+            appendedAt: time, fault: fault)
     }
 
-    /// CRC-32C of a range, remembered by the record it belongs to: records never change in place.
+    private func verifiedBody(at record: UInt64) -> VerifiedBody? {
+        verified.withLock { $0.bodies[record] }.flatMap { $0.isDamaged ? nil : $0 }
+    }
+
+    /// Reads the data of a large needle, and remembers its block checksums if it has the stored one.
     private func verify(
-        at start: UInt64, length: UInt64, record: UInt64
-    ) throws(NeedleError) -> UInt32 {
-        if let known = verified.withLock({ $0[record] }) { return known }
-        let crc = try checksum(at: start, length: length)
-        remember(crc, record: record)
-        return crc
+        _ id: NeedleKey, record: UInt64, data: Range<UInt64>, stored: UInt32
+    ) throws(NeedleError) -> VerifiedBody {
+        let body = try VerifiedBody(reading: data, of: self, id: id, record: record)
+        try body.compare(stored)
+        verified.withLock { known in
+            if known.bodies.count >= DataFile.rememberedLargeNeedles
+                || known.blocks + body.blocks > DataFile.rememberedBlocks
+            {
+                known = ([:], 0)
+            }
+            known.blocks +=
+                body.blocks - (known.bodies.updateValue(body, forKey: record)?.blocks ?? 0)
+        }
+        return body
     }
 
-    /// Takes a checksum for verified: of a large needle whose data was just written, or just read.
-    func remember(_ crc: UInt32, record: UInt64) {
-        verified.withLock {
-            if $0.count >= DataFile.rememberedLargeNeedles { $0.removeAll() }
-            $0[record] = crc
+    /// Has the large needles whose records begin in a range verified anew: a scrub found damage there.
+    func forgetVerified(in range: Range<UInt64>) {
+        for (record, body) in verified.withLock({ $0.bodies }) where range.contains(record) {
+            body.distrust()
         }
     }
 

@@ -59,6 +59,17 @@ struct IndexBuilder {
     /// Notes the last record when entries came without a scan.
     mutating func noteLastRecord(_ offset: UInt64) { lastRecord = offset }
 
+    /// The checkpoint of what was applied, for a data file whose records end at `watermark`.
+    func checkpoint(at watermark: UInt64) throws(NeedleError) -> Checkpoint {
+        var mark = Checkpoint()
+        mark.revision = data.superBlock.revision
+        mark.watermark = watermark
+        mark.lastRecord = lastRecord
+        mark.counts = counts
+        mark.fingerprint = try Volume.fingerprint(data, record: lastRecord)
+        return mark
+    }
+
     /// Stores what is pending.
     mutating func flush(_ checkpoint: Checkpoint?) throws(NeedleError) {
         let sorted = pending.ascending

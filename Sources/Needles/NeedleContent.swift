@@ -97,6 +97,10 @@ public struct StoredNeedle: Sendable {
     public var toldChecksum: UInt32 { Record.legacyChecksum(checksum) }
     /// When it was appended, unix nanoseconds; 0 before format version 3.
     public let appendedAtNanoseconds: UInt64
+    /// See ``Record/Flags/expiresFromLastModified``.
+    var expiresFromLastModified = false
+    /// The cookie for which a broken seal would be right: a reader who has it asks for this needle.
+    var sealedCookie: UInt32?
 
     /// Bytes of data as stored.
     public var length: UInt64 {

@@ -9,24 +9,31 @@ internal import Synchronization
 final class NeedleIndex: Sendable {
     /// Entries put in one transaction while an index is built.
     static let buildBatch = 65_536
-    /// Map to begin with; it doubles when full.
-    static let initialMap = 16 << 20
+    /// Least size of the map of an index that this process writes; LMDB maps all of a larger file.
+    static let leastMap = 256 << 10
+    /// Least size of the map of an index that another process may be writing.
+    static let leastSharedMap = 16 << 20
 
     let volume: VolumeID
     let path: String
     let environment: Environment
     let entries: Table
-    private let meta: Table
+    let meta: Table
+    /// The file's change time when it was last known to be sound.
+    let stamped = Mutex<FileTime?>(nil)
     /// Keys between two neighbouring entries, and the commits so far, each of which may put one there.
     private let gap = Mutex<(keys: ClosedRange<NeedleKey>?, commits: Int)>((nil, 0))
 
     /// Opens or creates the file at `path`.
-    init(volume: VolumeID, path: String, readOnly: Bool = false) throws(NeedleError) {
+    init(volume: VolumeID, path: String, readOnly: Bool = false, verifiesPages: Bool = false)
+        throws(NeedleError)
+    {
         self.volume = volume
         self.path = path
         do {
             var options = Environment.Options(tables: ["needles", "meta"])
-            options.mapSize = NeedleIndex.initialMap
+            options.mapSize = readOnly ? NeedleIndex.leastSharedMap : NeedleIndex.leastMap
+            options.verifiesPages = verifiesPages
             options.readOnly = readOnly
             options.createIfMissing = !readOnly
             options.randomAccess = true
@@ -43,10 +50,12 @@ final class NeedleIndex: Sendable {
 
     private static func failure(_ error: LMDBError, _ volume: VolumeID) -> NeedleError {
         if case .diskFull = error { return .diskFull(error.description) }
+        // callers answer `.index` with a rebuild
+        if error.isLackOfResources { return .io("volume \(volume): index: \(error)") }
         return .index(volume, error.description)
     }
 
-    private func attempt<R>(_ body: () throws(LMDBError) -> R) throws(NeedleError) -> R {
+    func attempt<R>(_ body: () throws(LMDBError) -> R) throws(NeedleError) -> R {
         do {
             return try body()
         } catch {
@@ -117,19 +126,29 @@ final class NeedleIndex: Sendable {
     func commit(
         _ changes: [(key: NeedleKey, entry: IndexEntry)], _ checkpoint: Checkpoint?
     ) throws(NeedleError) {
-        defer { if checkpoint != nil { environment.rest() } }
+        defer {
+            if checkpoint != nil { environment.rest() }
+            stamp()
+        }
         defer { gap.withLock { $0 = (nil, $0.commits + 1) } }
         try attempt { () throws(LMDBError) in
             try environment.write { transaction throws(LMDBError) in
+                var digest = try self.digest(transaction.reading)
+                let last = try transaction.reading.lastKey(in: entries) ?? 0
                 // never appended: behind a last key that damage has lowered, entries would be out of order
                 for (key, entry) in changes {
                     let words = entry.words(for: key)
+                    if key <= last, let old = try transaction.value16(for: key, in: entries) {
+                        digest? &-= NeedleIndex.hash(key, old)
+                    }
+                    digest? &+= NeedleIndex.hash(key, words)
                     try transaction.put16(words.0, words.1, for: key, in: entries)
                 }
                 if let checkpoint {
                     try transaction.put(
                         checkpoint.bytes.readableBytesSpan, for: 0, in: meta)
                 }
+                if let digest { try store(digest: digest, transaction) }
             }
         }
     }
@@ -210,5 +229,8 @@ final class NeedleIndex: Sendable {
     }
 
     /// Closes the file; look-ups fail from here on.
-    func close() { environment.close() }
+    func close() {
+        environment.close()
+        renewStamp()
+    }
 }

@@ -19,7 +19,7 @@ struct RecordFields {
     /// Reads the fields in `buffer`, which begins with the flags and ends with the last field.
     ///
     /// A field for which no bytes are left is quietly absent; one that runs past the end is damage
-    /// and gives `nil` (`docs/format.md`, records).
+    /// and gives `nil` (`docs/reference/format.md`, records).
     init?(_ buffer: ByteBuffer) {
         var buffer = buffer
         let start = buffer.readerIndex
@@ -101,22 +101,29 @@ extension StoredNeedle {
                 volume, offset: offset, expected: "checksum \(hex(stored)) of needle \(hex(id))",
                 found: hex(crc))
         }
+        let fault = SealFault(
+            record: record, size: size, dataLength: data.readableBytes, version: version)
+        guard fault?.changedByte == nil else {
+            throw .damaged(
+                volume, offset: offset, expected: "needle \(hex(id))", found: SealFault.text)
+        }
         guard !Record.isEmptyFile(data, fields) else {
             var empty = header
             empty.size = 0
             self.init(
                 header: empty, body: .bytes(ByteBuffer()), fields: RecordFields(), checksum: 0,
-                appendedAt: time)
+                appendedAt: time, fault: fault)
             return
         }
         self.init(
-            header: header, body: .bytes(data), fields: fields, checksum: crc, appendedAt: time)
+            header: header, body: .bytes(data), fields: fields, checksum: crc, appendedAt: time,
+            fault: fault)
     }
 
     /// Puts the parts of a needle together.
     init(
         header: RecordHeader, body: Body, fields: RecordFields, checksum: UInt32,
-        appendedAt: UInt64
+        appendedAt: UInt64, fault: SealFault? = nil
     ) {
         id = header.id
         cookie = header.cookie
@@ -131,6 +138,8 @@ extension StoredNeedle {
         pairs = fields.pairs
         self.checksum = checksum
         appendedAtNanoseconds = appendedAt
+        expiresFromLastModified = fields.flags.contains(.expiresFromLastModified)
+        sealedCookie = fault.map { header.cookie ^ $0.cookieChange }
     }
 
     /// The data and the fields of a record with its header in front.
@@ -146,7 +155,8 @@ extension StoredNeedle {
             }
             return (data, RecordFields())
         }
-        guard let length = record.getInteger(at: start, as: UInt32.self),
+        // a body of zeros has the right checksum for no data
+        guard let length = record.getInteger(at: start, as: UInt32.self), length > 0,
             UInt64(length) + 4 <= UInt64(size),
             let data = record.getSlice(at: start + 4, length: Int(length)),
             let rest = record.getSlice(
@@ -165,7 +175,8 @@ extension StoredNeedle {
     /// Counts from the append time, whose second is rounded down: it never ends early. Needs both a ttl and a
     /// last-modified time, as the format has it.
     func isExpired(at now: UInt64) -> Bool {
-        guard !ttl.isNone, lastModified != nil else { return false }
+        guard !ttl.isNone, let lastModified else { return false }
+        if expiresFromLastModified { return now > lastModified + Record.storingDelay + ttl.seconds }
         return now > appendedAtNanoseconds / 1_000_000_000 + ttl.seconds
     }
 }

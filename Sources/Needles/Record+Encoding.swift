@@ -11,12 +11,14 @@ extension Record {
     /// at the returned place in `buffer`.
     ///
     /// A body whose record would not fit the signed size field is refused, and nothing is appended.
-    /// - Parameter offset: where in the data file the record is to begin.
+    ///
+    /// `offset` is where in the data file the record is to begin; `clock` is the time of day, which an
+    /// append time that never falls may be ahead of.
     /// - Returns: the size field S, the bytes of the record that precede the data, and its append
     ///   time, which is `now` or some nanoseconds later.
     static func encode(
         _ header: (key: NeedleKey, cookie: UInt32), _ content: NeedleContent, checksum: UInt32,
-        version: UInt8, volumeTTL: TimeToLive, now: UInt64, at offset: UInt64,
+        version: UInt8, volumeTTL: TimeToLive, now: UInt64, clock: UInt64? = nil, at offset: UInt64,
         hasData: Bool = true, into buffer: inout ByteBuffer
     ) throws(NeedleError) -> (size: UInt32, headLength: Int, time: UInt64) {
         let dataLength = content.body.length
@@ -34,7 +36,11 @@ extension Record {
         let headLength = buffer.writerIndex - start
         if hasData, case .bytes(let bytes) = content.body { buffer.writeImmutableBuffer(bytes) }
         let fields = buffer.writerIndex
-        if hasFields { put(fieldsOf: content, volumeTTL: volumeTTL, now: now, into: &buffer) }
+        if hasFields {
+            put(
+                fieldsOf: content, volumeTTL: volumeTTL, now: now, clock: clock ?? now,
+                into: &buffer)
+        }
         let around = headLength - RecordHeader.length + buffer.writerIndex - fields
         let size = dataLength + UInt64(around)
         guard size <= largestSize else {
@@ -88,7 +94,7 @@ extension Record {
     }
 
     private static func put(
-        fieldsOf content: NeedleContent, volumeTTL: TimeToLive, now: UInt64,
+        fieldsOf content: NeedleContent, volumeTTL: TimeToLive, now: UInt64, clock: UInt64,
         into buffer: inout ByteBuffer
     ) {
         var flags = Flags.lastModified
@@ -103,11 +109,18 @@ extension Record {
         if name != nil { flags.insert(.name) }
         if mime != nil { flags.insert(.mime) }
         if !ttl.isNone { flags.insert(.ttl) }
+        let second = clock / 1_000_000_000
+        let modified = content.lastModified ?? second
+        // not from an old time that the writer chose: a file may expire late, but never early
+        if !ttl.isNone, now > clock + toleratedLead, modified < now / 1_000_000_000,
+            modified + storingDelay >= second
+        {
+            flags.insert(.expiresFromLastModified)
+        }
         if pairs != nil { flags.insert(.pairs) }
         buffer.writeInteger(flags.rawValue)
         if let name { put(name, into: &buffer) }
         if let mime { put(mime, into: &buffer) }
-        let modified = content.lastModified ?? now / 1_000_000_000
         buffer.writeInteger(UInt8(truncatingIfNeeded: modified >> 32))
         buffer.writeInteger(UInt32(truncatingIfNeeded: modified))
         if !ttl.isNone { buffer.writeMultipleIntegers(ttl.count, ttl.unit.rawValue) }

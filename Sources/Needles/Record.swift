@@ -2,7 +2,7 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// The fixed part that starts every record (`docs/format.md`, records).
+/// The fixed part that starts every record (`docs/reference/format.md`, records).
 struct RecordHeader: Equatable {
     static let length = 16
 
@@ -39,6 +39,12 @@ enum Record {
     /// Flags, name, mime, last modified, ttl and pairs at their longest.
     static let longestFields = 1 + 256 + 256 + 5 + 2 + 2 + longestPairs
 
+    /// Nanoseconds by which append times, which never fall, may be ahead of the clock and still count for
+    /// the time of storing.
+    static let toleratedLead: UInt64 = 5_000_000_000
+    /// Seconds by which the last-modified time of an upload may precede its storing.
+    static let storingDelay: UInt64 = 5
+
     struct Flags: OptionSet {
         let rawValue: UInt8
         static let compressed = Flags(rawValue: 0x01)
@@ -47,6 +53,8 @@ enum Record {
         static let lastModified = Flags(rawValue: 0x08)
         static let ttl = Flags(rawValue: 0x10)
         static let pairs = Flags(rawValue: 0x20)
+        /// Ours: the append time is ahead of the clock, and the time to live counts from last modified.
+        static let expiresFromLastModified = Flags(rawValue: 0x40)
         static let chunkManifest = Flags(rawValue: 0x80)
     }
 

@@ -16,7 +16,7 @@ struct RecordFrame {
     /// Whether the data is a damaged record; see ``DataFile/appendEnvelope(for:_:in:at:time:)``.
     let isEnvelope: Bool
 
-    /// The flags of an envelope: a bit that no other record has.
+    /// The flags of an envelope: a bit that other records have only together with a TTL.
     static let envelopeFlags: UInt8 = 0x40
 }
 

@@ -3,7 +3,7 @@ internal import Model
 internal import Platform
 
 /// A record found by scanning.
-struct ScannedRecord: Equatable {
+struct ScannedRecord {
     let offset: UInt64
     let header: RecordHeader
     /// Bytes of the whole record.
@@ -18,6 +18,8 @@ struct ScannedRecord: Equatable {
     var isTorn = false
     /// Whose record it is.
     var seal = RecordSeal.foreign
+    /// How a full seal that is broken differs.
+    var fault: SealFault?
 
     var end: UInt64 { offset + length }
 }
@@ -60,7 +62,7 @@ struct RecordScanner {
     /// Where the next record is expected.
     private(set) var position: UInt64
     private var window = PositionedBuffer()
-    private var buffer: ByteBuffer { window.buffer }
+    var buffer: ByteBuffer { window.buffer }
 
     init(
         _ data: DataFile, from position: UInt64, to end: UInt64, rejectsBrokenSeals: Bool = false
@@ -79,9 +81,10 @@ struct RecordScanner {
         guard position < end else { return .end }
         let step = try examine(position)
         if case .record(let record) = step {
-            if rejects(record) {
+            if try rejects(record) {
                 return .damage(reason: "a record of which only parts were written")
             }
+            if record.fault?.changedByte != nil { return .damage(reason: SealFault.text) }
             position = record.end
         }
         return step
@@ -138,23 +141,9 @@ struct RecordScanner {
         guard let header = try header(at: position) else { return [] }
         var ends: [UInt64] = []
         if header.isPlausible { ends.append(position + data.length(size: header.size)) }
-        let start = position + UInt64(RecordHeader.length) + 4
-        guard data.version >= 2, let index = try load(start - 4, 4),
-            let length = buffer.getInteger(at: index, as: UInt32.self), length > 0,
-            start + UInt64(length) < end
-        else { return ends }
-        let place = start + UInt64(length)
-        let count = Int(min(UInt64(Record.longestFields + 4), end - place))
-        guard let found = try load(place, count),
-            let fields = RecordFields(buffer.getSlice(at: found, length: count) ?? ByteBuffer()),
-            let stored = buffer.getInteger(at: found + fields.length, as: UInt32.self)
-        else { return ends }
-        let size = UInt64(length) + 4 + UInt64(fields.length)
-        guard size <= Record.largestSize,
-            Record.isRight(
-                stored: stored, for: try data.checksum(at: start, length: UInt64(length)))
-        else { return ends }
-        ends.insert(position + data.length(size: UInt32(size)), at: 0)
+        if let size = try sizeByChecksum(at: position) {
+            ends.insert(position + data.length(size: size), at: 0)
+        }
         return ends
     }
 
@@ -171,7 +160,8 @@ struct RecordScanner {
             // a checksum that is right needs no possible time; a clock may have been wrong once
             let isProven = record.seal == .own && record.header.size > 0
             guard isProven || record.appendedAt <= until,
-                record.appendedAt >= RecordScanner.earliestTime, !rejects(record, since: since)
+                record.appendedAt >= RecordScanner.earliestTime,
+                try !rejects(record, since: since), record.fault?.changedByte == nil
             else { return nil }
             return record.appendedAt >= since ? record : nil
         }
@@ -192,12 +182,12 @@ struct RecordScanner {
         return Record.isRight(stored: stored, for: crc)
     }
 
-    private mutating func header(at offset: UInt64) throws(NeedleError) -> RecordHeader? {
+    mutating func header(at offset: UInt64) throws(NeedleError) -> RecordHeader? {
         guard let index = try load(offset, RecordHeader.length) else { return nil }
         return RecordHeader(buffer, at: index)
     }
 
-    private mutating func examine(_ offset: UInt64) throws(NeedleError) -> Step {
+    mutating func examine(_ offset: UInt64) throws(NeedleError) -> Step {
         guard let header = try header(at: offset) else {
             return .damage(reason: "\(end - offset) bytes, less than a header")
         }
@@ -225,20 +215,29 @@ struct RecordScanner {
         if header.size > 0, let reason = try checkData(start, dataLength, footer.checksum) {
             return .damage(reason: reason)
         }
+        // a file whose size became 0 looks like a delete, with data in place of time and padding
+        if header.size == 0, data.version == 3, footer.seal != .own,
+            footer.seal == .broken || !RecordScanner.isPossible(footer.time),
+            try sizeByChecksum(at: offset) != nil
+        {
+            return .damage(reason: "size 0 in a record with data")
+        }
         return .record(
             ScannedRecord(
                 offset: offset, header: header, length: length, checksum: footer.checksum,
                 appendedAt: footer.time,
                 isMarkedEmpty: header.size == 0 && footer.seal == .own && !footer.isDelete,
                 isTorn: footer.isTorn(header, at: offset, isLong: offset + length <= end),
-                seal: footer.seal))
+                seal: footer.seal, fault: footer.fault))
     }
 
     /// Whether a record is to be passed over because a power cut left only parts of it.
     ///
     /// Behind damage times rise: one that is too early only because its last bytes are zeros was
     /// cut, and the seal behind it with it, which can leave what the original has there.
-    private mutating func rejects(_ record: ScannedRecord, since: UInt64 = 0) -> Bool {
+    private mutating func rejects(
+        _ record: ScannedRecord, since: UInt64 = 0
+    ) throws(NeedleError) -> Bool {
         guard rejectsBrokenSeals else { return false }
         let time = record.appendedAt
         // zeros and the end of something else can pass for a delete of the original
@@ -247,16 +246,25 @@ struct RecordScanner {
             && (time < RecordScanner.earliestTime || time > RecordScanner.latestTime)
         let lost = UInt64(8 * (time.trailingZeroBitCount / 8))
         let isCut = time < since && record.seal == .foreign && time | ((1 << lost) &- 1) >= since
-        guard record.isTorn || isCut || isImpossible else { return false }
+        if !(record.isTorn || isCut || isImpossible), try !lostItsSeal(record) { return false }
         if torn.count < RecordScanner.rememberedTornRecords { torn.append(record.offset) }
         return true
     }
 
-    private struct Footer {
+    /// Whether a seal is broken because parts of the record were not written, and not by later damage.
+    private mutating func lostItsSeal(_ record: ScannedRecord) throws(NeedleError) -> Bool {
+        guard record.seal == .broken else { return false }
+        if try hasLostSector(at: record.offset, size: record.header.size) { return true }
+        guard record.fault?.changedByte == nil, record.fault?.isInSeal != true else { return false }
+        return try hasZeroEdge(at: record.offset, length: record.length)
+    }
+
+    struct Footer {
         var checksum: UInt32
         var time: UInt64
         var seal: RecordSeal
         var isDelete: Bool
+        var fault: SealFault?
 
         /// Whether a power cut left only parts of the record, if it is one of ours; `isLong` says
         /// that it does not end behind the file.
@@ -264,7 +272,6 @@ struct RecordScanner {
         /// Without its last eight bytes ours has zeros for a padding, as the original has in
         /// deletes and behind small needles.
         func isTorn(_ header: RecordHeader, at offset: UInt64, isLong: Bool) -> Bool {
-            if seal == .broken { return true }
             guard header.size == 0 else {
                 return seal == .foreign && header.cookie == 0
                     && Record.beginsWithItsCookieAlone(offset)
@@ -274,7 +281,7 @@ struct RecordScanner {
     }
 
     /// Everything behind the data of a record.
-    private mutating func footer(
+    mutating func footer(
         _ offset: UInt64, _ header: RecordHeader, _ dataLength: UInt64
     ) throws(NeedleError) -> Footer? {
         let headLength = RecordHeader.length + (data.version >= 2 && header.size > 0 ? 4 : 0)
@@ -309,9 +316,18 @@ struct RecordScanner {
             || hasPadding(
                 Record.seal(crc: crc, isDelete: false, room: width), at: rest, padding)
         let isForeign = !isOwn && hasPadding(header.size, at: rest, padding)
+        var fault: SealFault?
+        if !isOwn, data.version == 3, padding >= 4,
+            let seal = buffer.getInteger(at: rest, as: UInt32.self)
+        {
+            let faults = (header.size == 0 ? [~crc, crc] : [crc]).compactMap {
+                SealFault(seal: seal, expected: $0, length: headLength + covered, size: header.size)
+            }
+            fault = faults.first { $0.changedByte != nil || $0.isInSeal } ?? faults.first
+        }
         return Footer(
             checksum: checksum, time: time, seal: isOwn ? .own : isForeign ? .foreign : .broken,
-            isDelete: isDelete)
+            isDelete: isDelete, fault: fault)
     }
 
     /// Whether the padding at `index` is a word and zeros, as far as it has room.
@@ -324,7 +340,7 @@ struct RecordScanner {
     }
 
     /// Where the data of a record lies, if its data size fits the size field; `nil` if not.
-    private mutating func dataRange(
+    mutating func dataRange(
         _ offset: UInt64, _ header: RecordHeader
     ) throws(NeedleError) -> (start: UInt64, length: UInt64)? {
         let start = offset + UInt64(RecordHeader.length)
@@ -353,7 +369,7 @@ struct RecordScanner {
             ? nil : "checksum \(hex(stored)) over data of \(hex(crc))"
     }
 
-    private mutating func load(_ offset: UInt64, _ count: Int) throws(NeedleError) -> Int? {
+    mutating func load(_ offset: UInt64, _ count: Int) throws(NeedleError) -> Int? {
         try window.load(data.file, offset, count, end: end)
     }
 }

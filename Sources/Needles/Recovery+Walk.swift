@@ -11,22 +11,87 @@ struct LegacyHints {
 extension Recovery {
     /// What a walk through a data file found.
     struct Walk {
-        /// Behind the last whole record.
+        let start: UInt64
+        /// Behind the last record.
         var end: UInt64
         /// Why the walk ended before the file did.
         var tailReason = ""
+        /// Bytes behind the last record that are more than the begin of one.
+        var unexplainedTail: UInt64 = 0
         /// Zeros at the end of the file: a runway, or what a power cut left of an append.
         var zeros: UInt64 = 0
         /// Damage with whole records behind it.
         var damages: [String] = []
-        /// Whether the walk began at the first record.
-        var isWholeFile = false
         /// Where records lie of which a power cut left only parts.
         var torn: [UInt64] = []
+        /// Where the headers of such records lie whose data is incomplete.
+        var tornData: [UInt64] = []
+        /// What is no whole record, ascending.
+        var unreadable: [Range<UInt64>] = []
+        /// The parts of that of which nothing tells what they held.
+        var gaps: [Range<UInt64>] = []
+        /// Files whose newest record may be damaged.
+        var damagedFiles: [NeedleKey: DamagedFile] = [:]
+
+        /// Whether a record at this offset is damaged or missing.
+        func isUnreadable(_ offset: UInt64) -> Bool {
+            var (low, high) = (0, unreadable.count)
+            while low < high {
+                let middle = (low + high) / 2
+                if unreadable[middle].upperBound <= offset {
+                    low = middle + 1
+                } else {
+                    high = middle
+                }
+            }
+            return offset >= end || low < unreadable.count && unreadable[low].contains(offset)
+        }
+
+        /// Bytes of the gaps that end behind an offset.
+        func gapBytes(behind offset: UInt64 = 0) -> UInt64 {
+            gaps.reduce(0) { $0 + ($1.upperBound > offset ? UInt64($1.count) : 0) }
+        }
+
+        mutating func note(_ key: NeedleKey, _ file: DamagedFile) {
+            if damagedFiles.count < Volume.listedDamagedFiles { damagedFiles[key] = file }
+        }
+
+        /// Notes a file that an index names and the data file lacks.
+        mutating func noteLost(_ key: NeedleKey, at offset: UInt64) {
+            note(key, DamagedFile(cookie: nil, offset: offset, found: "no record of it"))
+        }
+
+        /// The damaged files that were not overwritten or deleted later.
+        func stillDamaged(_ builder: IndexBuilder) throws(NeedleError) -> [NeedleKey: DamagedFile] {
+            var files: [NeedleKey: DamagedFile] = [:]
+            for (key, file) in damagedFiles {
+                guard let entry = try builder.entry(key), entry.offset == file.offset else {
+                    continue
+                }
+                if !entry.isDeleted { files[key] = file }
+            }
+            return files
+        }
+    }
+
+    /// A file whose record does not verify.
+    struct DamagedFile: Sendable {
+        /// `nil` when it was lost with the record.
+        let cookie: UInt32?
+        let offset: UInt64
+        let found: String
+    }
+
+    /// Which part of a data file is walked.
+    enum Stretch {
+        /// All of it: a damaged record is taken to have been acknowledged.
+        case wholeFile
+        /// What no index covers: a power cut may have torn records there. `isOwn`: we wrote all of them.
+        case tail(isOwn: Bool)
     }
 
     /// A record that has its full length and does not verify.
-    struct DamagedRecord: Sendable {
+    struct DamagedLast: Sendable {
         let file: FileID
         let offset: UInt64
         let found: String
@@ -35,27 +100,30 @@ extension Recovery {
     /// The record at which a walk ended, unless it is one that the file ends in.
     func damagedLast(
         _ data: DataFile, _ walk: Walk, _ length: UInt64
-    ) throws(NeedleError) -> DamagedRecord? {
+    ) throws(NeedleError) -> DamagedLast? {
         guard let header = try data.header(at: walk.end), header.isPlausible, header.size > 0,
+            header.id != 0 || header.cookie != 0,
             walk.end + data.length(size: header.size) <= length
         else { return nil }
-        return DamagedRecord(
+        return DamagedLast(
             file: FileID(volume: data.volume, key: header.id, cookie: header.cookie),
             offset: walk.end, found: walk.tailReason)
     }
 
-    /// Applies every record between two offsets; damage is skipped if a record follows it.
+    /// Applies every record between two offsets.
+    ///
+    /// A damaged record whose key is known is indexed like a whole one, so that reading it fails. Other
+    /// damage is skipped if a record follows it.
     mutating func walk(
-        _ data: DataFile, from start: UInt64, to length: UInt64, hints: LegacyHints,
-        into builder: inout IndexBuilder, isOwn: Bool = false
+        _ data: DataFile, _ stretch: Stretch, from start: UInt64, to length: UInt64,
+        hints: LegacyHints, into builder: inout IndexBuilder
     ) throws(NeedleError) -> Walk {
-        var scanner = RecordScanner(
-            data, from: start, to: length, rejectsBrokenSeals: isOwn)
+        let isOwn = if case .tail(true) = stretch { true } else { false }
+        var scanner = RecordScanner(data, from: start, to: length, rejectsBrokenSeals: isOwn)
         // a last record that lacks only padding ends behind the file: what follows it still starts
         // there
-        var walk = Walk(end: start)
-        // behind a watermark times rise; a compacted file is in the order of ids
-        let isTail = start > data.superBlock.firstRecord
+        var walk = Walk(start: start, end: start)
+        var expectsSeal = isOwn
         while true {
             switch try scanner.next() {
             case .end:
@@ -63,25 +131,95 @@ extension Recovery {
             case .record(let record):
                 try apply(record, hints, &builder)
                 walk.end = record.end
+                if expectsSeal, record.fault?.isInSeal == false {
+                    // its data is whole, but it may belong to another key
+                    walk.unreadable.append(record.offset..<record.end)
+                    noteGap(record.offset..<record.end, SealFault.text, &walk)
+                }
+                expectsSeal = isOwn || record.seal == .own
             case .damage(let reason):
-                let place = scanner.position
-                if try data.isZero(from: place, to: length) {
-                    walk.zeros = length - place
+                guard try pass(reason, stretch, &scanner, &walk, hints, &builder) else {
                     return walk
                 }
-                let since = isTail ? builder.counts.lastAppend : RecordScanner.earliestTime
-                guard let record = try scanner.resynchronise(since: since) else {
-                    walk.tailReason = reason
-                    walk.torn += scanner.takeTorn(before: length)
-                    return walk
-                }
-                builder.counts.damagedBytes += record.offset - place
-                walk.torn += scanner.takeTorn(before: record.offset)
-                walk.damages.append(
-                    "volume \(data.volume): at offset \(place) expected a needle, found \(reason); "
-                        + "the next one was found at offset \(record.offset)")
             }
         }
+    }
+
+    /// Moves the scanner past the damage at its position; `false` when that is the end of the records.
+    private func pass(
+        _ reason: String, _ stretch: Stretch, _ scanner: inout RecordScanner, _ walk: inout Walk,
+        _ hints: LegacyHints, _ builder: inout IndexBuilder
+    ) throws(NeedleError) -> Bool {
+        let (data, place) = (scanner.data, scanner.position)
+        if try data.isZero(from: place, to: scanner.end) {
+            walk.zeros = scanner.end - place
+            return false
+        }
+        var damaged = try scanner.identify()
+        if let record = damaged {
+            var mayBeTorn = try scanner.hasLostSector(at: place, size: record.header.size)
+            if !mayBeTorn, record.evidence != .seal,
+                try scanner.hasZeroEdge(at: place, length: record.length)
+            {
+                mayBeTorn = try data.isZero(from: record.end, to: scanner.end)
+            }
+            if case .tail(let isOwn) = stretch, mayBeTorn {
+                // it was never synced, so the version before it is the acknowledged one
+                if isOwn { walk.tornData.append(place) }
+                damaged = nil
+            } else if record.evidence == .seal || record.evidence == .length && !mayBeTorn {
+                try apply(record, reason, &walk, hints, &builder)
+                scanner.skip(to: record.end)
+                _ = scanner.takeTorn(before: place)
+                return true
+            }
+        }
+        // behind a watermark times rise; a compacted file is in the order of ids
+        var since = RecordScanner.earliestTime
+        if case .tail = stretch, walk.start > data.superBlock.firstRecord {
+            since = builder.counts.lastAppend
+        }
+        guard let next = try scanner.resynchronise(since: since) else {
+            walk.tailReason = reason
+            if try !scanner.isCutShort() { walk.unexplainedTail = scanner.end - place }
+            walk.torn += scanner.takeTorn(before: scanner.end)
+            return false
+        }
+        walk.torn += scanner.takeTorn(before: next.offset)
+        var gap = place..<next.offset
+        if let damaged, damaged.end <= next.offset {
+            try apply(damaged, reason, &walk, hints, &builder)
+            gap = damaged.end..<next.offset
+        }
+        guard !gap.isEmpty else { return true }
+        walk.unreadable.append(gap)
+        noteGap(gap, gap.lowerBound == place ? reason : "more damage", &walk)
+        return true
+    }
+
+    private func noteGap(_ gap: Range<UInt64>, _ reason: String, _ walk: inout Walk) {
+        walk.gaps.append(gap)
+        walk.damages.append(
+            "volume \(paths.name.id): at offset \(gap.lowerBound) expected a needle, found \(reason); "
+                + "the next one was found at offset \(gap.upperBound)")
+    }
+
+    private func apply(
+        _ damaged: DamagedRecord, _ reason: String, _ walk: inout Walk, _ hints: LegacyHints,
+        _ builder: inout IndexBuilder
+    ) throws(NeedleError) {
+        let (header, offset) = (damaged.header, damaged.offset)
+        try apply(
+            ScannedRecord(
+                offset: offset, header: header, length: damaged.length, appendedAt: 0,
+                isMarkedEmpty: damaged.isMarkedEmpty), hints, &builder)
+        walk.end = damaged.end
+        walk.unreadable.append(offset..<damaged.end)
+        walk.note(header.id, DamagedFile(cookie: header.cookie, offset: offset, found: reason))
+        let file = FileID(volume: paths.name.id, key: header.id, cookie: header.cookie)
+        walk.damages.append(
+            "volume \(paths.name.id): at offset \(offset) expected a needle, found \(reason); "
+                + "it is a record of file \(file)")
     }
 
     private func apply(
@@ -140,37 +278,6 @@ extension Recovery {
         }
         builder.noteLastRecord(last)
         return isSound ? end : nil
-    }
-
-    /// After a walk: adds what only `.idx` knows.
-    ///
-    /// Needles it names whose records are damaged stay known, so that reading them is an error and
-    /// not "no such file"; deletes whose records are gone stay deletes.
-    mutating func addLegacy(
-        _ legacy: LegacyIndex, _ data: DataFile, _ walk: Walk, _ length: UInt64,
-        into builder: inout IndexBuilder
-    ) throws(NeedleError) {
-        var lastRows: [NeedleKey: LegacyIndex.Row] = [:]
-        try legacy.forEachRow { (row) throws(NeedleError) in
-            let known = try builder.entry(row.key)
-            let agrees =
-                row.isDelete
-                ? known?.isDeleted ?? true
-                : known.map { $0.offset >= row.offset } ?? false
-            // only rows that disagree with the data file are remembered
-            if agrees { lastRows[row.key] = nil } else { lastRows[row.key] = row }
-        }
-        for (key, row) in lastRows.sorted(by: { $0.key < $1.key }) {
-            if var known = try builder.entry(key) {
-                if row.isDelete, row.offset == 0 || row.offset > known.offset {
-                    known.isDeleted = true
-                    try builder.set(key, known)
-                }
-            } else if !row.isDelete {
-                try builder.set(key, IndexEntry(offset: row.offset, size: UInt32(row.size)))
-                note("needle \(hex(key)) is in .idx but no whole record of it is in the data file")
-            }
-        }
     }
 }
 

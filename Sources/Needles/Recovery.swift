@@ -3,7 +3,7 @@ internal import Log
 internal import Model
 internal import Platform
 
-/// Opens a volume's files and finds out what is in them (`docs/ARCHITECTURE.md`, recovery).
+/// Opens a volume's files and finds out what is in them (`docs/design/storage.md`, recovery).
 ///
 /// Opening changes nothing that the original wrote: a torn tail is cut, and stale index files go,
 /// only before the first change.
@@ -16,13 +16,15 @@ struct Recovery {
     /// Why the volume takes no writes, when the disk failed.
     private var fault: String?
     /// Generations of its index files, newest first.
-    private let generations: [UInt64]
+    private var generations: [UInt64]
+    /// A sound index that does not fit the data file: that may have been cut short or damaged at its end.
+    private var outdated: (number: UInt64, index: NeedleIndex, mark: Checkpoint)?
     /// What `.vif` says of the original's build.
     private(set) var offsetWidth: OffsetWidth?
 
     /// `indexes` are the generations of its index files, newest first, where they are known.
     init(paths: VolumePaths, disk: any Disk, logger: Logger, indexes: [UInt64]? = nil) {
-        generations = indexes ?? paths.indexGenerations()
+        generations = indexes ?? []
         self.paths = paths
         self.disk = disk
         self.logger = logger
@@ -41,6 +43,9 @@ struct Recovery {
         let length = try diskCall { () throws(DiskError) in try file.length() }
         let info = VolumeInfoFile(reading: paths.info, on: disk)
         offsetWidth = info?.offsetWidth
+        // a directory that cannot be listed is not one without indexes
+        if generations.isEmpty { generations = try listIndexes() }
+        defer { outdated?.index.close() }
         var state: Volume.State
         if let found = try stateFromIndex(data, length) {
             state = found
@@ -50,6 +55,13 @@ struct Recovery {
         apply(info, isWritable: isWritable, to: &state)
         report.needles = state.counts.files
         return state
+    }
+
+    private func listIndexes() throws(NeedleError) -> [UInt64] {
+        let files = try diskCall { () throws(DiskError) in
+            try PosixDisk().list(paths.indexDirectory, prefix: "\(paths.name).")
+        }
+        return VolumePaths.indexGenerations(files)["\(paths.name)"] ?? []
     }
 
     private func diskCall<R>(_ body: () throws(DiskError) -> R) throws(NeedleError) -> R {
@@ -67,7 +79,7 @@ struct Recovery {
         }
     }
 
-    /// Finishes or undoes what a compaction left behind, ours or the original's (`docs/format.md`,
+    /// Finishes or undoes what a compaction left behind, ours or the original's (`docs/reference/format.md`,
     /// compaction).
     private mutating func finishCompaction() throws(NeedleError) {
         let hasCopy = disk.exists(paths.compaction)
@@ -96,7 +108,7 @@ struct Recovery {
         _ data: DataFile, _ length: UInt64
     ) throws(NeedleError) -> Volume.State? {
         for number in generations {
-            guard let (index, mark) = usableIndex(number, data, length) else { continue }
+            guard let (index, mark) = try usableIndex(number, data, length) else { continue }
             for other in generations where other != number { paths.removeIndex(other) }
             let generation = Volume.Generation(number: number, data: data, index: index)
             return try scanTail(generation, mark, length)
@@ -104,11 +116,14 @@ struct Recovery {
         return nil
     }
 
+    /// Opens an index if it is sound and describes the data file.
+    ///
+    /// Throws when the system lacks memory, descriptors or permission: that says nothing about the index.
     private mutating func usableIndex(
         _ number: UInt64, _ data: DataFile, _ length: UInt64
-    ) -> (NeedleIndex, Checkpoint)? {
+    ) throws(NeedleError) -> (NeedleIndex, Checkpoint)? {
         do throws(NeedleError) {
-            let index = try NeedleIndex(volume: volume, path: paths.index(number))
+            let index = try NeedleIndex.openVerified(volume: volume, path: paths.index(number))
             guard let mark = try index.checkpoint() else {
                 report.notes.append("index generation \(number) was not finished")
                 index.close()
@@ -119,11 +134,16 @@ struct Recovery {
                 mark.fingerprint == fingerprint
             else {
                 report.notes.append("index generation \(number) describes another data file")
-                index.close()
+                if outdated == nil, mark.revision == data.superBlock.revision {
+                    outdated = (number, index, mark)
+                } else {
+                    index.close()
+                }
                 return nil
             }
             return (index, mark)
         } catch {
+            guard case .index = error else { throw error }
             report.notes.append("index generation \(number) cannot be used: \(error)")
             return nil
         }
@@ -139,8 +159,9 @@ struct Recovery {
         // since
         let isOwn = !paths.derived.contains { disk.exists($0) }
         let walk = try walk(
-            generation.data, from: mark.watermark, to: length, hints: hints, into: &builder,
-            isOwn: isOwn)
+            generation.data, .tail(isOwn: isOwn), from: mark.watermark, to: length, hints: hints,
+            into: &builder)
+        builder.counts.damagedBytes += walk.gapBytes()
         if mark.watermark < length { try makeDurable(generation.data, walk) }
         report.scannedBytes += length - min(mark.watermark, length) - walk.zeros
         var state = Volume.State(
@@ -149,17 +170,14 @@ struct Recovery {
             nextGeneration: generation.number + 1)
         for (key, entry) in builder.pending { state.recent.set(key, entry) }
         state.lastRecord = builder.lastRecord
+        state.damagedFiles = try walk.stillDamaged(builder)
         // who wrote since has written to .idx, too
         let isSame = mark.isComplete && walk.end == mark.watermark
         prepare(&state, walk, length, isForeign: !isSame)
         if mark.isDamaged {
-            state.isDamaged = true
-            state.readOnly = Volume.ReadOnlyState(
-                reason:
-                    "damage was found when the index was built, \(mark.counts.damagedBytes) bytes "
-                    + "are no needle; the other needles are served; weed compact makes the volume "
-                    + "whole again",
-                isDamage: true)
+            state.freezeForDamage(
+                "damage was found when the index was built, \(mark.counts.damagedBytes) bytes "
+                    + "are no needle")
         }
         return state
     }
@@ -189,6 +207,11 @@ struct Recovery {
                 let zeros = [UInt8](repeating: 0, count: RecordHeader.length)
                 try unsafe data.file.write(zeros.span.bytes, at: offset)
             }
+            // cookie and key only: the size tells later walks where the next record begins
+            for offset in walk.tornData {
+                let zeros = [UInt8](repeating: 0, count: RecordHeader.length - 4)
+                try unsafe data.file.write(zeros.span.bytes, at: offset)
+            }
             try data.file.sync()
         } catch {
             // a file that cannot be written has no writer either
@@ -204,49 +227,90 @@ struct Recovery {
         _ data: DataFile, _ length: UInt64, _ info: VolumeInfoFile?
     ) throws(NeedleError) -> Volume.State {
         let number = (generations.first ?? 0) + 1
-        for old in generations { paths.removeIndex(old) }
-        let index = try NeedleIndex(volume: volume, path: paths.index(number))
-        let generation = Volume.Generation(number: number, data: data, index: index)
-        var builder = IndexBuilder(index: index, data: data, from: nil)
+        // before anything is removed: it may be unreadable for lack of permission or descriptors
         let legacy = try LegacyIndex(
             opening: paths.foundLegacyIndex(disk), on: disk, data: data, declared: info?.bytesOffset
         )
+        for old in generations where old != outdated?.number { paths.removeIndex(old) }
+        let index = try NeedleIndex(volume: volume, path: paths.index(number))
+        let generation = Volume.Generation(number: number, data: data, index: index)
+        var builder = IndexBuilder(index: index, data: data, from: nil)
         var walk: Walk
+        var isWholeFile = false
         if let legacy, let end = try adopt(legacy, data, length, into: &builder) {
             report.notes.append("index built from \(legacy.rows) rows of .idx")
-            walk = try self.walk(data, from: end, to: length, hints: LegacyHints(), into: &builder)
-            report.scannedBytes += length - end - walk.zeros
+            walk = try self.walk(
+                data, .tail(isOwn: false), from: end, to: length, hints: LegacyHints(),
+                into: &builder)
         } else {
             builder = IndexBuilder(index: index, data: data, from: nil)
-            let hints = try legacyHints(data)
-            let first = data.superBlock.firstRecord
-            walk = try self.walk(data, from: first, to: length, hints: hints, into: &builder)
-            report.scannedBytes += length - min(first, length) - walk.zeros
-            if let legacy { try addLegacy(legacy, data, walk, length, into: &builder) }
+            walk = try self.walk(
+                data, .wholeFile, from: data.superBlock.firstRecord, to: length,
+                hints: try legacyHints(data), into: &builder)
+            if let legacy { try addLegacy(legacy, &walk, into: &builder) }
             report.notes.append("index built from the data file")
-            walk.isWholeFile = true
+            isWholeFile = true
+        }
+        report.scannedBytes += length - min(walk.start, length) - walk.zeros
+        builder.counts.damagedBytes = walk.gapBytes() + (isWholeFile ? walk.unexplainedTail : 0)
+        // the next start takes this index and does not read the file again
+        var isDamaged = isWholeFile && !walk.gaps.isEmpty
+        if let outdated, try salvage(outdated.index, &walk, into: &builder) {
+            isDamaged = try keepExtent(of: outdated.mark, data, length, &walk, &builder)
         }
         try makeDurable(data, walk)
-        var mark = Checkpoint()
-        mark.revision = data.superBlock.revision
-        mark.watermark = walk.end
-        mark.lastRecord = builder.lastRecord
-        mark.counts = builder.counts
-        mark.fingerprint = try Volume.fingerprint(data, record: mark.lastRecord)
-        // the next start takes this index and does not read the file again
-        mark.isDamaged = walk.isWholeFile && !walk.damages.isEmpty
-        try builder.flush(mark)
+        var mark = try builder.checkpoint(at: walk.end)
+        mark.isDamaged = isDamaged
         var state = Volume.State(
             generation: generation, end: walk.end, watermark: walk.end, counts: builder.counts,
             replication: data.superBlock.replication, nextGeneration: number + 1)
         state.lastRecord = builder.lastRecord
+        state.damagedFiles = try walk.stillDamaged(builder)
+        try builder.flush(mark)
+        if let outdated { paths.removeIndex(outdated.number) }
         // only an index could tell whether it was ever whole
-        if walk.isWholeFile { state.damagedLast = try damagedLast(data, walk, length) }
+        if isWholeFile { state.damagedLast = try damagedLast(data, walk, length) }
         prepare(&state, walk, length, isForeign: true)
+        if isDamaged {
+            state.freezeForDamage(
+                "\(walk.damages.first ?? "it is damaged"); \(walk.damages.count) damaged places in all"
+            )
+        }
         return state
     }
 
-    /// What has to be done before the first change, and whether damage forbids changes.
+    /// Keeps everything that an earlier index covered inside the volume: none of it is a torn tail or a gap
+    /// of unknown content.
+    ///
+    /// A file that was cut short is extended with zeros, so that no new record takes the place of a lost one.
+    /// - Returns: whether the volume is to be read-only.
+    private func keepExtent(
+        of mark: Checkpoint, _ data: DataFile, _ length: UInt64, _ walk: inout Walk,
+        _ builder: inout IndexBuilder
+    ) throws(NeedleError) -> Bool {
+        let unknown = walk.gapBytes(behind: mark.watermark)
+        builder.counts.damagedBytes = mark.counts.damagedBytes + unknown
+        builder.counts.maxKey = max(builder.counts.maxKey, mark.counts.maxKey)
+        builder.counts.lastAppend = max(builder.counts.lastAppend, mark.counts.lastAppend)
+        guard walk.end < mark.watermark else { return mark.isDamaged || unknown > 0 }
+        (walk.end, walk.zeros) = (mark.watermark, 0)
+        guard length + 8 < mark.watermark else { return mark.isDamaged || unknown > 0 }
+        builder.counts.damagedBytes += mark.watermark - length
+        walk.damages.insert(
+            "volume \(volume): the data file has \(length) bytes, and its index shows that it had "
+                + "\(mark.watermark)", at: 0)
+        do throws(DiskError) {
+            let zero: [UInt8] = [0]
+            try unsafe data.file.write(zero.span.bytes, at: mark.watermark - 1)
+        } catch {
+            guard error.isPermission || error.code == DiskError.badDescriptor else {
+                throw NeedleError(error)
+            }
+        }
+        return true
+    }
+
+    /// What has to be done before the first change.
     private mutating func prepare(
         _ state: inout Volume.State, _ walk: Walk, _ length: UInt64, isForeign: Bool
     ) {
@@ -261,13 +325,6 @@ struct Recovery {
                     + "\(walk.tailReason); they are kept aside and cut off before the next write")
         }
         for damage in walk.damages { report.damages.append(damage) }
-        if let first = walk.damages.first, walk.isWholeFile {
-            state.isDamaged = true
-            state.readOnly = Volume.ReadOnlyState(
-                reason: "\(first); \(walk.damages.count) damaged places in all; "
-                    + "the other needles are served; weed compact makes the volume whole again",
-                isDamage: true)
-        }
     }
 
     private func apply(_ info: VolumeInfoFile?, isWritable: Bool, to state: inout Volume.State) {

@@ -52,45 +52,6 @@ public final class Spool: Sendable {
     }
 }
 
-/// A range of an open data file; keeps the file open, also after compaction replaced it.
-public struct FileBody: Sendable {
-    let file: any DiskFile
-    /// Where the body begins in the file.
-    public let offset: UInt64
-    /// Bytes in the body.
-    public let length: UInt64
-
-    /// The open file as the system knows it, and who keeps it open, for sending parts of it without a
-    /// copy; `nil` when there is none.
-    public var source: (descriptor: CInt, owner: AnyObject)? {
-        file.systemDescriptor.map { ($0, file) }
-    }
-
-    /// Whether memory holds part of the body; `false` also when nobody knows.
-    public func isCached(at start: UInt64, count: Int) -> Bool {
-        file.isCached(at: offset + start, length: UInt64(count))
-    }
-
-    /// Reads part of the body; `start` counts from its begin.
-    ///
-    /// Fewer bytes at its end. Blocks.
-    public func read(at start: UInt64, count: Int) throws(NeedleError) -> ByteBuffer {
-        guard start < length else { return ByteBuffer() }
-        let wanted = Int(min(UInt64(max(count, 0)), length - start))
-        return try readBuffer(file, at: offset + start, count: wanted)
-    }
-
-    /// Reads `count` bytes behind what `buffer` has, if memory holds all of them.
-    ///
-    /// `false`, and nothing read, when that would wait for the disk or runs past the end.
-    public func readCached(
-        into buffer: inout ByteBuffer, at start: UInt64, count: Int
-    ) throws(NeedleError) -> Bool {
-        guard count > 0, start <= length, UInt64(count) <= length - start else { return false }
-        return try readAppendingCached(&buffer, file, at: offset + start, count: count)
-    }
-}
-
 /// Reads up to `count` bytes into a new buffer; fewer only at the end of the file.
 func readBuffer(
     _ file: any DiskFile, at offset: UInt64, count: Int

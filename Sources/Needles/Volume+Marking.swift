@@ -13,8 +13,8 @@ extension Volume {
             state.readOnly = reason.map {
                 ReadOnlyState(reason: $0, canDelete: canDelete, isMark: true)
             }
-            if reason == nil { state.isDamaged = false }
         }
+        if reason == nil { acceptDamage() }
         // its files may be copied from here on
         if reason != nil { enqueue(.exclusive { self.giveBackRunway() }) }
         environment.onChange()

@@ -38,8 +38,7 @@ extension Volume {
         guard let (generation, entry) = try? locate(key), !entry.isDeleted, entry.size > 4,
             entry.size <= UInt32(Volume.largeBodyBytes), generation.data.version > 1
         else { return nil }
-        let footer = Record.footerLength(generation.data.version)
-        let count = RecordHeader.length + Int(entry.size) + footer
+        let count = Int(generation.data.length(size: entry.size))
         buffer.clear(minimumCapacity: headroom + count)
         buffer.moveWriterIndex(to: headroom)
         buffer.moveReaderIndex(forwardBy: headroom)
@@ -47,9 +46,13 @@ extension Volume {
             (try? readAppendingCached(&buffer, generation.data.file, at: entry.offset, count: count))
                 == true,
             let header = RecordHeader(buffer, at: headroom), header.id == key,
-            header.cookie == cookie, header.size == entry.size
+            header.cookie == cookie, header.size == entry.size,
+            let ranges = NeedleRanges(buffer, size: Int(entry.size)),
+            SealFault(
+                record: buffer, size: entry.size, dataLength: ranges.data.count,
+                version: generation.data.version) == nil
         else { return nil }
-        return NeedleRanges(buffer, size: Int(entry.size))
+        return ranges
     }
 }
 

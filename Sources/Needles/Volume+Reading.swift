@@ -20,7 +20,7 @@ extension Volume {
             return .notFound
         }
         guard let needle = try generation.data.readCached(key, entry) else { return .wouldBlock }
-        return isReadable(needle, cookie) ? .found(needle) : .notFound
+        return try isReadable(needle, cookie, entry) ? .found(needle) : .notFound
     }
 
     /// Reads a needle.
@@ -34,10 +34,17 @@ extension Volume {
             includeDeleted || !entry.isDeleted
         else { return nil }
         let needle = try generation.data.read(key, entry)
-        return isReadable(needle, cookie) ? needle : nil
+        return try isReadable(needle, cookie, entry) ? needle : nil
     }
 
-    private func isReadable(_ needle: StoredNeedle, _ cookie: UInt32) -> Bool {
+    private func isReadable(_ needle: StoredNeedle, _ cookie: UInt32, _ entry: IndexEntry)
+        throws(NeedleError) -> Bool
+    {
+        if needle.sealedCookie == cookie {
+            throw .damaged(
+                id, offset: entry.offset, expected: "needle \(hex(needle.id))",
+                found: SealFault.text)
+        }
         // of such an empty file nobody knows the cookie any more
         let isReplayed = needle.recordSize == 0 && needle.cookie == Record.replayedCookie
         guard needle.cookie == cookie || isReplayed else { return false }

@@ -29,15 +29,17 @@ extension Volume {
             paths: paths, disk: environment.disk, logger: environment.logger)
         var builder = IndexBuilder(index: index, data: current.data, from: nil)
         let hints = try recovery.legacyHints(current.data)
-        let walk = try recovery.walk(
-            current.data, from: current.data.superBlock.firstRecord, to: end, hints: hints,
-            into: &builder)
-        var mark = Checkpoint()
-        mark.revision = current.data.superBlock.revision
-        mark.watermark = walk.end
-        mark.lastRecord = builder.lastRecord
-        mark.counts = builder.counts
-        mark.fingerprint = try Volume.fingerprint(current.data, record: mark.lastRecord)
+        var walk = try recovery.walk(
+            current.data, .wholeFile, from: current.data.superBlock.firstRecord, to: end,
+            hints: hints, into: &builder)
+        let tail = end - min(walk.end, end)
+        _ = try recovery.salvage(current.index, &walk, into: &builder)
+        // the damaged index may not have told all that lay in the gaps
+        let lost = max(walk.gapBytes() + tail, lostBytes)
+        builder.counts.damagedBytes = lost
+        var mark = try builder.checkpoint(at: end)
+        mark.isDamaged = state.withLock { $0.isDamaged }
+        let damagedFiles = try walk.stillDamaged(builder)
         // the index must never be durable ahead of the data
         if environment.sync != .always { try sync(current.data) }
         try builder.flush(mark)
@@ -48,6 +50,10 @@ extension Volume {
             guard state.generation === current else { return false }
             state.generation = generation
             state.watermark = watermark
+            state.counts.damagedBytes = lost
+            for (key, file) in damagedFiles where state.recent[key] == nil {
+                state.damagedFiles[key] = file
+            }
             return true
         }
         guard isCurrent else { return paths.removeIndex(number) }

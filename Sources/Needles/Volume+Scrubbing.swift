@@ -51,7 +51,9 @@ extension Volume {
         var reader = HeaderReader(data: generation.data, length: end)
         var result = ScrubResult()
         func check(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
-            guard !entry.isDeleted, entry.offset < end else { return }
+            // an entry behind the last record is that of a file that was cut off
+            guard !entry.isDeleted, entry.offset < end || entry.offset >= state.withLock({ $0.end })
+            else { return }
             result.files += 1
             let header = try reader.header(at: entry.offset)
             guard let header, header.id == key, header.size == entry.size else {
@@ -79,6 +81,11 @@ extension Volume {
         if let last = damagedLastFile {
             result.add("volume \(id): file \(last.id) is damaged: \(last.reason)")
         }
+        if lostBytes > 0 {
+            result.add(
+                "volume \(id): \(lostBytes) bytes of its data file were lost; files that were stored, "
+                    + "overwritten or deleted there may be missing or outdated")
+        }
         return result
     }
 
@@ -103,6 +110,7 @@ extension Volume {
                 let start = scanner.position
                 try scanner.skipDamage()
                 found.append((start..<scanner.position, reason))
+                data.forgetVerified(in: start..<scanner.position)
             }
         }
     }

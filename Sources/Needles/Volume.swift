@@ -49,7 +49,7 @@ struct VolumeEnvironment: Sendable {
 /// to date.
 ///
 /// Reads run on any thread. Writes queue, and one commit thread at a time appends a batch, syncs
-/// it, makes it visible and answers (`docs/ARCHITECTURE.md`, write path).
+/// it, makes it visible and answers (`docs/design/storage.md`, write path).
 public final class Volume: Sendable {
     /// Bodies above this many bytes are read as ``StoredNeedle/Body/file(_:)``.
     public static let largeBodyBytes = 64 << 10
@@ -117,7 +117,9 @@ public final class Volume: Sendable {
         /// Damage was found when the whole file was read, and no compaction has left it behind since.
         var isDamaged = false
         /// See ``Volume/damagedLastFile``.
-        var damagedLast: Recovery.DamagedRecord?
+        var damagedLast: Recovery.DamagedLast?
+        /// See ``Volume/damagedFiles``.
+        var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:]
 
         /// The sealed and the recent needles together.
         var unindexed: RecentMap {

@@ -49,6 +49,12 @@ extension VolumeService {
                     for volume in unserved { StatusJSON.write(volume, to: &json) }
                 }
             }
+            let lossy = store.volumes.filter { $0.lostBytes > 0 }.sorted { $0.id < $1.id }
+            if !lossy.isEmpty {
+                $0.array("DamagedVolumes") { json in
+                    for volume in lossy { StatusJSON.write(lossOf: volume, to: &json) }
+                }
+            }
             $0.field("Version", configuration.version)
             $0.array("Volumes") { json in
                 for volume in StatusJSON.sorted(store.volumes) {

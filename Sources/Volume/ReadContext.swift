@@ -67,7 +67,7 @@ final class ReadFailureLog: Sendable {
     private struct Memory {
         var told: Set<FileID> = []
         /// Files whose bytes are not what was written, and what was found.
-        var damaged: [FileID: String] = [:]
+        var damaged: [FileID: (offset: UInt64, text: String)] = [:]
     }
 
     private let memory = Mutex(Memory())
@@ -83,7 +83,9 @@ final class ReadFailureLog: Sendable {
     func report(_ id: FileID, _ error: any Error) -> Bool {
         let isNew = memory.withLock { memory in
             if memory.told.count >= ReadFailureLog.maxRemembered { memory = Memory() }
-            if case .damaged? = error as? NeedleError { memory.damaged[id] = "\(error)" }
+            if case .damaged(_, let offset, _, _)? = error as? NeedleError {
+                memory.damaged[id] = (offset, "\(error)")
+            }
             return memory.told.insert(id).inserted
         }
         if isNew { logger.error("read of \(id) failed: \(error)") }
@@ -93,18 +95,18 @@ final class ReadFailureLog: Sendable {
     /// Files that were damaged when a client asked for them and still are, and what was found in their place.
     func damaged(in store: VolumeStore) -> [FileID: String] {
         let all = memory.withLock { $0.damaged }
-        let healed = all.keys.filter { id in
+        let healed = all.filter { id, damage in
             guard let volume = store.volume(id.volume) else { return true }
             // one that is damaged throws, and what is not in memory stays what it was
             switch try? volume.readCached(id.key, cookie: id.cookie) {
             case .found?, .notFound?: return true
-            case .wouldBlock?, nil: return false
+            case .wouldBlock?: return volume.hasRecord(of: id.key, behind: damage.offset)
+            case nil: return false
             }
-        }
-        if healed.isEmpty { return all }
+        }.keys
         return memory.withLock { memory in
             for id in healed { (memory.damaged[id], _) = (nil, memory.told.remove(id)) }
-            return memory.damaged
+            return memory.damaged.mapValues(\.text)
         }
     }
 }

@@ -125,9 +125,34 @@ struct ReadJob: Sendable {
     private func transmit(_ answer: ReadAnswer) {
         switch answer.body {
         case _ where ask.isHead: send(answer)
-        case .none, .bytes, .content(.file, _): send(answer)
+        case .none, .bytes: send(answer)
+        case .content(.file(let file), let range): verify(file, [range]) { send(answer) }
+        case .parts(.file(let file), let parts, _):
+            let ranges = parts.compactMap {
+                if case .content(let range) = $0 { range } else { nil }
+            }
+            verify(file, ranges) { prefetch(answer, .file(file), parts) }
         case .content(let content, let range): begin(answer, content, [.content(range)])
         case .parts(let content, let parts, _): begin(answer, content, parts)
+        }
+    }
+
+    /// Verifies the first bytes that will be sent, while damage can still become an answer.
+    private func verify(_ file: FileBody, _ ranges: [ByteRange], then: @escaping () -> Void) {
+        var left = StoredSlices.verifiedAhead
+        var stale: [ByteRange] = []
+        for range in ranges {
+            let length = min(range.length, left)
+            left -= length
+            guard !file.isVerified(at: range.start, count: Int(length)) else { continue }
+            stale.append(ByteRange(start: range.start, length: length))
+        }
+        guard !stale.isEmpty else { return then() }
+        let work = { @Sendable [stale] in
+            for range in stale { try file.verify(at: range.start, count: Int(range.length)) }
+        }
+        exchange.loop.run(work, on: context.pool) { result in
+            if case .failure(let error) = result { fail(error) } else { then() }
         }
     }
 
@@ -182,7 +207,9 @@ struct ReadJob: Sendable {
         case .bytes(let bytes):
             return bytes.readableBytes > 0 ? .bytes(bytes) : .empty
         case .content(.file(let file), let range) where file.source != nil:
-            let source = StoredSlices(file, range, pool: context.pool, on: exchange.loop)
+            let source = StoredSlices(file, range, pool: context.pool, on: exchange.loop) {
+                [context, fileID] in context.failures.report(fileID, $0)
+            }
             if let whole = source.whole { return .file(whole) }
             return .slices(length: range.length, source: source)
         case .content(let content, let range):

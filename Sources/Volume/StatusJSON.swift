@@ -28,6 +28,14 @@ enum StatusJSON {
 }
 
 extension StatusJSON {
+    /// Writes a volume that lost part of its data file.
+    static func write(lossOf volume: Volume, to json: inout JSONWriter) {
+        json.object {
+            $0.field("Id", UInt64(volume.id))
+            $0.field("LostBytes", volume.lostBytes)
+        }
+    }
+
     /// Writes a volume that only the original serves.
     static func write(_ volume: UnservedVolume, to json: inout JSONWriter) {
         json.object {

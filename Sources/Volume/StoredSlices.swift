@@ -6,32 +6,38 @@ internal import Sockets
 
 /// Sends part of a stored file without a copy of ours.
 ///
-/// The system sends from the page cache. What is not there a thread reads first: the event loop would
-/// wait for the disk, and every connection with it. Confined to its event loop.
+/// The system sends from the page cache. What is not there, or was not verified a moment ago, a thread
+/// reads and verifies first: the event loop would wait for the disk, and every connection with it. Confined
+/// to its event loop.
 final class StoredSlices: FileSource {
     /// Bytes sent before the next look at the page cache.
     static let sliceBytes: UInt64 = 1 << 20
+    /// Bytes that are verified before the head of an answer leaves.
+    ///
+    /// Damage in them is answered with another replica's file or 500; damage behind them closes
+    /// the connection.
+    static let verifiedAhead: UInt64 = 16 << 20
 
     private let file: FileBody
     private var range: ByteRange
     private let pool: WorkerPool
     private let loop: Loop
+    private let onFailure: (any Error) -> Void
 
-    /// Parts of `file`, which were verified; `pool` has the threads that may wait for the disk.
-    init(_ file: FileBody, _ range: ByteRange, pool: WorkerPool, on loop: Loop) {
+    /// Parts of `file`; `pool` has the threads that may wait for the disk.
+    init(
+        _ file: FileBody, _ range: ByteRange, pool: WorkerPool, on loop: Loop,
+        onFailure: @escaping (any Error) -> Void
+    ) {
+        self.onFailure = onFailure
         self.file = file
         self.range = range
         self.pool = pool
         self.loop = loop
     }
 
-    /// All of it, if that is not much and memory holds it.
-    var whole: FileSlice? {
-        guard range.length <= StoredSlices.sliceBytes,
-            file.isCached(at: range.start, count: Int(range.length))
-        else { return nil }
-        return slice(range)
-    }
+    /// All of it, if that is not much; for a caller that has just verified it.
+    var whole: FileSlice? { range.length <= StoredSlices.sliceBytes ? slice(range) : nil }
 
     private func slice(_ range: ByteRange) -> FileSlice? {
         file.source.map { descriptor, owner in
@@ -47,13 +53,11 @@ final class StoredSlices: FileSource {
             return then(.success(nil))
         }
         range = ByteRange(start: start + count, length: range.length - count)
-        guard !file.isCached(at: start, count: Int(count)) else { return then(.success(slice)) }
-        let load = { @Sendable [file] in try file.read(at: start, count: Int(count)).readableBytes }
-        loop.run(load, on: pool) { result in
-            then(
-                result.flatMap { read in
-                    read == count ? .success(slice) : .failure(ContentEndedEarly(offset: start))
-                })
+        guard !file.isVerified(at: start, count: Int(count)) else { return then(.success(slice)) }
+        let load = { @Sendable [file] in try file.verify(at: start, count: Int(count)) }
+        loop.run(load, on: pool) { [onFailure] result in
+            if case .failure(let error) = result { onFailure(error) }
+            then(result.map { _ in slice })
         }
     }
 

@@ -9,7 +9,19 @@ extension VolumeService {
     private var knownDamage: [FileID: String] {
         var damaged = reads.failures.damaged(in: store)
         for last in store.volumes.compactMap(\.damagedLastFile) { damaged[last.id] = last.reason }
+        for volume in store.volumes { damaged.merge(volume.damagedFiles) { read, _ in read } }
         return damaged
+    }
+
+    /// Volumes that lost bytes of unknown content, and a line about each.
+    private var gaps: [(volume: Volume, text: String)] {
+        store.volumes.filter { $0.lostBytes > 0 }.sorted { $0.id < $1.id }.map { volume in
+            (
+                volume,
+                "volume \(volume.id) lost \(Quantity.size(volume.lostBytes)) of its data file, so "
+                    + "files may be missing or outdated"
+            )
+        }
     }
 
     /// How many damaged files each volume is known to have, by directory, for the master.
@@ -23,13 +35,17 @@ extension VolumeService {
             lines[place, default: []].append(
                 "volume \(id) has \(Quantity.count(files.count, "damaged file"))")
         }
+        for (volume, text) in gaps {
+            let directory = configuration.store.directories[Int(volume.info.diskID)].path
+            lines[ProblemPlace.volumes(in: directory), default: []].append(text)
+        }
         return lines.mapValues { $0.listed(5) }
     }
 
     /// Everything that is wrong as far as this server knows.
     func troubles(_ directories: [DirectoryRow], _ volumes: [VolumeInfo]) -> [Trouble] {
         diskTroubles(directories) + volumeTroubles(volumes, directories)
-            + [damagedFiles, owedCopies, unheard, opening, maintenance].compactMap(\.self)
+            + [damagedFiles, lostData, owedCopies, unheard, opening, maintenance].compactMap(\.self)
     }
 
     private func diskTroubles(_ directories: [DirectoryRow]) -> [Trouble] {
@@ -119,6 +135,18 @@ extension VolumeService {
                 ? "A file is damaged on this disk"
                 : "\(damaged.count) files are damaged on this disk",
             reasons: damaged.map { "file \($0): \($1)" }.limited, remedy: remedy)
+    }
+
+    private var lostData: Trouble? {
+        let gaps = gaps
+        guard let first = gaps.first?.volume.id else { return nil }
+        let master = state.withLock { $0.masters.first }.map { " -master=\($0)" } ?? ""
+        return Trouble(
+            .atRisk, "Parts of \(Quantity.count(gaps.count, "volume")) are unreadable",
+            reasons: gaps.map(\.text).limited,
+            remedy: "After a power cut these may be writes that were never acknowledged; otherwise "
+                + "check the disk. Replace the volume from another replica or a backup, or accept "
+                + "the loss: `weed volume mark -writable\(master) \(first)`")
     }
 
     private var owedCopies: Trouble? {

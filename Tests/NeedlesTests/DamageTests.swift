@@ -80,20 +80,16 @@ import Testing
         let (volume, report) = try bench.open()
         let place =
             "volume 1: at offset 264 expected a needle, found checksum \(hex(stored)) over data of "
-            + "\(hex(computed)); the next one was found at offset 392"
+            + "\(hex(computed)); it is a record of file 1,0300c0ffee"
         #expect(report.damages == [place])
-        let info = volume.info
-        #expect(info.readOnlyReason?.hasPrefix(place) == true)
-        #expect(throws: NeedleError.readOnly(1, reason: info.readOnlyReason ?? "")) {
-            try volume.put(9, [1])
-        }
+        #expect(throws: expected) { try volume.get(3) }
         #expect(try volume.get(4) == pattern(4, 80))
         volume.close()
     }
 
     @Test func compactionMakesADamagedVolumeWritable() throws {
         let bench = try make()
-        try bench.scratch.edit("1.dat") { $0[8 + 2 * 128 + 60] ^= 1 }
+        try bench.scratch.edit("1.dat") { $0.replaceSubrange(264..<392, with: pattern(7, 128)) }
         bench.removeIndexes()
         let (volume, _) = try bench.open()
         #expect(volume.info.isReadOnly)
@@ -141,11 +137,13 @@ import Testing
             }
             bench.removeIndexes()
             let (again, report) = try bench.open()
-            #expect(report.damages.count == 1)
+            #expect(again.lostBytes > 0 && report.damages.count <= 2)
             for key in NeedleKey(1)...2000 {
                 guard let record = places[key] else { continue }
                 if Int(record.end) <= hole.lowerBound || Int(record.offset) >= hole.upperBound {
                     #expect(try again.get(key) == pattern(key, 100), "needle \(key), \(fill)")
+                } else if Int(record.offset) + 20 <= hole.lowerBound {
+                    #expect(throws: NeedleError.self) { try again.get(key) }
                 } else {
                     #expect(try again.get(key) == nil, "needle \(key), \(fill)")
                 }

@@ -129,15 +129,16 @@ import Testing
 
     @Test(arguments: [true, false])
     func aDamagedLastFileIsNamedWhenTheIndexIsLost(hasFullLength: Bool) throws {
-        let (bench, start, _) = try prepared { try $0.put(3, pattern(3, 100)) }
+        let (bench, _, _) = try prepared { try $0.put(3, pattern(3, 100)) }
         try bench.scratch.edit("1.dat") {
-            if hasFullLength { $0[start + 50] ^= 1 } else { $0.removeLast(50) }
+            $0.removeLast(50)
+            if hasFullLength { $0 += [UInt8](repeating: 0, count: 50) }
         }
         bench.removeIndexes()
         let (volume, _) = try bench.open()
         try volume.put(4, [4])
         #expect(volume.damagedLastFile?.id.description == (hasFullLength ? "1,0300c0ffee" : nil))
-        #expect(try volume.scrub(isReading: true).problemCount == (hasFullLength ? 1 : 0))
+        #expect(try volume.scrub(isReading: true).problems.isEmpty == !hasFullLength)
         #expect(torn(bench).count == 1)
         try volume.put(3, [3])
         #expect(volume.damagedLastFile == nil)

@@ -16,7 +16,7 @@ uint32_t weed_crc32c(uint32_t crc, const void *bytes, size_t length);
 /// preadv2 with RWF_NOWAIT: only what the page cache holds. -1 and errno EAGAIN when it would block.
 ssize_t weed_pread_nowait(int fd, void *buffer, size_t length, off_t offset);
 
-/// Whether the page cache holds all of a range; 0 also where the system cannot say (Linux before 6.5).
+/// Whether the page cache holds all of a range, by cachestat or else mincore; 0 also where neither can say.
 int weed_is_cached(int fd, off_t offset, off_t length);
 
 /// fallocate with FALLOC_FL_KEEP_SIZE: reserves blocks, leaves the length.

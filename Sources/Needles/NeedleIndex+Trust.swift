@@ -1,0 +1,130 @@
+internal import Glibc
+internal import LMDB
+internal import Model
+internal import Synchronization
+
+/// Tells an index that this server left from one that was copied, restored or edited.
+///
+/// LMDB has no page checksums, and a copy made while the file was written mixes pages of several
+/// transactions. Reading every index at every start would make restarts as slow as volumes are large, so
+/// after each commit the change time of the index file, which no program can set, is noted as the
+/// modification time of its lock file. An index that differs from that note is verified in full, once.
+extension NeedleIndex {
+    /// Key in `meta` of the digest: the sum of all entries' hashes, and the hash of the checkpoint that it
+    /// was stored with.
+    ///
+    /// Earlier releases replace the checkpoint and leave the digest, which then is void.
+    private static let digestKey: UInt64 = 1
+
+    /// Opens an index that exists, and verifies it unless it is as this server left it.
+    static func openVerified(volume: VolumeID, path: String) throws(NeedleError) -> NeedleIndex {
+        let changed = times(of: path)?.changed
+        let isUntouched = changed != nil && changed.map(note) == times(of: path + "-lock")?.modified
+        let index = try NeedleIndex(volume: volume, path: path, verifiesPages: !isUntouched)
+        do throws(NeedleError) {
+            if !isUntouched { try index.verifyEntries() }
+        } catch {
+            index.close()
+            throw error
+        }
+        index.stamp()
+        return index
+    }
+
+    /// Notes that the file is sound as it is now.
+    ///
+    /// Best effort: without the note the next start verifies it.
+    func stamp() {
+        guard let changed = NeedleIndex.times(of: path)?.changed else { return }
+        stamped.withLock { $0 = changed }
+        let lock = path + "-lock"
+        let time = timespec(tv_sec: NeedleIndex.note(changed).seconds, tv_nsec: changed.nanoseconds)
+        // not by opening it: to close a descriptor of the lock file drops LMDB's locks
+        _ = unsafe mknod(lock, S_IFREG | 0o644, 0)
+        _ = unsafe utimensat(AT_FDCWD, lock, [time, time], 0)
+    }
+
+    /// Renews the note, which readers in other processes void, unless the index was changed since.
+    func renewStamp() {
+        guard let last = stamped.withLock({ $0 }), NeedleIndex.times(of: path)?.changed == last
+        else {
+            return
+        }
+        stamp()
+    }
+
+    /// The note for a change time: a minute earlier, as files that are copied together may get the same time.
+    private static func note(_ changed: FileTime) -> FileTime {
+        FileTime(timespec(tv_sec: changed.seconds - 60, tv_nsec: changed.nanoseconds))
+    }
+
+    private static func times(of path: String) -> (changed: FileTime, modified: FileTime)? {
+        var status = stat()
+        guard unsafe stat(path, &status) == 0 else { return nil }
+        return (FileTime(status.st_ctim), FileTime(status.st_mtim))
+    }
+
+    /// Checks every entry against its checksum, and all of them against the digest.
+    private func verifyEntries() throws(NeedleError) {
+        var sum: UInt64 = 0
+        try forEach { (key, entry) throws(NeedleError) in
+            guard let entry else {
+                throw .index(volume, "the entry of needle \(hex(key)) has a wrong checksum")
+            }
+            sum &+= NeedleIndex.hash(key, entry.words(for: key))
+        }
+        let stored = try attempt { () throws(LMDBError) in
+            try environment.read { transaction throws(LMDBError) in try digest(transaction) }
+        }
+        if let stored {
+            guard stored != sum else { return }
+            throw .index(
+                volume, "its entries are not those of its checkpoint; was it copied while in use?")
+        }
+        // an index of an earlier release gets a digest, unless it cannot be written now
+        try? environment.write { transaction throws(LMDBError) in
+            try store(digest: sum, transaction)
+        }
+        environment.rest()
+    }
+
+    /// The digest of the entries; `nil` when it is not known.
+    func digest(_ transaction: borrowing ReadTransaction) throws(LMDBError) -> UInt64? {
+        if try transaction.statistics(of: entries).entries == 0,
+            try transaction.value(for: 0, in: meta) == nil
+        {
+            return 0
+        }
+        guard let (sum, owner) = try transaction.value16(for: NeedleIndex.digestKey, in: meta),
+            try owner == checkpointHash(transaction)
+        else { return nil }
+        return sum
+    }
+
+    /// Stores the digest, after the checkpoint that it belongs to.
+    func store(digest: UInt64, _ transaction: borrowing WriteTransaction) throws(LMDBError) {
+        let owner = try checkpointHash(transaction.reading)
+        try transaction.put16(digest, owner, for: NeedleIndex.digestKey, in: meta)
+    }
+
+    /// The checksum with which the stored checkpoint ends; 0 without a checkpoint.
+    private func checkpointHash(
+        _ transaction: borrowing ReadTransaction
+    ) throws(LMDBError) -> UInt64 {
+        (try transaction.value(for: 0, in: meta) ?? []).suffix(4).reduce(0) { $0 << 8 | UInt64($1) }
+    }
+
+    /// What an entry adds to the digest.
+    static func hash(_ key: NeedleKey, _ words: (UInt64, UInt64)) -> UInt64 {
+        let mixed = (key ^ words.0) &* 0x9e37_79b9_7f4a_7c15 &+ words.1
+        return (mixed ^ mixed >> 32) &* 0x9e37_79b9_7f4a_7c15
+    }
+}
+
+/// A timestamp of a file.
+struct FileTime: Equatable, Sendable {
+    let seconds: Int
+    let nanoseconds: Int
+
+    init(_ time: timespec) { (seconds, nanoseconds) = (time.tv_sec, time.tv_nsec) }
+}

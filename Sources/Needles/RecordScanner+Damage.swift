@@ -1,0 +1,203 @@
+internal import Bytes
+internal import Model
+internal import Platform
+
+/// A record that does not verify, as far as its bytes tell what it was.
+struct DamagedRecord {
+    let offset: UInt64
+    /// The header as it was written.
+    let header: RecordHeader
+    let length: UInt64
+    /// How sure key and length are.
+    let evidence: Evidence
+    /// An empty file by its seal; other records without data are deletes.
+    var isMarkedEmpty = false
+
+    enum Evidence {
+        /// The seal confirms the header.
+        case seal
+        /// The data's checksum or the footer confirms the length.
+        case length
+        /// The two sizes fit each other, and nothing else is left.
+        case header
+    }
+
+    var end: UInt64 { offset + length }
+}
+
+extension RecordScanner {
+    /// What the damaged record at the position was; `nil` when nothing tells, or the file ends inside it.
+    mutating func identify() throws(NeedleError) -> DamagedRecord? {
+        guard data.version >= 2, let stored = try header(at: position),
+            stored.id != 0 || stored.cookie != 0
+        else { return nil }
+        if let record = try sealedWithoutData(stored) { return record }
+        var header = stored
+        if let size = try sizeByChecksum(at: position) { header.size = size }
+        if header.size > 0, fits(header), let (_, length) = try dataRange(position, header),
+            let footer = try footer(position, header, length)
+        {
+            if header.size != stored.size { return damaged(header, .length) }
+            if footer.seal == .own { return damaged(header, .seal) }
+            if let fault = footer.fault, fault.changedByte != nil {
+                return damaged(fault.corrected(header), .seal)
+            }
+            return damaged(header, RecordScanner.isPossible(footer.time) ? .length : .header)
+        }
+        if header.size > 0, fits(header), try hasChangedDataSize(header) {
+            return damaged(header, .length)
+        }
+        return try unsealedWithoutData(stored)
+    }
+
+    /// Whether the file ends inside the record at the position.
+    mutating func isCutShort() throws(NeedleError) -> Bool {
+        guard end - position >= data.length(size: 0), let header = try header(at: position) else {
+            return true
+        }
+        guard header.isPlausible, !fits(header) else { return false }
+        return try dataRange(position, header) != nil
+    }
+
+    private func fits(_ header: RecordHeader) -> Bool {
+        header.isPlausible && data.length(size: header.size) <= end - position
+    }
+
+    private func damaged(_ header: RecordHeader, _ evidence: DamagedRecord.Evidence)
+        -> DamagedRecord
+    {
+        DamagedRecord(
+            offset: position, header: header, length: data.length(size: header.size),
+            evidence: evidence)
+    }
+
+    static func isPossible(_ time: UInt64) -> Bool { time >= earliestTime && time <= latestTime }
+
+    /// A delete or an empty file of ours of which the size, or one other byte, was changed.
+    private mutating func sealedWithoutData(
+        _ stored: RecordHeader
+    ) throws(NeedleError) -> DamagedRecord? {
+        let covered = RecordHeader.length + Record.footerLength(3)
+        guard data.version == 3, let index = try load(position, covered + 4),
+            var bytes = buffer.getSlice(at: index, length: covered),
+            let seal = buffer.getInteger(at: index + covered, as: UInt32.self)
+        else { return nil }
+        bytes.setInteger(UInt32(0), at: bytes.readerIndex + RecordHeader.length - 4)
+        let crc = CRC32C.checksum(bytes.readableBytesSpan)
+        for isDelete in [true, false] {
+            var header = stored
+            header.size = 0
+            let expected = Record.seal(crc: crc, isDelete: isDelete, room: 4)
+            if seal != expected {
+                guard stored.size == 0,
+                    let fault = SealFault(seal: seal, expected: expected, length: covered, size: 0),
+                    fault.changedByte != nil
+                else { continue }
+                header = fault.corrected(header)
+            }
+            var record = damaged(header, .seal)
+            record.isMarkedEmpty = !isDelete
+            return record
+        }
+        return nil
+    }
+
+    /// A delete of SeaweedFS whose size was changed: its time and its padding are where they belong.
+    private mutating func unsealedWithoutData(
+        _ stored: RecordHeader
+    ) throws(NeedleError) -> DamagedRecord? {
+        guard data.version == 3, stored.size > 0, let index = try load(position + 20, 12),
+            let time = buffer.getInteger(at: index, as: UInt64.self),
+            RecordScanner.isPossible(time), buffer.getInteger(at: index + 8, as: UInt32.self) == 0
+        else { return nil }
+        var header = stored
+        header.size = 0
+        let record = damaged(header, .length)
+        guard record.end < end else { return record }
+        guard case .record = try examine(record.end) else { return nil }
+        return record
+    }
+
+    /// The size field that the record at `offset` has by its data size, if the checksum behind data and
+    /// fields confirms it.
+    mutating func sizeByChecksum(at offset: UInt64) throws(NeedleError) -> UInt32? {
+        let start = offset + UInt64(RecordHeader.length) + 4
+        guard data.version >= 2, let index = try load(start - 4, 4),
+            let length = buffer.getInteger(at: index, as: UInt32.self), length > 0,
+            start + UInt64(length) < end
+        else { return nil }
+        let place = start + UInt64(length)
+        let count = Int(min(UInt64(Record.longestFields + 12), end - place))
+        guard let found = try load(place, count),
+            let fields = RecordFields(buffer.getSlice(at: found, length: count) ?? ByteBuffer()),
+            let stored = buffer.getInteger(at: found + fields.length, as: UInt32.self)
+        else { return nil }
+        let size = UInt64(length) + 4 + UInt64(fields.length)
+        let time = buffer.getInteger(at: found + fields.length + 4, as: UInt64.self) ?? 0
+        // garbage names gigabytes: most of it is rejected before they are read
+        guard size <= Record.largestSize,
+            data.version < 3 || (RecordScanner.earliestTime..<1 << 62).contains(time),
+            Record.isRight(
+                stored: stored, for: try data.checksum(at: start, length: UInt64(length)))
+        else { return nil }
+        return UInt32(size)
+    }
+
+    /// Whether the data has its checksum once one byte of the data size is changed.
+    private mutating func hasChangedDataSize(_ header: RecordHeader) throws(NeedleError) -> Bool {
+        let start = position + UInt64(RecordHeader.length) + 4
+        guard let index = try load(start - 4, 4),
+            let length = buffer.getInteger(at: index, as: UInt32.self),
+            let footer = try load(start - 4 + UInt64(header.size), 4),
+            let stored = buffer.getInteger(at: footer, as: UInt32.self)
+        else { return false }
+        var checksums = RangeChecksums(data.file, from: start)
+        for shift in stride(from: UInt32(0), to: 32, by: 8) {
+            for bits in UInt32(1)...255 {
+                let candidate = UInt64(length ^ bits << shift)
+                let fields = Int(header.size) - 4 - Int(candidate)
+                guard candidate > 0, (1...Record.longestFields).contains(fields),
+                    let crc = try checksums.checksum(at: start, length: candidate)
+                else { continue }
+                if Record.isRight(stored: stored, for: crc) { return true }
+            }
+        }
+        return false
+    }
+
+    /// Whether a power cut may have left a record as it is: what did not reach the disk reads as zeros.
+    ///
+    /// Sectors are lost as a whole, and head, data and the rest may be written separately.
+    mutating func hasLostSector(at offset: UInt64, size: UInt32) throws(NeedleError) -> Bool {
+        let recordEnd = offset + data.length(size: size)
+        var cuts: [UInt64] = []
+        if size > 0, let index = try load(offset + UInt64(RecordHeader.length), 4),
+            let length = buffer.getInteger(at: index, as: UInt32.self)
+        {
+            let start = offset + UInt64(RecordHeader.length) + 4
+            cuts = [start, start + UInt64(length)]
+        }
+        var start = offset
+        while start < recordEnd {
+            let sectorEnd = (start / Record.sector + 1) * Record.sector
+            let stop = min(sectorEnd, recordEnd, cuts.first { $0 > start } ?? .max)
+            if try isZero(start..<stop) { return true }
+            start = stop
+        }
+        return false
+    }
+
+    /// Whether a record begins or ends with eight zeros, as a write that was interrupted leaves it.
+    mutating func hasZeroEdge(at offset: UInt64, length: UInt64) throws(NeedleError) -> Bool {
+        if try isZero(offset..<offset + 8) { return true }
+        return try isZero(offset + length - 8..<offset + length)
+    }
+
+    /// Whether there are only zeros in a range, or the file ends inside it.
+    private mutating func isZero(_ range: Range<UInt64>) throws(NeedleError) -> Bool {
+        guard let index = try load(range.lowerBound, range.count),
+            let bytes = buffer.getSlice(at: index, length: range.count)
+        else { return true }
+        return bytes.readableBytesView.allSatisfy { $0 == 0 }
+    }
+}

@@ -1,0 +1,98 @@
+internal import Model
+
+/// What an earlier index knows about records that the data file no longer has whole.
+extension Recovery {
+    /// Adds the entries of `old` whose records are damaged or cut off, and the deletes that were lost with
+    /// such records: those files stay errors, or deleted.
+    /// - Returns: whether `old` is an index of this data file; if not, nothing was added.
+    mutating func salvage(
+        _ old: NeedleIndex, _ walk: inout Walk, into builder: inout IndexBuilder
+    ) throws(NeedleError) -> Bool {
+        var (agreeing, disagreeing) = (0, 0)
+        try Recovery.forEachReadable(old) { (key, entry) throws(NeedleError) in
+            guard !walk.isUnreadable(entry.offset) else { return }
+            if let known = try builder.entry(key), known.offset >= entry.offset {
+                agreeing += 1
+            } else {
+                disagreeing += 1
+            }
+        }
+        guard 2 * disagreeing <= agreeing else { return false }
+        try Recovery.forEachReadable(old) { (key, entry) throws(NeedleError) in
+            let known = try builder.entry(key)
+            if let known, known.offset >= entry.offset {
+                if known.offset == entry.offset, entry.isDeleted, !known.isDeleted {
+                    try builder.set(key, entry)
+                }
+                return
+            }
+            try builder.set(key, entry)
+            if !entry.isDeleted { walk.noteLost(key, at: entry.offset) }
+        }
+        return true
+    }
+
+    /// Visits the entries that verify, as far as the index can be walked.
+    private static func forEachReadable(
+        _ index: NeedleIndex, _ body: (NeedleKey, IndexEntry) throws(NeedleError) -> Void
+    ) throws(NeedleError) {
+        var from: NeedleKey = 0
+        while true {
+            let found: [(key: NeedleKey, entry: IndexEntry?)]
+            do {
+                found = try index.page(from: from, limit: 4096)
+            } catch {
+                guard case .index = error else { throw error }
+                return
+            }
+            for case (let key, let entry?) in found { try body(key, entry) }
+            // a damaged key must not send the walk backwards
+            guard found.count == 4096, let last = found.last(where: { $0.entry != nil }),
+                last.key >= from, last.key < .max
+            else { return }
+            from = last.key + 1
+        }
+    }
+
+    /// After a walk: adds what only `.idx` knows.
+    ///
+    /// Needles it names whose records are damaged stay known, so that reading them is an error and
+    /// not "no such file" or an older version; deletes whose records are gone stay deletes.
+    mutating func addLegacy(
+        _ legacy: LegacyIndex, _ walk: inout Walk, into builder: inout IndexBuilder
+    ) throws(NeedleError) {
+        var lastRows: [NeedleKey: LegacyIndex.Row] = [:]
+        try legacy.forEachRow { (row) throws(NeedleError) in
+            let known = try builder.entry(row.key)
+            let agrees =
+                row.isDelete
+                ? known?.isDeleted ?? true
+                : known.map { $0.offset >= row.offset } ?? false
+            // only rows that disagree with the data file are remembered
+            if agrees { lastRows[row.key] = nil } else { lastRows[row.key] = row }
+        }
+        for (key, row) in lastRows.sorted(by: { $0.key < $1.key }) {
+            let known = try builder.entry(key)
+            if row.isDelete {
+                // the rows that we write name the deleted record, those of SeaweedFS the delete
+                guard var known, row.offset == 0 || row.offset >= known.offset else { continue }
+                known.isDeleted = true
+                try builder.set(key, known)
+            } else {
+                if known != nil, try !isLost(row, walk, builder.data) { continue }
+                try builder.set(key, IndexEntry(offset: row.offset, size: UInt32(row.size)))
+                walk.noteLost(key, at: row.offset)
+                note("needle \(hex(key)) is in .idx but no whole record of it is in the data file")
+            }
+        }
+    }
+
+    /// Whether the record that a row names is damaged, and not the row.
+    private func isLost(
+        _ row: LegacyIndex.Row, _ walk: Walk, _ data: DataFile
+    ) throws(NeedleError) -> Bool {
+        if walk.isUnreadable(row.offset) { return true }
+        // without a seal a record with a damaged key passes for whole
+        return try data.header(at: row.offset)?.size == UInt32(row.size)
+    }
+}

@@ -1,0 +1,81 @@
+internal import Bytes
+internal import Platform
+
+/// How a full seal differs from the checksum of the bytes that it covers.
+///
+/// A difference alone proves nothing: the padding of a record that another program wrote or restamped may
+/// hold anything. It is damage when a change of one byte, or of the cookie, accounts for it exactly.
+struct SealFault {
+    /// Covered bytes up to which any change of one byte is looked for; in longer records only that of one
+    /// bit, so that a match by chance stays rare.
+    private static let bytewiseLength = 1024
+    private static let polynomial: UInt32 = 0x82f6_3b78
+
+    /// The one byte that was changed, counted over header, data size, fields and footer.
+    private(set) var changedByte: (index: Int, bits: UInt8)?
+    /// The bits of the cookie that were changed, if nothing else was.
+    let cookieChange: UInt32
+    /// Whether one byte of the seal itself was changed.
+    let isInSeal: Bool
+
+    /// Compares a seal with the checksum of `length` covered bytes; `nil` when they agree, or when the
+    /// padding is one that SeaweedFS writes.
+    init?(seal: UInt32, expected: UInt32, length: Int, size: UInt32) {
+        guard seal != expected, seal != size, seal != 0 else { return nil }
+        // CRC-32C is linear: run backwards, the difference turns into the change that caused it
+        var change = seal ^ expected
+        isInSeal = change >> UInt32(change.trailingZeroBitCount & ~7) < 256
+        for index in (0..<length).reversed() {
+            for _ in 0..<8 {
+                change = change >> 31 == 1 ? (change ^ SealFault.polynomial) << 1 | 1 : change << 1
+            }
+            if change < 256, length <= SealFault.bytewiseLength || change.nonzeroBitCount == 1 {
+                changedByte = (index, UInt8(change))
+            }
+        }
+        cookieChange = change.byteSwapped
+    }
+
+    /// Checks the seal of a file's record: `head` is what precedes its data, `rest` what follows, padding
+    /// included.
+    init?(head: RawSpan, rest: ByteBuffer, size: UInt32, version: UInt8) {
+        let covered = RecordHeader.length + Int(size) + Record.footerLength(version)
+        let padding = 8 - covered % 8
+        let length = rest.readableBytes - padding
+        guard version == 3, padding >= 4, length >= Record.footerLength(version),
+            let seal = rest.getInteger(at: rest.readerIndex + length, as: UInt32.self)
+        else { return nil }
+        let crc = CRC32C.checksum(
+            rest.readableBytesSpan.extracting(0..<length), continuing: CRC32C.checksum(head))
+        self.init(seal: seal, expected: crc, length: head.byteCount + length, size: size)
+    }
+
+    /// Checks the seal of the whole record that `record` begins with, whose data has `dataLength` bytes.
+    init?(record: ByteBuffer, size: UInt32, dataLength: Int, version: UInt8) {
+        let headLength = RecordHeader.length + (size > 0 ? 4 : 0)
+        let start = headLength + dataLength
+        guard version == 3,
+            let rest = record.getSlice(
+                at: record.readerIndex + start,
+                length: Int(Record.length(size: size, version: version)) - start)
+        else { return nil }
+        self.init(
+            head: record.readableBytesSpan.extracting(0..<headLength), rest: rest, size: size,
+            version: version)
+    }
+
+    /// What was found, for messages.
+    static let text = "a header or field that does not match the seal"
+
+    /// The header as it was sealed, if the changed byte lies in its cookie or key.
+    func corrected(_ header: RecordHeader) -> RecordHeader {
+        guard let (index, bits) = changedByte else { return header }
+        var header = header
+        if index < 4 {
+            header.cookie ^= UInt32(bits) << UInt32(8 * (3 - index))
+        } else if index < 12 {
+            header.id ^= UInt64(bits) << UInt64(8 * (11 - index))
+        }
+        return header
+    }
+}

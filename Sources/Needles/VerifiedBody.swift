@@ -1,0 +1,147 @@
+internal import Bytes
+internal import Model
+internal import Platform
+internal import Synchronization
+
+/// The data of a large needle, with checksums by which any part of it is verified without reading the rest.
+///
+/// The record's checksum covers all of the data; those of the blocks are taken while that one is computed.
+/// Ranges count from the begin of the data.
+final class VerifiedBody: Sendable {
+    /// Bytes of a block.
+    static let block: UInt64 = 32 << 10
+
+    let file: any DiskFile
+    /// Where the data lies in the file.
+    let range: Range<UInt64>
+    private let watch: WriteWatch
+    private let volume: VolumeID
+    private let id: NeedleKey
+    private let record: UInt64
+    /// CRC-32C of the data up to the begin of each block, and to its end.
+    private let prefixes: [UInt32]
+    /// When each block was last read and found right, by ``WriteWatch/beginVerifying()``; 0 for not at all.
+    private let times: Mutex<[UInt64]>
+    private let hasFailed = Atomic(false)
+
+    /// Reads all of the data.
+    ///
+    /// Nothing is known about it before ``compare(_:)`` has succeeded.
+    init(
+        reading range: Range<UInt64>, of data: DataFile, id: NeedleKey, record: UInt64
+    ) throws(NeedleError) {
+        var prefixes: [UInt32] = [0]
+        var times: [UInt64] = []
+        var crc: UInt32 = 0
+        var buffer = ByteBuffer()
+        let block = Int(VerifiedBody.block)
+        for start in stride(from: range.lowerBound, to: range.upperBound, by: DataFile.verifyPiece)
+        {
+            let count = min(DataFile.verifyPiece, Int(range.upperBound - start))
+            let time = data.watch.beginVerifying()
+            buffer.clear()
+            try readAppending(&buffer, data.file, at: start, count: count)
+            guard buffer.readableBytes == count else {
+                throw .damaged(
+                    data.volume, offset: record, expected: "needle \(hex(id))",
+                    found: "the end of the file")
+            }
+            for first in stride(from: 0, to: count, by: block) {
+                crc = CRC32C.checksum(
+                    buffer.readableBytesSpan.extracting(first..<min(first + block, count)),
+                    continuing: crc)
+                prefixes.append(crc)
+                times.append(time)
+            }
+        }
+        (file, watch, volume) = (data.file, data.watch, data.volume)
+        self.range = range
+        self.id = id
+        self.record = record
+        self.prefixes = prefixes
+        self.times = Mutex(times)
+    }
+
+    var blocks: Int { prefixes.count - 1 }
+
+    /// CRC-32C of all of the data.
+    var checksum: UInt32 { prefixes[blocks] }
+
+    /// Whether a part of it did not verify; the next read of the needle starts anew.
+    var isDamaged: Bool { hasFailed.load(ordering: .relaxed) }
+
+    func distrust() { hasFailed.store(true, ordering: .relaxed) }
+
+    /// Throws unless the data has the checksum that its record stores.
+    func compare(_ stored: UInt32) throws(NeedleError) {
+        guard Record.isRight(stored: stored, for: checksum) else {
+            throw .damaged(
+                volume, offset: record, expected: "checksum \(hex(stored)) of needle \(hex(id))",
+                found: hex(checksum))
+        }
+    }
+
+    /// Whether a part was verified a moment ago, and has neither left memory nor been written to since.
+    func isFresh(_ part: Range<UInt64>) -> Bool {
+        let blocks = cover(part)
+        let oldest = times.withLock { $0[blocks].min() ?? 0 }
+        guard !isDamaged, watch.isFresh(oldest) else { return false }
+        if file.isCached(at: range.lowerBound + part.lowerBound, length: UInt64(part.count)) {
+            return true
+        }
+        // whoever reads these pages next brings them back unverified
+        note(0, blocks)
+        return false
+    }
+
+    /// Reads a part in pieces and verifies it.
+    ///
+    /// Blocks.
+    func verify(_ part: Range<UInt64>) throws(NeedleError) {
+        var buffer = ByteBuffer()
+        for start in stride(from: part.lowerBound, to: part.upperBound, by: DataFile.verifyPiece) {
+            let end = min(start + UInt64(DataFile.verifyPiece), part.upperBound)
+            _ = try read(start..<end, into: &buffer, mayBlock: true)
+        }
+    }
+
+    /// Replaces what `buffer` holds with a part, verified; `false` when that would wait for the disk and
+    /// may not.
+    func read(
+        _ part: Range<UInt64>, into buffer: inout ByteBuffer, mayBlock: Bool
+    ) throws(NeedleError) -> Bool {
+        let blocks = cover(part)
+        let start = UInt64(blocks.lowerBound) * VerifiedBody.block
+        let end = min(UInt64(blocks.upperBound) * VerifiedBody.block, UInt64(range.count))
+        let (offset, count) = (range.lowerBound + start, Int(end - start))
+        let time = watch.beginVerifying()
+        buffer.clear()
+        if mayBlock {
+            try readAppending(&buffer, file, at: offset, count: count)
+        } else if try !readAppendingCached(&buffer, file, at: offset, count: count) {
+            return false
+        }
+        let crc = CRC32C.checksum(buffer.readableBytesSpan, continuing: prefixes[blocks.lowerBound])
+        guard buffer.readableBytes == count, crc == prefixes[blocks.upperBound] else {
+            distrust()
+            buffer.clear()
+            throw .damaged(
+                volume, offset: record, expected: "the data of needle \(hex(id))",
+                found: "other bytes between offsets \(offset) and \(offset + UInt64(count))")
+        }
+        note(time, blocks)
+        buffer.moveReaderIndex(forwardBy: Int(part.lowerBound - start))
+        buffer.moveWriterIndex(to: buffer.readerIndex + part.count)
+        return true
+    }
+
+    private func note(_ time: UInt64, _ blocks: Range<Int>) {
+        times.withLock { for block in blocks { $0[block] = time } }
+    }
+
+    /// The blocks that hold a part.
+    private func cover(_ part: Range<UInt64>) -> Range<Int> {
+        let size = VerifiedBody.block
+        return Int(part.lowerBound / size)..<Int((part.upperBound + size - 1) / size)
+    }
+}

@@ -1,0 +1,79 @@
+internal import Glibc
+internal import Platform
+internal import Synchronization
+
+/// Decides how long verified bytes of a data file may be sent from the page cache without another look.
+///
+/// Linux cannot tell whether a cached page was evicted and read again meanwhile, so verification holds for
+/// a second at most. It ends at once when another program changes the file.
+final class WriteWatch: Sendable {
+    /// Nanoseconds for which a verification holds.
+    static let lifetime: UInt64 = 1_000_000_000
+
+    private struct State {
+        /// The file's change time as last seen.
+        var changed: FileTime?
+        /// Verifications that began before this time are void.
+        var validFrom: UInt64 = 1
+    }
+
+    private let file: any DiskFile
+    private let state = Mutex(State())
+    /// When the last verification began.
+    private let latest = Atomic<UInt64>(0)
+
+    init(_ file: any DiskFile) { self.file = file }
+
+    /// Called before bytes are read to be verified.
+    /// - Returns: the time to pass to ``isFresh(_:)`` later.
+    func beginVerifying() -> UInt64 {
+        let time = max(look(), WriteWatch.now)
+        latest.store(time, ordering: .relaxed)
+        return time
+    }
+
+    /// Whether a verification that began at a time still holds.
+    func isFresh(_ time: UInt64) -> Bool {
+        WriteWatch.now < time + WriteWatch.lifetime && time >= look()
+    }
+
+    /// Called before an append, which changes the file's times but no verified byte.
+    /// - Returns: whether ``endOwnWrite()`` is to follow; not when no verification holds.
+    func beginOwnWrite() -> Bool {
+        let time = latest.load(ordering: .relaxed)
+        guard time > 0, WriteWatch.now < time + WriteWatch.lifetime else { return false }
+        _ = look()
+        return true
+    }
+
+    func endOwnWrite() {
+        let changed = changeTime
+        state.withLock { $0.changed = changed }
+    }
+
+    /// Voids earlier verifications if the file was changed; returns the time from which they are valid.
+    private func look() -> UInt64 {
+        let changed = changeTime
+        return state.withLock { state in
+            if state.changed != changed {
+                state = State(changed: changed, validFrom: WriteWatch.now)
+            }
+            return state.validFrom
+        }
+    }
+
+    private var changeTime: FileTime? {
+        var status = stat()
+        guard let descriptor = file.systemDescriptor, unsafe fstat(descriptor, &status) == 0 else {
+            return nil
+        }
+        return FileTime(status.st_ctim)
+    }
+
+    /// Monotonic nanoseconds.
+    private static var now: UInt64 {
+        var time = timespec()
+        unsafe clock_gettime(CLOCK_MONOTONIC, &time)
+        return UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec)
+    }
+}
