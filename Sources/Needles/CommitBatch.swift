@@ -207,8 +207,10 @@ struct CommitBatch: ~Copyable {
         _ cookie: UInt32, of key: NeedleKey, _ old: (entry: IndexEntry, cookie: UInt32?)
     ) -> Bool {
         guard let stored = old.cookie, stored != cookie else { return true }
-        return staged[key] == nil
-            && (try? data.sealFault(old.entry))?.cookieChange == stored ^ cookie
+        guard staged[key] == nil else { return false }
+        // an envelope has the cookie of a damaged header
+        return (try? data.sealFault(old.entry))?.cookieChange == stored ^ cookie
+            || (try? data.frame(at: old.entry.offset))?.isEnvelope == true
     }
 
     /// Asks a condition about the needle that is there.

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Model
 internal import Platform
+internal import Synchronization
 
 /// What the source of a copy says beyond its files.
 package struct CopyOrigin: Sendable {
@@ -138,6 +139,10 @@ struct CopyCheck {
             damaged[key] = entry
             return
         }
+        guard !SealFault.isZeroed(needle.cookie, of: needle.sealedCookie ?? needle.cookie) else {
+            damaged[key] = entry
+            return
+        }
         let known = try builder.entry(key)
         var record = ScannedRecord(
             offset: entry.offset, header: RecordHeader(buffer: key, size: entry.size),
@@ -214,6 +219,11 @@ struct CopyCheck {
 
     /// Records which files stay damaged, and makes the data file and the new index durable.
     mutating func complete() throws(NeedleError) {
+        // a rebuild finds its way again only at an intact record
+        if endsDamaged {
+            end = try builder.appendTerminator(at: end, time: time)
+            endsDamaged = false
+        }
         for (key, entry) in damaged.ascending {
             let isNewest = try builder.entry(key) == entry
             if isNewest, try data.sealedFrame(of: key, entry) != nil { continue }
@@ -236,6 +246,17 @@ struct CopyCheck {
         }
         try builder.flush(mark)
         builder.index.close()
+    }
+
+    /// Lists the files that stay damaged in the opened copy, so that its server reports them as the source did.
+    func report(in volume: Volume) throws(NeedleError) {
+        for key in damaged.keys.sorted().prefix(Volume.listedDamagedFiles) {
+            guard let (generation, entry) = try volume.locateRepairing(key) else { continue }
+            let file = Recovery.DamagedFile(
+                cookie: try generation.data.cookie(key, entry), offset: entry.offset,
+                found: "damage that came with the copy")
+            volume.state.withLock { $0.damagedFiles[key] = file }
+        }
     }
 
     /// Puts the index where the volume looks for it, after ``complete()``.

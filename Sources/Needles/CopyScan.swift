@@ -20,6 +20,9 @@ struct CopyScan {
     private var places: [Range<UInt64>] = []
     private var window: Range<UInt64> = 0..<0
 
+    /// Whether damage of uncertain length lies behind the last intact record.
+    private var isAdrift = false
+
     /// Where the records end; what follows is an unfinished write.
     private(set) var end: UInt64
     /// Bytes that were skipped, and those of them of which nothing says what they held.
@@ -61,6 +64,7 @@ struct CopyScan {
             switch try scanner.next() {
             case .end: return
             case .record(let record) where record.seal != .broken || start >= indexed && !isExact:
+                isAdrift = false
                 if start >= indexed { newer.insert(record.header.id) }
                 try builder.apply(
                     record, isDelete: record.header.size == 0 && !record.isMarkedEmpty)
@@ -92,7 +96,8 @@ struct CopyScan {
             return true
         }
         let (named, next) = try bounds(at: start)
-        if let frame = try data.frame(at: start), frame.isSealed,
+        // a rebuild would skip to the next intact record, so those before it must be written down again
+        if !isAdrift, let frame = try data.frame(at: start), frame.isSealed,
             start + data.length(size: frame.header.size) <= next
         {
             let record = ScannedRecord(
@@ -101,7 +106,10 @@ struct CopyScan {
             try builder.apply(record, isDelete: false)
             sealed[frame.header.id] = start
             scanner.skip(to: record.end)
-        } else if let named {
+            return true
+        }
+        isAdrift = true
+        if let named {
             scanner.skip(to: min(named, next))
         } else {
             let since = RecordScanner.earliestTime

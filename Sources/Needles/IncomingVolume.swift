@@ -148,6 +148,7 @@ public final class IncomingVolume: Sendable {
         let (volume, recovery) = try Volume.open(
             paths: paths, environment: environment, diskID: UInt32(directory),
             diskType: store.configuration.directories[directory].diskType)
+        try check?.report(in: volume)
         if isHeld { volume.held.store(VolumeHold.waiting.rawValue, ordering: .releasing) }
         for damage in recovery.damages { store.logger.error("copied as it is: \(damage)") }
         if !damaged.isEmpty {

@@ -64,6 +64,14 @@ struct SealFault {
             version: version)
     }
 
+    /// Whether `stored` is the cookie that was `sealed`, with some of its bytes zeroed: too rare to be chance.
+    static func isZeroed(_ stored: UInt32, of sealed: UInt32) -> Bool {
+        stored != sealed
+            && stride(from: 0, to: 32, by: 8).allSatisfy {
+                stored >> $0 & 255 == 0 || (stored ^ sealed) >> $0 & 255 == 0
+            }
+    }
+
     /// What was found, for messages.
     static let text = "a header or field that does not match the seal"
 

@@ -105,7 +105,12 @@ extension Volume {
             if state.withLock({ $0.isClosed }) { throw .closed(id) }
             switch try scanner.next() {
             case .end: return found
-            case .record(let record): pacer.pay(Int(clamping: record.length), unless: isOver)
+            case .record(let record):
+                let cookie = record.header.cookie
+                if SealFault.isZeroed(cookie, of: cookie ^ (record.fault?.cookieChange ?? 0)) {
+                    found.append((record.offset..<record.end, SealFault.text))
+                }
+                pacer.pay(Int(clamping: record.length), unless: isOver)
             case .damage(let reason):
                 let start = scanner.position
                 try scanner.skipDamage()

@@ -76,6 +76,10 @@ import WireMessages
                 #expect(try await read(target) == [500, 404, 3, 500])
                 let copy = try #require(target.fixture.service.store.volume(3))
                 #expect(try copy.scrub(isReading: true).problemCount == 2)
+                #expect(Set(copy.damagedFiles.keys.map(\.key)) == [1, 4])
+                #expect(try await target.fixture.post("/3,01aabbccdd", [12, 255]).status == 201)
+                #expect(try await target.fixture.send("DELETE", "/3,04aabbccdd").status == 202)
+                #expect(try await read(target) == [12, 404, 3, 404])
             }
         }
     }
