@@ -1,0 +1,37 @@
+import Bytes
+import Glibc
+import Needles
+import TestSupport
+import Testing
+
+/// Damage anywhere, followed by any sequence of operations, gives the right bytes or an error for the damaged file
+/// and the right bytes for all others.
+///
+/// `WEED_TEST_SEED` repeats a run, or begins with the case that failed; `WEED_DAMAGE_CASES` sets how many there are.
+@Suite struct DamagePropertyTests {
+    @Test func damageNeverBecomesData() throws {
+        let first = Seed("damage property").value
+        let given = unsafe getenv("WEED_DAMAGE_CASES").flatMap {
+            unsafe UInt64(String(cString: $0))
+        }
+        var noise = Seed(value: 1)
+        var pool = ByteBuffer()
+        // no zeros: a zeroed range always changes something
+        while pool.readableBytes < DamageCase.largestFile + 65_536 {
+            pool.writeInteger(noise.next() | 0x0101_0101_0101_0101)
+        }
+        var errors = 0
+        for seed in first..<first + (given ?? 40) {
+            let run = try DamageCase(seed: seed, pool: pool)
+            do {
+                try run.play()
+            } catch {
+                Issue.record("WEED_TEST_SEED=\(seed): \(error)\n\(run.log.joined(separator: "\n"))")
+            }
+            run.volume.close()
+            errors += run.sawError ? 1 : 0
+        }
+        print("damage property: \(errors) cases had a file that could not be read")
+        #expect(errors > 0 || given != nil)
+    }
+}
