@@ -37,8 +37,11 @@ package struct DirectoryRecord: Sendable, Equatable {
     package var path: String
     /// The address of its server; empty in that server's own files.
     package var server = ""
-    /// Ids of earlier directories at this path whose loss has been handled.
+    /// Ids of earlier directories at this path whose loss has been handled, each with `@` and its ``time``.
     package var replaced: [String] = []
+
+    /// How a volume server's report of a directory that it cannot open begins.
+    package static let unusablePrefix = "not used"
     /// Ascending by id.
     package var volumes: [Volume]
 

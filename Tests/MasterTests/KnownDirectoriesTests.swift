@@ -61,6 +61,41 @@ import Wire
         #expect(!topology.departed.had(1))
     }
 
+    @Test func volumesOfAnUnusableDirectoryAreUnavailableAfterARestart() throws {
+        let record = DirectoryRecord.parse(Array("directory second 1 /other a:1\n".utf8))
+        try #require(record.map(\.server) == ["a:1"])
+        let problems = [
+            ["/other": DirectoryRecord.unusablePrefix]: true,
+            ["/other": "remove /other/missing-volumes"]: true,
+            [ProblemPlace.volumes(in: "/other"): "volume 2: bad superblock"]: true,
+            ["/other": "full"]: false, [:]: false,
+        ]
+        for (problem, isUnavailable) in problems {
+            var topology = Topology(volumeSizeLimit: 30 << 30, acceptedVolumeID: 10)
+            var beat = self.beat("a:1", directory: "first", [1])
+            beat.problems = problem
+            let link = ServerLink(connection: 1, peer: FakeServer("a:1"))
+            try topology.take(beat, from: link, now: .now)
+            #expect(
+                (topology.unavailability(of: 2) { record } != nil) == isUnavailable, "\(problem)")
+        }
+    }
+
+    @Test func volumesThatReturnedAreNotAwayWithARemovedDirectory() throws {
+        var topology = Topology(volumeSizeLimit: 30 << 30, acceptedVolumeID: 10)
+        let link = ServerLink(connection: 1, peer: FakeServer("a:1"))
+        var both = beat("a:1", directory: "first", [1, 2])
+        both.server = ServerIdentity(id: "first", url: "a:1", disks: ["first", "second"])
+        both.server.directories = ["first", "second"]
+        try topology.take(both, from: link, now: .now)
+        topology.disconnect("first")
+        var one = beat("a:1", directory: "first", [1])
+        one.server.directories = ["first"]
+        try topology.take(one, from: link, now: .now)
+        topology.departed.noteLosses(one)
+        #expect(!topology.departed.had(1) && topology.departed.had(2))
+    }
+
     @Test func aSmallDiskGetsSeveralSmallerVolumes() throws {
         var topology = Topology(volumeSizeLimit: 30 << 30, acceptedVolumeID: 10)
         var beat = self.beat("a:1", directory: "first", [1])

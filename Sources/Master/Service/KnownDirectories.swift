@@ -37,8 +37,8 @@ final class KnownDirectories: Sendable {
     /// What is remembered of the server at an address.
     func records(of url: String) -> [DirectoryRecord] { state.withLock { $0.records[url] ?? [] } }
 
-    /// The addresses of the servers that were last known to hold a volume.
-    func servers(holding id: VolumeID) -> [String] {
+    /// The directories that were last known to hold a volume.
+    func records(holding id: VolumeID) -> [DirectoryRecord] {
         func holds(_ record: DirectoryRecord) -> Bool {
             var rest = record.volumes[...]
             while !rest.isEmpty {
@@ -48,7 +48,7 @@ final class KnownDirectories: Sendable {
             }
             return false
         }
-        return state.withLock { $0.records }.filter { $0.value.contains(where: holds) }.map(\.key)
+        return state.withLock { $0.records }.values.flatMap { $0.filter(holds) }
     }
 
     /// Takes note of a heartbeat that was accepted.
@@ -91,9 +91,11 @@ final class KnownDirectories: Sendable {
             else { continue }
             let here = listed[number, default: []].map(DirectoryRecord.Volume.init)
             let ids = Set(here.map(\.id))
+            // a volume that failed to open is not listed, and not gone
+            let hasFailed = beat.problems?[ProblemPlace.volumes(in: path)] != nil
             let kept = (known?.volumes ?? []).filter {
                 !ids.contains($0.id)
-                    && (isFull ? opening.contains($0.id) : !removed.contains($0.id))
+                    && (isFull ? hasFailed || opening.contains($0.id) : !removed.contains($0.id))
             }
             let volumes = (kept + here).sorted { $0.id < $1.id }
             let others = records.filter { $0.path == path && $0.id != id }

@@ -89,6 +89,13 @@ struct DepartedServers: Sendable {
         let url = beat.server.url
         let before = reportingLoss.removeValue(forKey: url) ?? []
         guard hasServer(at: url) else { return }
+        // A directory that was taken out of -dir is away, but the volumes on the others are not.
+        let back = Set((beat.volumes ?? []).map(\.id))
+        for (name, var server) in servers
+        where server.url == url && server.volumes.keys.contains(where: back.contains) {
+            server.volumes = server.volumes.filter { !back.contains($0.key) }
+            keep(server, as: name)
+        }
         for (number, (path, id)) in zip(beat.paths, beat.server.disks).enumerated() {
             let isReported =
                 beat.problems?[path]?.hasSuffix(DirectoryRecord.missingListName) == true

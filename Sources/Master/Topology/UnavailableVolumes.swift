@@ -5,9 +5,9 @@ extension Topology {
     /// The message for a volume that exists although no server serves it; `nil` for any other.
     ///
     /// Clients must not be told "not found" then: they would take its files for deleted.
-    /// `remembered` names the servers that held it before this master restarted.
-    func unavailability(of id: VolumeID, remembered: () -> [String]) -> String? {
-        guard volumes[id] == nil, isExpectedBack(id) || remembered().contains(where: isUnseen)
+    /// `remembered` gives the directories that held it before this master restarted.
+    func unavailability(of id: VolumeID, remembered: () -> [DirectoryRecord]) -> String? {
+        guard volumes[id] == nil, isExpectedBack(id) || remembered().contains(where: isAway)
         else {
             return nil
         }
@@ -29,6 +29,17 @@ extension Topology {
         return !before.isEmpty && before.allSatisfy { isUnseen($0.url) }
     }
 
+    /// Whether a directory's server is down, or reports that the directory or volumes in it are unusable.
+    private func isAway(_ directory: DirectoryRecord) -> Bool {
+        guard let server = server(at: directory.server) else { return isUnseen(directory.server) }
+        if server.problems[ProblemPlace.volumes(in: directory.path)] != nil { return true }
+        guard !server.directories.contains(directory.id),
+            let problem = server.problems[directory.path]
+        else { return false }
+        return problem.hasPrefix(DirectoryRecord.unusablePrefix)
+            || problem.hasSuffix(DirectoryRecord.missingListName)
+    }
+
     /// Whether a server has not connected to this leader.
     private func isUnseen(_ url: String) -> Bool {
         server(at: url) == nil && !departed.hasServer(at: url)
@@ -38,6 +49,6 @@ extension Topology {
 extension MasterCore {
     /// See ``Topology/unavailability(of:remembered:)``.
     func unavailability(of id: VolumeID, in topology: Topology) -> String? {
-        topology.unavailability(of: id) { hints?.directories.servers(holding: id) ?? [] }
+        topology.unavailability(of: id) { hints?.directories.records(holding: id) ?? [] }
     }
 }
