@@ -42,7 +42,7 @@ extension RecordScanner {
             if let fault = footer.fault, fault.changedByte != nil {
                 return damaged(fault.corrected(header), .seal)
             }
-            return damaged(header, RecordScanner.isPossible(footer.time) ? .length : .header)
+            return damaged(header, isPossible(footer.time) ? .length : .header)
         }
         if header.size > 0, fits(header), try hasChangedDataSize(header) {
             return damaged(header, .length)
@@ -71,7 +71,9 @@ extension RecordScanner {
             evidence: evidence)
     }
 
-    static func isPossible(_ time: UInt64) -> Bool { time >= earliestTime && time <= latestTime }
+    func isPossible(_ time: UInt64) -> Bool {
+        time >= RecordScanner.earliestTime && time <= latestTime
+    }
 
     /// A delete or an empty file of ours of which the size, or one other byte, was changed.
     private mutating func sealedWithoutData(
@@ -108,7 +110,7 @@ extension RecordScanner {
     ) throws(NeedleError) -> DamagedRecord? {
         guard data.version == 3, stored.size > 0, let index = try load(position + 20, 12),
             let time = buffer.getInteger(at: index, as: UInt64.self),
-            RecordScanner.isPossible(time), buffer.getInteger(at: index + 8, as: UInt32.self) == 0
+            isPossible(time), buffer.getInteger(at: index + 8, as: UInt32.self) == 0
         else { return nil }
         var header = stored
         header.size = 0

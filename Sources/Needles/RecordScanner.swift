@@ -46,8 +46,11 @@ struct RecordScanner {
 
     /// Append times of records found behind damage must lie after this (2011, in nanoseconds).
     static let earliestTime: UInt64 = 1_300_000_000_000_000_000
-    /// And not after this: a day from now.
-    static var latestTime: UInt64 { WallClock.nanoseconds + 86_400_000_000_000 }
+    /// And not after this: a day from now, or from the newest record if the clock was ever ahead.
+    var latestTime: UInt64 {
+        max(WallClock.nanoseconds, min(newestTime, Counts.latestTime)) + 86_400_000_000_000
+    }
+    private var newestTime: UInt64 = 0
 
     /// Torn records that are remembered; behind so many the rest of a tail is not worth the memory.
     static let rememberedTornRecords = 65_536
@@ -86,6 +89,7 @@ struct RecordScanner {
             }
             if record.fault?.changedByte != nil { return .damage(reason: SealFault.text) }
             position = record.end
+            if record.seal == .own { newestTime = max(newestTime, record.appendedAt) }
         }
         return step
     }
@@ -113,7 +117,8 @@ struct RecordScanner {
     mutating func resynchronise(
         since: UInt64, distance: UInt64 = .max
     ) throws(NeedleError) -> ScannedRecord? {
-        let latest = RecordScanner.latestTime
+        newestTime = max(newestTime, since)
+        let latest = latestTime
         let limit = distance > end - position ? end : position + distance
         var checksums = RangeChecksums(data.file, from: position)
         for next in try likelyEnds() where next < limit {
@@ -217,7 +222,7 @@ struct RecordScanner {
         }
         // a file whose size became 0 looks like a delete, with data in place of time and padding
         if header.size == 0, data.version == 3, footer.seal != .own,
-            footer.seal == .broken || !RecordScanner.isPossible(footer.time),
+            footer.seal == .broken || !isPossible(footer.time),
             try sizeByChecksum(at: offset) != nil
         {
             return .damage(reason: "size 0 in a record with data")
@@ -243,7 +248,7 @@ struct RecordScanner {
         // zeros and the end of something else can pass for a delete of the original
         let isImpossible =
             record.header.size == 0 && record.seal == .foreign
-            && (time < RecordScanner.earliestTime || time > RecordScanner.latestTime)
+            && (time < RecordScanner.earliestTime || time > latestTime)
         let lost = UInt64(8 * (time.trailingZeroBitCount / 8))
         let isCut = time < since && record.seal == .foreign && time | ((1 << lost) &- 1) >= since
         if !(record.isTorn || isCut || isImpossible), try !lostItsSeal(record) { return false }

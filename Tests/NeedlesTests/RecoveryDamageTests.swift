@@ -65,6 +65,27 @@ import Testing
         }
     }
 
+    @Test(arguments: [Restart.afterKill, .withoutIndex])
+    func aDeleteBehindDamageIsFoundWhenTheClockWasAhead(_ restart: Restart) throws {
+        let ahead = WallClock.nanoseconds + 365 * 86_400_000_000_000
+        let bench = Bench(clock: { ahead })
+        let volume = try bench.create()
+        try volume.put(1, pattern(1, RecoveryDamageTests.size))
+        let start = Int(volume.info.size)
+        try volume.put(2, pattern(2, RecoveryDamageTests.size))
+        try volume.drop(1)
+        try volume.put(3, pattern(3, RecoveryDamageTests.size))
+        if restart == .afterKill { volume.abandonWithoutClosing() } else { volume.close() }
+        if restart == .withoutIndex { bench.removeIndexes() }
+        try bench.scratch.edit("1.dat") { bytes in
+            for place in start..<start + 20 { bytes[place] = 0xa5 }
+        }
+        let (opened, _) = try bench.open()
+        defer { opened.close() }
+        #expect(try opened.get(1) == nil)
+        #expect(try opened.get(3) == pattern(3, RecoveryDamageTests.size))
+    }
+
     @Test(arguments: Restart.allCases, [false, true])
     func aDamagedDeleteStaysADelete(_ restart: Restart, isLast: Bool) throws {
         let (bench, record) = try make(restart, isLast: isLast) { try $0.drop(2) }
