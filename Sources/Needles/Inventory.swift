@@ -89,7 +89,9 @@ final class Inventory: Sendable {
                 var record = DirectoryRecord(
                     id: ids[number], time: earlier?.time ?? 0, path: absolutePath(directory.path),
                     volumes: [])
-                record.replaced = (earlier?.replaced ?? []).filter { $0 != ids[number] }
+                record.replaced = (earlier?.replaced ?? []).filter {
+                    !$0.hasPrefix(ids[number] + "@")
+                }
                 state.records[number] = record
                 if let earlier { compare(earlier, with: number, ids: ids, table, &state) }
             }
@@ -115,10 +117,18 @@ final class Inventory: Sendable {
         _ state: inout State
     ) {
         // one that is mounted at another of the paths is not lost
-        guard !ids.contains(earlier.id), let replaced = state.records[number]?.replaced,
-            !replaced.contains(earlier.id)
-        else { return }
-        state.records[number]?.replaced = (replaced + [earlier.id]).suffix(Inventory.replacedLimit)
+        guard !ids.contains(earlier.id), let replaced = state.records[number]?.replaced else {
+            return
+        }
+        // A newer record means that the disk was back in use since its loss was handled.
+        let prefix = earlier.id + "@"
+        let handled = replaced.last { $0.hasPrefix(prefix) }.flatMap {
+            UInt64($0.dropFirst(prefix.count))
+        }
+        guard handled.map({ earlier.time > $0 }) ?? true else { return }
+        let others = replaced.filter { !$0.hasPrefix(prefix) }
+        state.records[number]?.replaced =
+            (others + ["\(prefix)\(earlier.time)"]).suffix(Inventory.replacedLimit)
         state.isSaved = false
         add(earlier.volumes, in: number, since: WallClock.seconds, to: table)
     }

@@ -1,6 +1,7 @@
 import Model
 import Needles
 import Pages
+import Platform
 import Synchronization
 import WireMessages
 
@@ -58,6 +59,11 @@ extension VolumeService {
             }
             let more =
                 "Or let more fit: add a directory on another disk to `-dir`, or another server."
+            if let problem = row.status.problem, PosixDisk().isReadOnly(at: path) {
+                return Trouble(
+                    .unwritable, "\(path) is on a read-only file system", reasons: [problem],
+                    remedy: "Check the disk, remount it writable and restart this server.")
+            }
             if let problem = row.status.problem {
                 return Trouble(
                     .unwritable, "The disk of \(path) is full: its volumes take no files",

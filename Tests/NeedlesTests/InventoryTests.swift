@@ -67,6 +67,31 @@ import Testing
         last.close()
     }
 
+    @Test func aDiskThatCameBackIsMissedAgain() throws {
+        let id = try fill()[0]
+        let (real, empty) = (scratch.file("real"), scratch.file("empty"))
+        try VolumeStore.makeDirectories(empty)
+        var record = DirectoryRecord(
+            id: "", time: 0, path: paths[0], volumes: [.init(id: id, collection: "a b")])
+        for round in UInt64(1)...2 {
+            // the only directory, so only a master remembers it
+            let whole = try open([paths[0]])
+            (record.id, record.time) = (whole.directoryIDs[0], round)
+            whole.close()
+            move(paths[0], to: real)
+            move(empty, to: paths[0])
+            let store = try open([paths[0]])
+            store.recall([record])
+            #expect(store.missingVolumes.map(\.id) == [id], "round \(round)")
+            try PosixDisk().remove("\(paths[0])/missing-volumes")
+            store.recall([record])
+            #expect(store.missingVolumes.isEmpty)
+            store.close()
+            move(paths[0], to: empty)
+            move(real, to: paths[0])
+        }
+    }
+
     @Test(arguments: [true, false])
     func theReportEndsWithTheVolumeOrItsCollection(isBack: Bool) throws {
         let id = try fill()[1]
