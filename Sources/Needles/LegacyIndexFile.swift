@@ -40,7 +40,7 @@ extension Volume {
                 length += UInt64(piece.count)
             }
             try disk { () throws(DiskError) in
-                try FileOwnership.copy(from: paths.data, to: path)
+                try FileOwner.copy(from: paths.data, to: path)
                 try file.sync()
                 try environment.disk.rename(path, to: paths.legacyIndex)
             }

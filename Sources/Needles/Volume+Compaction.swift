@@ -132,7 +132,7 @@ extension Volume {
             try copier.finishLive(now: now)
             try disk { () throws(DiskError) in
                 for ending in ["", "-lock"] {
-                    try FileOwnership.copy(
+                    try FileOwner.copy(
                         from: source.index.path + ending, to: index.path + ending)
                 }
                 try file.sync()
@@ -158,7 +158,7 @@ extension Volume {
                     code: DiskError.deviceFull)
             }
             let file = try environment.disk.open(paths.compaction, .createOrTruncate)
-            try FileOwnership.copy(from: paths.data, to: paths.compaction)
+            try FileOwner.copy(from: paths.data, to: paths.compaction)
             try file.reserve(at: 0, length: bytes)
             try unsafe file.write(superBlock.bytes.span.bytes, at: 0)
             return file

@@ -151,11 +151,11 @@ extension VolumePaths {
         try Needles.disk { () throws(DiskError) in
             // to the older data file it is one that describes another
             if let own = indexGenerations().first {
-                try FileOwnership.copy(from: other.index(number - 1), to: index(own))
+                try FileOwner.copy(from: other.index(number - 1), to: index(own))
                 try disk.rename(index(own), to: other.index(number))
             }
-            try FileOwnership.copy(from: other.info, to: info)
-            try FileOwnership.copy(from: other.data, to: data)
+            try FileOwner.copy(from: other.info, to: info)
+            try FileOwner.copy(from: other.data, to: data)
             try disk.rename(info, to: other.info)
             try disk.rename(data, to: other.data)
             try other.syncDirectories(disk)

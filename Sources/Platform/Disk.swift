@@ -148,7 +148,7 @@ extension Disk {
         let temporary = path + ".tmp"
         let file = try open(temporary, .createOrTruncate)
         try unsafe file.write(bytes.span.bytes, at: 0)
-        try FileOwnership.copy(from: path, to: temporary)
+        try FileOwner.copy(from: path, to: temporary)
         try file.sync()
         try rename(temporary, to: path)
         try syncDirectory(directory)

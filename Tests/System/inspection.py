@@ -73,7 +73,7 @@ class Inspection(unittest.TestCase):
         with open(self.root / "log", "ab") as log:
             self.server = subprocess.Popen(
                 [*prefix, self.binary, "server", "-ip=127.0.0.1", f"-dir={self.data}", "-volume.max=40",
-                 f"-volume.dir.idx={self.index}", *(f"-{n}={p}" for n, p in zip(names, self.ports))],
+                 f"-volume.dir.idx={self.index}", *(f"-{n}={p}" for n, p in zip(names, self.ports, strict=True))],
                 stdout=log, stderr=log, cwd=self.root, start_new_session=True, **as_user(user))
         self.addCleanup(self.server.wait)
         self.addCleanup(self.server.kill)

@@ -43,7 +43,7 @@ class Cluster:
         faults = ["env", f"LD_PRELOAD={library}", f"WEED_FAULT_TRIGGER={self.trigger}",
                   f"WEED_FAULT_DELAY_MS={SYNC_MS}"]
         self.masters, self.metrics_ports = [], ports[3:]
-        for port, metrics in zip(ports[:3], self.metrics_ports):
+        for port, metrics in zip(ports[:3], self.metrics_ports, strict=True):
             words = [*faults, BINARY, "master", f"-ip={LOOPBACK}", f"-port={port}", f"-peers={peers}",
                      f"-mdir={base}/m{port}", f"-metricsPort={metrics}"]
             self.masters.append(Server(f"m{port}", words, base / f"m{port}.log", port).start())
