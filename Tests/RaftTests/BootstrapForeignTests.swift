@@ -50,6 +50,20 @@ struct BootstrapForeignTests {
         #expect(departure(one) != nil)
     }
 
+    @Test func aLoneMasterIsNotJoinedBeforeTheOtherPeersWereTried() {
+        let peers = ["a:1", "b:2", "c:3"]
+        var subject = Subject(.list(peers))
+        subject.hear(foreign(2, of: [2], peers: peers), at: "b:2")
+        #expect(subject.bootstrap.phase == .blank)
+        var (refused, silent) = (subject, subject)
+        refused.fail("c:3")
+        silent.run(3000)
+        #expect(refused.bootstrap.phase == .joining && silent.bootstrap.phase == .joining)
+        subject.hear(Sample.member(3, of: [3]), at: "c:3")
+        subject.run(3000)
+        #expect(subject.bootstrap.phase == .blank)
+    }
+
     @Test func aMasterThatIsBeingJoinedStays() {
         var subject = member(of: [1], .list(["d:4"]))
         subject.hear(foreign(4, of: [4]), at: "d:4")

@@ -55,6 +55,13 @@ extension Bootstrap {
         if met != lastMet.nodes { lastMet = (met, now) }
         if foundClusters.count > 1 { return }
         if let found = foundCluster {
+            // A lone master may be about to leave for the cluster of a peer that is still being dialed;
+            // once joined, it could not.
+            let isLone = answeringListed.contains {
+                $0.hello.members.count == 1 && !$0.hello.peers.isEmpty
+            }
+            let isDialing = missingPeers.contains { $0.failure == nil }
+            if isLone, isDialing, now < probeUntil + settings.requestTimeout { return }
             join(found.identity, at: found.address)
             say(Texts.found(found.identity, found.address, found.leader))
         } else if let offer = hellos.lazy.compactMap(\.genesis)
