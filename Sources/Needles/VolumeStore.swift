@@ -213,7 +213,8 @@ public final class VolumeStore: Sendable {
     private static func failure(_ found: Result<UsableDirectory, NeedleError>) -> String? {
         guard case .failure(let error) = found else { return nil }
         return
-            "\(DirectoryRecord.unusablePrefix), and its volumes are not served: \(error); restart the server once that is fixed"
+            "\(DirectoryRecord.unusablePrefix), and its volumes are not served: \(error); "
+                + "restart the server once that is fixed"
     }
 
     /// Makes a directory and those above it.
