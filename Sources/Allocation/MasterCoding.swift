@@ -17,12 +17,12 @@ package enum MasterCodingError: Error, Sendable, Hashable, CustomStringConvertib
         case .unknownCommand(let tag):
             "master log entry of unknown kind \(tag): written by a newer release"
         case .truncated(let at, let wanted, let length):
-            "master state ends early: \(wanted) bytes wanted at \(at), \(length) bytes in all"
+            "master state is truncated: \(wanted) bytes expected at \(at), length is \(length)"
         case .trailing(let at, let length):
-            "master state ends at \(at), but has \(length) bytes"
-        case .notText(let at): "master state has a text at \(at) that is not UTF-8"
+            "master state has trailing data: it ends at \(at), length is \(length)"
+        case .notText(let at): "master state has a string at \(at) that is not UTF-8"
         case .contradictory:
-            "master state contradicts itself: ids or keys given out lie above their own maximum"
+            "master state is inconsistent: allocated ids or keys exceed the recorded maximum"
         case .unknownEntry(let type, let index):
             "master log entry \(index) has unknown type \(type): written by a newer release"
         }

@@ -70,14 +70,14 @@ package enum MasterRefusal: Error, Sendable, Hashable, CustomStringConvertible {
             "cannot allocate \(count) volume ids above \(max): at most "
                 + "\(MasterState.volumeIDBatch) at once, none above \(VolumeID.max - 1)"
         case .volumeIDJump(let reported, let max):
-            "volume id \(reported) is more than \(MasterState.volumeIDJump) above the largest "
-                + "known id \(max): the volume is served, but takes no new files"
+            "volume id \(reported) is more than \(MasterState.volumeIDJump) above the largest known "
+                + "id \(max): the volume is served, but is not assigned new files"
         case .keysExhausted(let ceiling, let count):
             "cannot reserve \(count) file keys above \(ceiling): at most "
                 + "\(MasterState.keyBatch) at once, none above \(NeedleKey.max - 1)"
         case .keyJump(let reported):
-            "file key \(reported) ignored: keys from \(MasterState.reportedKeyLimit) on are not "
-                + "given out by a master"
+            "file key \(reported) ignored: a master never assigns keys of "
+                + "\(MasterState.reportedKeyLimit) or above"
         }
     }
 }

@@ -56,13 +56,13 @@ static int ends(const char *name, const char *suffix) {
 
 static void tell(const char *name) {
     static char line[PATH_MAX + 512];
-    const char *next = "the process ends; the file stays as it is: check the disk, then restore it or do without it";
+    const char *next = "exiting; the file is unchanged: check the disk, then restore or remove the file";
     // an index of a volume, or what LMDB keeps its locks in
     if (ends(name, ".lmdb") || ends(name, "-lock")) {
-        next = unlink(name) == 0 ? "the process ends; the file was removed, and the next start makes it anew"
-                                 : "the process ends; remove the file before the next start, which makes it anew";
+        next = unlink(name) == 0 ? "exiting; the file was removed, and the next start rebuilds it"
+                                 : "exiting; remove the file before the next start, which rebuilds it";
     }
-    const char *parts[] = {"weed: the disk cannot read ", name, ": ", next, "\n"};
+    const char *parts[] = {"weed: I/O error reading ", name, ": ", next, "\n"};
     size_t length = 0;
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
         size_t part = strlen(parts[i]);

@@ -167,7 +167,7 @@ extension Command {
             } else if let near = Spelling.nearest(to: word, in: known) {
                 "; did you mean \"\(near)\"?"
             } else {
-                "; there are: \(known.joined(separator: ", "))"
+                "; available commands: \(known.joined(separator: ", "))"
             }
         return UsageError("unknown command \"\(word)\"\(hint)")
     }

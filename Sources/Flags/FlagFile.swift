@@ -60,17 +60,17 @@ struct FlagFile {
         case .text(let text), .number(let text): return text
         case .flag(let isOn): return "\(isOn)"
         case .date(let text):
-            throw UsageError("\(place): no flag is a date: a text stands in quotes, \"\(text)\"")
+            throw UsageError("\(place): no flag takes a date; quote it as a string: \"\(text)\"")
         case .list(let values):
             var parts: [String] = []
             for value in values {
                 if case .list = value {
-                    throw UsageError("\(place): expected one list, found lists in it")
+                    throw UsageError("\(place): nested lists are not supported")
                 }
                 let part = try argument(value, place)
                 guard !part.contains(",") else {
                     throw UsageError(
-                        "\(place): expected texts without commas in the list, found \"\(part)\"")
+                        "\(place): list items must not contain commas, found \"\(part)\"")
                 }
                 parts.append(part)
             }

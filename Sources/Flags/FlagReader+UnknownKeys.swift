@@ -11,7 +11,7 @@ extension FlagReader {
         }
         guard file.isStrict, !unknown.isEmpty else {
             return unknown.map {
-                ("\(file.path):\($0.value.line): -\($0.key) is no flag of this command", false)
+                ("\(file.path):\($0.value.line): unknown flag -\($0.key) for this command", false)
             }
         }
         let others = sources.shared.map(\.flags)
@@ -34,11 +34,11 @@ extension FlagReader {
             let plain = String(name.dropFirst(part.count + 1))
             return asked.contains(plain)
                 ? (
-                    "\(place) the whole process has one -\(plain): write it above the first table",
+                    "\(place) -\(plain) applies to the whole process: move it above the first table",
                     true
                 )
                 : (
-                    "\(place) -\(plain) has no effect: it is for `\(part)` in a process of its own",
+                    "\(place) -\(plain) has no effect: it applies only to a standalone `\(part)` process",
                     false
                 )
         }

@@ -70,7 +70,7 @@ public final class FlagReader {
             do {
                 text = try sources.text(path)
             } catch {
-                wrongValues.append((found.place, "-options=\(path) cannot be read: \(error)"))
+                wrongValues.append((found.place, "cannot read -options=\(path): \(error)"))
                 continue
             }
             do throws(UsageError) {
@@ -152,7 +152,7 @@ extension FlagReader {
 
     /// A switch: it stands alone, or says `=true` or `=false`.
     public func isOn(_ name: String, default value: Bool = false, _ help: String) -> Bool {
-        let entry = add(name, nil, Bool.self, value.argument, help)
+        let entry = add(name, nil, Bool.self, value.argument, help, isSwitch: true)
         return read(entry, alone: "true") ?? value
     }
 
@@ -166,10 +166,10 @@ extension FlagReader {
 
     /// A switch of the Go original for something that is not here: only `=false` is taken.
     public func refused(_ name: String, _ reason: String) {
-        addForeign(name, "Only =false: \(reason).")
+        addForeign(name, "Only =false is accepted: \(reason).")
         for found in take([name], alone: "")
         where found.value.flatMap(Bool.init(argument:)) != false {
-            refusals.append((found.place, "\(found.origin)-\(name) is not taken: \(reason)"))
+            refusals.append((found.place, "\(found.origin)-\(name) is not supported: \(reason)"))
         }
     }
 
@@ -215,10 +215,11 @@ extension FlagReader {
 extension FlagReader {
     private func add<Value: FlagValue>(
         _ name: String, _ alias: String?, _ type: Value.Type, _ standard: String, _ help: String,
-        isRequired: Bool = false
+        isRequired: Bool = false, isSwitch: Bool = false
     ) -> HelpEntry {
         let entry = HelpEntry(
-            names: [name] + (alias.map { [$0] } ?? []), value: "-\(name) <\(name)>", help: help,
+            names: [name] + (alias.map { [$0] } ?? []),
+            value: isSwitch ? "-\(name)" : "-\(name) <\(name)>", help: help,
             choices: Value.choices, standard: standard, section: section, isRequired: isRequired)
         entries.append(entry)
         return entry
@@ -228,7 +229,8 @@ extension FlagReader {
     private func read<Value: FlagValue>(_ entry: HelpEntry, alone: String? = nil) -> Value? {
         var last: Value?
         for found in take(entry.names, alone: alone) {
-            let flag = "'-\(found.name) <\(entry.names[0])>'"
+            let form = alone == nil ? " <\(entry.names[0])>" : "=<true|false>"
+            let flag = "'-\(found.name)\(form)'"
             guard let text = found.value else {
                 wrongValues.append((found.place, "\(found.origin)Missing value for \(flag)"))
                 continue
@@ -325,7 +327,8 @@ extension FlagReader {
         let known = Set(asked.map(FlagSources.variableName))
         let idle = sources.names().filter { !known.contains($0) }.sorted()
         if !idle.isEmpty {
-            notes.append("these variables have no effect here: \(idle.joined(separator: ", "))")
+            notes.append(
+                "these environment variables have no effect: \(idle.joined(separator: ", "))")
         }
         return notes
     }

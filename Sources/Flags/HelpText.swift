@@ -3,7 +3,7 @@ struct HelpEntry {
     static let options = "Options"
     static let arguments = "Arguments"
     /// Flags of the Go original that do nothing here.
-    static let foreign = "Taken from the original's command lines"
+    static let foreign = "SeaweedFS compatibility flags"
 
     /// Without dashes; none for an argument.
     var names: [String]
@@ -65,8 +65,9 @@ struct HelpText {
                 add(
                     "-options <options>",
                     """
-                    More flags from a file: TOML if its name ends in .toml (`weed scaffold` prints one), else \
-                    name=value on each line. The environment (WEED_PORT for -port) and the command line go before it.
+                    Read flags from a file: TOML if its name ends in .toml (see `weed scaffold`), \
+                    otherwise one name=value per line. The environment (WEED_PORT for -port) and \
+                    the command line override it.
                     """)
             }
             add("-h, --help", "Show help information.")

@@ -72,7 +72,7 @@ extension TOML {
         var name = try key()
         for end in isElement ? "]]" : "]" {
             guard peek().map(Character.init) == end else {
-                throw wrong("\"]\" after the table's name")
+                throw wrong("\"]\" after the table name")
             }
             place += 1
         }
@@ -91,7 +91,7 @@ extension TOML {
         place += 1
         skip(lines: false)
         if let first = lines[name] {
-            throw UsageError("\(path):\(start): \(name) is set on line \(first) already")
+            throw UsageError("\(path):\(start): \(name) is already set on line \(first)")
         }
         lines[name] = start
         guard let value = try value(name) else { return }
@@ -138,7 +138,7 @@ extension TOML {
             defer { depth -= 1 }
             guard depth <= TOML.depthLimit else {
                 throw UsageError(
-                    "\(path):\(line): more than \(TOML.depthLimit) lists or tables inside each other"
+                    "\(path):\(line): lists or tables are nested more than \(TOML.depthLimit) deep"
                 )
             }
             if peek() == "[" { return .list(try list(name)) }
@@ -206,7 +206,8 @@ extension TOML {
         throw word.isEmpty
             ? wrong("a value")
             : UsageError(
-                "\(path):\(line): expected a value, found \(word): a text stands in quotes, \"\(word)\""
+                "\(path):\(line): expected a value, found \(word): strings must be quoted, as in "
+                    + "\"\(word)\""
             )
     }
 
@@ -231,7 +232,7 @@ extension TOML {
 extension TOML {
     private mutating func quoted() throws(UsageError) -> String {
         let start = line
-        guard let quote = peek() else { throw wrong("a text in quotes") }
+        guard let quote = peek() else { throw wrong("a quoted string") }
         let isLong = peek(1) == quote && peek(2) == quote
         place += isLong ? 3 : 1
         if isLong {
@@ -263,7 +264,8 @@ extension TOML {
         }
         let end = String(repeating: Character(quote), count: isLong ? 3 : 1)
         throw UsageError(
-            "\(path):\(start): expected \(end) at the end of a text, found the end of the \(isLong ? "file" : "line")"
+            "\(path):\(start): expected \(end) to close the string, found the end of the "
+                + "\(isLong ? "file" : "line")"
         )
     }
 
@@ -283,7 +285,7 @@ extension TOML {
             let digits = string(place + 1..<end)
             guard digits.count == count, let code = UInt32(digits, radix: 16),
                 let meant = Unicode.Scalar(code)
-            else { throw wrong("\(count) hexadecimal digits of a letter behind \\\(letter)") }
+            else { throw wrong("\(count) hexadecimal digits after \\\(letter)") }
             place = end
             text.append(meant)
         } else if isLong, " \t\r\n".unicodeScalars.contains(letter) {
@@ -293,8 +295,8 @@ extension TOML {
             }
         } else {
             throw UsageError(
-                "\(path):\(line): \\\(letter) means nothing in a text: write \\\\ for a backslash, or the text in "
-                    + "single quotes")
+                "\(path):\(line): invalid escape sequence \\\(letter): write \\\\ for a "
+                    + "backslash, or use single quotes")
         }
     }
 }

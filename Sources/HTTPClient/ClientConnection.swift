@@ -142,7 +142,7 @@ final class ClientConnection: ConnectionEvents {
             guard let head = try AnswerHead.take(from: &pending, hasBody: !call.request.isHead)
             else {
                 guard pending.readableBytes <= pool.limits.head else {
-                    throw MalformedAnswer("a head of more than \(pool.limits.head) bytes")
+                    throw MalformedAnswer("headers larger than \(pool.limits.head) bytes")
                 }
                 return
             }

@@ -36,19 +36,19 @@ public enum ClientError: Error, Sendable, Hashable, CustomStringConvertible {
         switch self {
         case .address(let address): "\"\(address)\" is not host:port"
         case .connect(let address, let reason): "\(address) cannot be reached: \(reason)"
-        case .closed(let address): "\(address) closed the connection before it answered"
+        case .closed(let address): "\(address) closed the connection before responding"
         case .timedOut(let address, let seconds):
-            "\(address) did not go on within \(seconds) s"
+            "\(address) timed out after \(seconds) s"
         case .malformed(let address, let reason):
-            "\(address) sent an answer that is not HTTP: \(reason)"
+            "\(address) sent an invalid HTTP response: \(reason)"
         case .tooLarge(let address, let limit):
-            "\(address) sent an answer of more than \(limit) bytes"
+            "\(address) sent a response of more than \(limit) bytes"
         case .overloaded(let address, let limit):
-            "\(limit) requests to \(address) wait already, try again"
-        case .body(let address, let reason): "the body for \(address) failed: \(reason)"
+            "too many pending requests (\(limit)) to \(address), try again"
+        case .body(let address, let reason): "the request body for \(address) failed: \(reason)"
         case .redirected(let address, let reason):
             "\(address) redirects the request, and \(reason)"
-        case .cancelled(let address): "the request to \(address) was given up"
+        case .cancelled(let address): "the request to \(address) was cancelled"
         }
     }
 }

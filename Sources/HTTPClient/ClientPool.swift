@@ -161,7 +161,7 @@ final class ClientPool {
     private func reason(of error: SocketError) -> String {
         guard error.isTimeout else { return "\(error)" }
         let (seconds, attoseconds) = limits.connect.components
-        return "no answer within \(seconds * 1000 + attoseconds / 1_000_000_000_000_000) ms"
+        return "timed out after \(seconds * 1000 + attoseconds / 1_000_000_000_000_000) ms"
     }
 }
 

@@ -11,10 +11,10 @@ extension ClientRequest {
             let location = head.header("location")
         else { return nil }
         guard followed < redirects else {
-            throw .redirected(address, reason: "\(redirects) redirects were followed already")
+            throw .redirected(address, reason: "the limit of \(redirects) redirects is reached")
         }
         guard let (target, path) = resolve(location) else {
-            throw .redirected(address, reason: "\"\(location)\" is no address of plain HTTP")
+            throw .redirected(address, reason: "\"\(location)\" is not a plain HTTP URL")
         }
         var request = self
         request.followed += 1

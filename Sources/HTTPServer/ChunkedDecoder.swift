@@ -55,7 +55,7 @@ public struct ChunkedDecoder: Sendable {
             switch phase {
             case .data: continue
             case .done: return .end
-            case .failed: return .failure("chunked coding: broken before")
+            case .failed: return .failure("chunked coding: failed earlier")
             default: return .incomplete
             }
         }

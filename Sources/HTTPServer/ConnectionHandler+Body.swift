@@ -14,7 +14,7 @@ extension ConnectionHandler {
     func readBody(_ id: UInt64, limit: UInt64, _ wanted: BodyReader) {
         guard isCurrent(id), !hasResponded else { return wanted.fail(.disconnected) }
         guard case .waiting = reader else {
-            return wanted.fail(.malformed("asked for twice"))
+            return wanted.fail(.malformed("requested twice"))
         }
         bodyLimit = limit
         bodyReceived = 0

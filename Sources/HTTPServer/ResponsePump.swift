@@ -153,7 +153,7 @@ final class ResponsePump {
 
     private func fail(_ reason: String) {
         guard !isDone else { return }
-        handler.shared.logger.debug("answer broken off", metadata: ["reason": "\(reason)"])
+        handler.shared.logger.debug("response aborted", metadata: ["reason": "\(reason)"])
         cancel()
         handler.close()
     }

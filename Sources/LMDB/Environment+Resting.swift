@@ -90,6 +90,6 @@ extension Environment {
             // most reads take a microsecond
             usleep(UInt32(pause))
         }
-        throw .busy(.init(call: "a reader that does not end", path: path))
+        throw .busy(.init(call: "waiting for a long-running reader", path: path))
     }
 }

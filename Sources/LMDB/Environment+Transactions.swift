@@ -137,7 +137,7 @@ extension Environment {
     private func refusal(_ refusal: Gate.Refusal) -> LMDBError {
         switch refusal {
         case .closed: .closed(path: path)
-        case .dead: .poisoned(path: path, reason: "the map could not be moved when it grew")
+        case .dead: .poisoned(path: path, reason: "remapping failed while growing the map")
         }
     }
 

@@ -107,14 +107,13 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
             "\(path): the file is truncated: its newest meta page needs \(expected) bytes, "
                 + "found \(found); restore it or rebuild it, it cannot be opened"
         case .alreadyOpen(let path):
-            "\(path): this process has it open already; share that environment"
+            "\(path): already open in this process; share that environment"
         case .closed(let path):
             "\(path): the environment was closed; open it again"
         case .poisoned(let path, let reason):
-            "\(path): no more transactions after: \(reason); "
-                + "close it, check the disk, open it again"
+            "\(path): unusable after: \(reason); close it, check the disk, open it again"
         case .rejected(let path, let reason):
-            "\(path): transaction given up: \(reason); nothing of it was kept"
+            "\(path): transaction aborted: \(reason); nothing was committed"
         default: codeDescription
         }
     }
@@ -127,7 +126,7 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
         case .pageNotFound(let at):
             Self.text(at, "MDB_PAGE_NOTFOUND", "damaged: a page is missing; restore or rebuild it")
         case .corrupted(let at):
-            Self.text(at, "MDB_CORRUPTED", "damaged: a wrong page; restore or rebuild it")
+            Self.text(at, "MDB_CORRUPTED", "damaged: unexpected page type; restore or rebuild it")
         case .panic(let at):
             Self.text(at, "MDB_PANIC", "a meta page could not be written; check the disk, reopen")
         case .versionMismatch(let at):
@@ -145,9 +144,9 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
         case .badValsize(let at):
             Self.text(at, "MDB_BAD_VALSIZE", "keys have 1 to 511 bytes; check key and value")
         case .badDbi(let at):
-            Self.text(at, "MDB_BAD_DBI", "the table is not of this environment")
+            Self.text(at, "MDB_BAD_DBI", "the table belongs to another environment")
         case .diskFull(let at):
-            Self.text(at, "ENOSPC", "no space left, nothing was kept; free space and retry")
+            Self.text(at, "ENOSPC", "no space left, nothing was committed; free space and retry")
         case .busy(let at): Self.text(at, "EBUSY", "in use; retry")
         case .io(let at, let code):
             Self.text(at, "errno \(code)", unsafe String(cString: strerror(code)))

@@ -179,7 +179,7 @@ extension FileCheck {
     /// Checks a list of free pages: their count, then their numbers.
     private mutating func checkFree(_ list: [UInt8], _ number: UInt64) throws(LMDBError) {
         guard list.count >= 8, list.load64(0) <= UInt64(list.count / 8 - 1) else {
-            throw damage(number, "a list of free pages that is cut off")
+            throw damage(number, "a truncated free list")
         }
         for index in 0..<Int(list.load64(0)) { try take(list.load64(8 + 8 * index), 1) }
     }
@@ -203,7 +203,7 @@ extension FileCheck {
                 path: path, expected: start + pageSize, found: start + UInt64(page.count))
         }
         guard page.load64(0) == number else {
-            throw damage(number, "it says that it is page \(page.load64(0))")
+            throw damage(number, "its header has page number \(page.load64(0))")
         }
         return page
     }

@@ -136,7 +136,7 @@ public enum TimeToLiveError: Error, Equatable, Sendable, CustomStringConvertible
         case .unit(let text):
             "unknown unit in ttl \"\(text)\": use m, h, d, w, M or y, as in 3m or 90d"
         case .tooLong(let text):
-            "ttl \"\(text)\" is longer than 255 years: leave it out to keep files for ever"
+            "ttl \"\(text)\" is longer than 255 years: omit it for files that never expire"
         }
     }
 }

@@ -347,7 +347,8 @@ struct CommitBatch: ~Copyable {
             try data.file.sync()
         } catch {
             volume.becomeReadOnly(
-                "a failed write could not be undone (\(error)); restart after checking the disk")
+                "a failed write could not be rolled back (\(error)); restart after checking the disk"
+            )
         }
         if !error.isNoSpace {
             volume.becomeReadOnly("writing failed (\(error)); restart after checking the disk")

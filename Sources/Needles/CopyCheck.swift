@@ -254,7 +254,7 @@ struct CopyCheck {
             guard let (generation, entry) = try volume.locateRepairing(key) else { continue }
             let file = Recovery.DamagedFile(
                 cookie: try generation.data.cookie(key, entry), offset: entry.offset,
-                found: "damage that came with the copy")
+                found: "damage copied from the source")
             volume.state.withLock { $0.damagedFiles[key] = file }
         }
     }

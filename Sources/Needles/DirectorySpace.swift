@@ -42,7 +42,7 @@ final class SpaceGate: Sendable {
             text =
                 low
                 ? "disk of \(path) has \(shown(free)) free, below -minFreeSpace\(setting): delete "
-                    + "files and vacuum, or add space; writes go on when \(shown(enough)) are free"
+                    + "files and vacuum, or add space; writes resume when \(shown(enough)) are free"
                 : nil
             isLow.store(low, ordering: .relaxed)
             return low != wasLow
@@ -126,7 +126,7 @@ struct DirectorySpace: Sendable {
         self.failures = failures
         self.readOnly = readOnly
         let places = zip(configuration.directories, failures).compactMap { directory, failure in
-            failure.map { "it may lie in \(directory.path), which is \($0)" }
+            failure.map { "it may be in \(directory.path), which is \($0)" }
         }
         outOfReach = places.isEmpty ? nil : places.joined(separator: "; ")
         gates = configuration.directories.map { directory in

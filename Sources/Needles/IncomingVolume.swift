@@ -150,7 +150,9 @@ public final class IncomingVolume: Sendable {
             diskType: store.configuration.directories[directory].diskType)
         try check?.report(in: volume)
         if isHeld { volume.held.store(VolumeHold.waiting.rawValue, ordering: .releasing) }
-        for damage in recovery.damages { store.logger.error("copied as it is: \(damage)") }
+        for damage in recovery.damages {
+            store.logger.error("copied with existing damage: \(damage)")
+        }
         if !damaged.isEmpty {
             let keys = damaged.sorted().prefix(20).map { hex($0) }.joined(separator: ", ")
             store.logger.error(
@@ -192,7 +194,8 @@ public final class IncomingVolume: Sendable {
             }
             try paths.removeFiles(disk)
         } catch {
-            store.logger.error("volume \(paths.name.id): an unfinished copy is left: \(error)")
+            store.logger.error(
+                "volume \(paths.name.id): cannot remove the incomplete copy: \(error)")
         }
         store.table.state.withLock { state in
             state.slots[paths.name.id] = nil
@@ -207,7 +210,8 @@ extension IncomingVolume {
         do throws(NeedleError) {
             try paths.removeDirectories(store.configuration.disk)
         } catch {
-            store.logger.error("volume \(older.id): parts of a copy are left: \(error)")
+            store.logger.error(
+                "volume \(older.id): cannot remove leftover files of a copy: \(error)")
         }
         _ = store.table.state.withLock { $0.replaced.remove(older.id) }
     }
@@ -223,15 +227,15 @@ extension VolumeStore {
         _ id: VolumeID, collection: String, diskType: String, length: UInt64
     ) throws(NeedleError) -> IncomingVolume {
         guard length >= UInt64(SuperBlock.length) else {
-            throw .invalid("volume \(id): \(length) bytes are no data file")
+            throw .invalid("volume \(id): \(length) bytes is not a valid data file size")
         }
         if table.state.withLock({ $0.slots[id] == nil }), let place = space.outOfReach {
             throw .invalid(
-                "volume \(id) is not copied here, as there could be two then: \(place), or without "
+                "refusing to copy volume \(id), which could create a duplicate: \(place), or without "
                     + "that directory")
         }
         if case .unmounted? = table.state.withLock({ $0.slots[id] }) {
-            throw .invalid("volume \(id) is here and unmounted: mount it, then copy it again")
+            throw .invalid("volume \(id) exists but is unmounted: mount it, then copy it again")
         }
         if let older = volume(id) {
             return try receive(

@@ -38,7 +38,7 @@ extension IndexInspector {
                 if let entry, !isRight {
                     mismatches.add(
                         "the index has needle \(hex(item.key)) of size \(entry.size) at offset "
-                            + "\(entry.offset), there is "
+                            + "\(entry.offset), the data file has "
                             + (header.map { "needle \(hex($0.id)) of size \($0.size)" } ?? "nothing")
                     )
                 }

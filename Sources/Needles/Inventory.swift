@@ -66,8 +66,9 @@ final class Inventory: Sendable {
                 let record = own ?? told.max(by: { $0.time < $1.time }), !record.volumes.isEmpty
             else { continue }
             return
-                "\(directory.path) is missing, and held volumes \(record.volumes.map(\.id).listed()); "
-                + "mount its disk, or create it empty to go on without them"
+                "\(directory.path) is missing, and held volumes "
+                + "\(record.volumes.map(\.id).listed()); mount its disk, or create it empty to start "
+                + "without them"
         }
         return nil
     }

@@ -96,7 +96,7 @@ extension VolumeStore {
                     if !isEnough { isEnough = try !volume.hasEmptyFiles(until: deadline) }
                     done.complete(isEnough)
                 } catch {
-                    logger.warning("volume \(volume.id): no .idx was written: \(error)")
+                    logger.warning("volume \(volume.id): cannot write .idx: \(error)")
                     done.complete(false)
                 }
             }
@@ -109,9 +109,9 @@ extension VolumeStore {
             ? "" : " -offsetBytes=4, or 5 if the version of that server begins with 8000GB"
         logger.notice(
             """
-            volumes \(missing.listed()) have no .idx: a server of the original makes it from the data, but takes \
-            empty files that release 0.1 stored for deleted; before one is started here: \
-            \(legacyIndexCommand)\(build)
+            volumes \(missing.listed()) have no .idx: SeaweedFS rebuilds it from the data, but \
+            treats empty files stored by release 0.1 as deleted; before starting SeaweedFS here, \
+            run: \(legacyIndexCommand)\(build)
             """)
         return missing
     }

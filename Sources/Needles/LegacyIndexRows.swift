@@ -83,7 +83,7 @@ public struct LegacyIndexRows: Sendable {
             return try piece()
         } catch .index(_, let reason) {
             try volume.repairIndex(reason)
-            throw .index(volume.id, "\(reason); it was built anew, ask again")
+            throw .index(volume.id, "\(reason); the index was rebuilt, try again")
         }
     }
 
@@ -123,7 +123,7 @@ public struct LegacyIndexRows: Sendable {
         } else {
             // LMDB's pages carry no checksums: a damaged branch could hide needles from the walk
             guard seen >= entries else {
-                throw .index(volume.id, "\(entries) entries are counted, \(seen) are found")
+                throw .index(volume.id, "expected \(entries) entries, found \(seen)")
             }
             nextKey = nil
             appendRecent(below: nil, to: &buffer)

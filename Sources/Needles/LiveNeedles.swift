@@ -41,7 +41,7 @@ public struct LiveNeedles: Sendable {
                 guard let (current, entry) = try volume.locateRepairing(key) else { continue }
                 guard current.data === generation.data else {
                     throw .invalid(
-                        "volume \(volume.id) was compacted while its files were read: ask again")
+                        "volume \(volume.id) was compacted while its files were read: try again")
                 }
                 guard entry.offset == record.offset, !entry.isDeleted else { continue }
                 needles.append(try generation.data.read(key, entry, inMemory: true))

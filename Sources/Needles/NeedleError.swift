@@ -47,12 +47,12 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
             "volume \(volume) is read only" + (reason.isEmpty ? "" : ": \(reason)")
         case .cookieMismatch(_, _, let cookie): "mismatching cookie \(hex(cookie))"
         case .conditionFailed(let volume, let key):
-            "volume \(volume): needle \(hex(key)) is not as the conditions of the request say"
+            "volume \(volume): needle \(hex(key)): precondition failed"
         case .notFound(let volume, let key): "volume \(volume): no needle \(hex(key))"
         case .diskFull(let text): "no space left: \(text)"
         case .volumeFull(let volume, let size):
-            "volume \(volume) is full: \(size) bytes is all its index can address"
-        case .overloaded(let volume): "volume \(volume): too many writes are waiting, try again"
+            "volume \(volume) is full: its index can address at most \(size) bytes"
+        case .overloaded(let volume): "volume \(volume): too many pending writes, try again"
         case .damaged(let volume, let offset, let expected, let found):
             "volume \(volume): at offset \(offset) expected \(expected), found \(found)"
         case .io(let text): text
@@ -60,7 +60,7 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
         case .closed(let volume): "volume \(volume) is closed"
         case .moving(let volume): "volume \(volume) is moving to another server, try again"
         case .exists(let volume):
-            "volume \(volume) exists already: is it an old copy, delete it first"
+            "volume \(volume) already exists: if it is a stale replica, delete it first"
         case .noVolume(let volume): "volume \(volume) not found"
         case .notEmpty(let volume, let files):
             "delete volume \(volume): volume not empty: it holds \(files) files"

@@ -79,7 +79,7 @@ extension NeedleIndex {
         if let stored {
             guard stored != sum else { return }
             throw .index(
-                volume, "its entries are not those of its checkpoint; was it copied while in use?")
+                volume, "its entries do not match its checkpoint; was it copied while in use?")
         }
         // an index of an earlier release gets a digest, unless it cannot be written now
         try? environment.write { transaction throws(LMDBError) in

@@ -69,7 +69,7 @@ public enum OfflineCompaction {
     private static func checkOwner(_ paths: VolumePaths) throws(NeedleError) {
         guard let owner = FileOwner(of: paths.data) else {
             throw .invalid(
-                "there is no \(paths.data); name the volume with -volumeId and -collection")
+                "\(paths.data) does not exist; check -volumeId and -collection")
         }
         guard owner.isAssignable else {
             throw .invalid(

@@ -106,8 +106,8 @@ public struct RecordReceiver: Sendable {
 
     private func damage(_ expected: String, _ found: String) -> NeedleError {
         .invalid(
-            "volume \(volume.id): needle \(hex(header.id)) came damaged: expected \(expected), found "
-                + "\(found); look at it where it comes from")
+            "volume \(volume.id): received needle \(hex(header.id)) is damaged: expected "
+                + "\(expected), found \(found); check it on the source server")
     }
 
     /// The record, when all of it has come.

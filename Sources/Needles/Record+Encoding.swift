@@ -76,7 +76,7 @@ extension Record {
     }
 
     private static func tooLarge(_ length: UInt64) -> NeedleError {
-        .invalid("a file of \(length) bytes is more than a needle can hold")
+        .invalid("a file of \(length) bytes exceeds the maximum needle size")
     }
 
     /// Appends the record of a delete.

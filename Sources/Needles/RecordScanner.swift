@@ -85,7 +85,7 @@ struct RecordScanner {
         let step = try examine(position)
         if case .record(let record) = step {
             if try rejects(record) {
-                return .damage(reason: "a record of which only parts were written")
+                return .damage(reason: "a partially written record")
             }
             if record.fault?.changedByte != nil { return .damage(reason: SealFault.text) }
             position = record.end
@@ -205,7 +205,7 @@ struct RecordScanner {
         let needed = RecordHeader.length + Int(header.size) + Record.footerLength(data.version)
         guard UInt64(needed) <= end - offset else {
             return .damage(
-                reason: "a record of \(length) bytes, of which \(end - offset) are there")
+                reason: "a record of \(length) bytes, truncated to \(end - offset)")
         }
         // before anything far away is read, which makes walking through garbage quick
         guard let (start, dataLength) = try dataRange(offset, header) else {

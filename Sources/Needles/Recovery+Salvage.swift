@@ -82,7 +82,7 @@ extension Recovery {
                 if known != nil, try !isLost(row, walk, builder.data) { continue }
                 try builder.set(key, IndexEntry(offset: row.offset, size: UInt32(row.size)))
                 walk.noteLost(key, at: row.offset)
-                note("needle \(hex(key)) is in .idx but no whole record of it is in the data file")
+                note("needle \(hex(key)) is in .idx but has no complete record in the data file")
             }
         }
     }

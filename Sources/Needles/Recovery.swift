@@ -125,7 +125,7 @@ struct Recovery {
         do throws(NeedleError) {
             let index = try NeedleIndex.openVerified(volume: volume, path: paths.index(number))
             guard let mark = try index.checkpoint() else {
-                report.notes.append("index generation \(number) was not finished")
+                report.notes.append("index generation \(number) is incomplete")
                 index.close()
                 return nil
             }
@@ -133,7 +133,7 @@ struct Recovery {
             guard mark.revision == data.superBlock.revision, mark.watermark <= length + 8,
                 mark.fingerprint == fingerprint
             else {
-                report.notes.append("index generation \(number) describes another data file")
+                report.notes.append("index generation \(number) belongs to a different data file")
                 if outdated == nil, mark.revision == data.superBlock.revision {
                     outdated = (number, index, mark)
                 } else {
@@ -176,8 +176,7 @@ struct Recovery {
         prepare(&state, walk, length, isForeign: !isSame)
         if mark.isDamaged {
             state.freezeForDamage(
-                "damage was found when the index was built, \(mark.counts.damagedBytes) bytes "
-                    + "are no needle")
+                "damage was found when the index was built (\(mark.counts.damagedBytes) bytes)")
         }
         return state
     }
@@ -191,7 +190,7 @@ struct Recovery {
         } catch {
             guard !error.isPermission else { return }
             fault =
-                "the directory could not be synced at the start (\(error)); restart after checking the disk"
+                "the directory could not be synced at startup (\(error)); restart after checking the disk"
         }
     }
 
@@ -217,8 +216,8 @@ struct Recovery {
             // a file that cannot be written has no writer either
             guard !error.isPermission, error.code != DiskError.badDescriptor else { return }
             fault =
-                "the data file could not be synced at the start (\(error)); restart after "
-                + "checking the disk"
+                "the data file could not be synced at startup (\(error)); restart after checking the "
+                + "disk"
         }
     }
 
@@ -273,7 +272,7 @@ struct Recovery {
         prepare(&state, walk, length, isForeign: true)
         if isDamaged {
             state.freezeForDamage(
-                "\(walk.damages.first ?? "it is damaged"); \(walk.damages.count) damaged places in all"
+                "\(walk.damages.first ?? "it is damaged"); \(walk.damages.count) damaged regions in total"
             )
         }
         return state
@@ -321,8 +320,9 @@ struct Recovery {
         }
         if walk.end + walk.zeros < length {
             report.notes.append(
-                "\(length - walk.end) bytes behind the last whole needle, at offset \(walk.end): "
-                    + "\(walk.tailReason); they are kept aside and cut off before the next write")
+                "\(length - walk.end) trailing bytes after the last complete needle, at offset "
+                    + "\(walk.end): \(walk.tailReason); they are saved to a file and truncated "
+                    + "before the next write")
         }
         for damage in walk.damages { report.damages.append(damage) }
     }
@@ -344,7 +344,7 @@ struct Recovery {
                     + "then remove it and restart")
         } else if info?.readOnly == true {
             state.readOnly = Volume.ReadOnlyState(
-                reason: "\(paths.info) says readOnly",
+                reason: "\(paths.info) sets readOnly",
                 canDelete: info?.readOnlyCanDelete ?? false)
         }
     }

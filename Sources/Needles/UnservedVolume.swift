@@ -37,8 +37,9 @@ public struct UnservedVolume: Sendable, Equatable {
             }
         let place = "-volumeId=\(id)" + (collection.isEmpty ? "" : " -collection=\(collection)")
         return
-            "\(what), and this server does not read that: start the original's servers again"
-            + "\(form.caution), run \(form.command) \(place) in their weed shell, then change over"
+            "\(what), which this server does not support: restart the SeaweedFS "
+            + "servers\(form.caution), run \(form.command) \(place) in their weed shell, then "
+            + "migrate again"
     }
 }
 
@@ -81,7 +82,7 @@ extension VolumeStore {
             }
         }
         let reasons = failed.mapValues { volumes in
-            volumes.sorted { $0.key < $1.key }.map { "volume \($0) cannot be used: \($1)" }
+            volumes.sorted { $0.key < $1.key }.map { "volume \($0) is unavailable: \($1)" }
                 .listed(UnservedVolume.failuresAtOnce, separator: "; ")
         }
         return unserved.merging(reasons) { first, _ in first }
@@ -142,7 +143,7 @@ extension VolumeStore {
         if volumes.count == 1 { return "volume \(first.id) is not served: \(first.reason)" }
         let names = volumes.map(\.id).listed(UnservedVolume.namedAtOnce)
         return
-            "volumes \(names) are \(what) and not served; /status says how to bring each back. "
+            "volumes \(names) are \(what) and not served; /status lists the recovery steps for each. "
             + "Volume \(first.id): \(first.reason)"
     }
 }

@@ -25,7 +25,7 @@ extension Volume {
                 try self.checkpoint()
             } catch {
                 self.environment.logger.error(
-                    "volume \(self.id): the index was not brought up to date, will be tried again: \(error)"
+                    "volume \(self.id): index checkpoint failed, will retry: \(error)"
                 )
             }
             self.state.withLock { $0.checkpointQueued = false }
@@ -95,7 +95,7 @@ extension Volume {
             state.withLock { $0.preparation = nil }
         } catch {
             environment.logger.warning(
-                "volume \(id): the zeros behind the last record stay: \(error)")
+                "volume \(id): cannot truncate preallocated space: \(error)")
         }
     }
 
@@ -155,7 +155,7 @@ extension Volume {
         }
         if case .failure(let error) = finished {
             environment.logger.error(
-                "volume \(id): not everything was tidied at the stop; the next start will: \(error)"
+                "volume \(id): shutdown cleanup failed, the next start completes it: \(error)"
             )
         }
     }

@@ -21,7 +21,7 @@ extension Volume {
             state.isCompacting = true
             return true
         }
-        guard begun else { throw .invalid("volume \(id) is being compacted already") }
+        guard begun else { throw .invalid("volume \(id) is already being compacted") }
         do throws(NeedleError) {
             environment.space.makeRoom(for: compactedBytes)
             try exclusively { () throws(NeedleError) in try self.prepareForChange() }
@@ -124,7 +124,7 @@ extension Volume {
             }
             // LMDB's pages carry no checksums: a damaged branch could hide needles from the walk
             guard seen >= entries else {
-                throw .index(id, "\(entries) entries are counted, \(seen) are found")
+                throw .index(id, "expected \(entries) entries, found \(seen)")
             }
             for (key, entry) in unindexed.ascending where !entry.isDeleted {
                 try copier.copyLive(key, entry, now: now)
@@ -181,7 +181,7 @@ extension Volume {
                 try progress.copier.copyLater(record)
             case .damage(let reason):
                 throw .damaged(
-                    id, offset: scanner.position, expected: "a needle written a moment ago",
+                    id, offset: scanner.position, expected: "a recently written needle",
                     found: reason)
             }
         }
@@ -265,8 +265,8 @@ extension Volume {
             try environment.disk.syncDirectory(paths.directory)
         } catch {
             becomeReadOnly(
-                "the switch after a compaction could not be made durable (\(error)); restart after "
-                    + "checking the disk")
+                "the compaction commit could not be synced (\(error)); restart after checking the "
+                    + "disk")
             throw NeedleError(error)
         }
         paths.removeIndex(replaced)

@@ -25,7 +25,7 @@ public final class IncomingCompanion: Sendable {
             file = try disk.open(incoming, .create)
         } catch {
             guard error.isExists else { throw NeedleError(error) }
-            throw .invalid("\(path) is on its way already: send it again when that has ended")
+            throw .invalid("\(path) is already being received: retry when that transfer has ended")
         }
         do throws(DiskError) {
             if length > 0 { try file.reserve(at: 0, length: length) }
@@ -93,8 +93,8 @@ extension Volume {
     ) throws(NeedleError) -> IncomingCompanion {
         guard let path = companionPath(ending) else {
             throw .invalid(
-                "volume \(id) is in use: its \(ending) is not overwritten, only files with endings of "
-                    + "their own, of letters and digits")
+                "volume \(id) is in use: cannot overwrite its \(ending); only other, alphanumeric "
+                    + "file extensions are accepted")
         }
         return try IncomingCompanion(
             path, in: paths.directory, on: environment.disk, length: length)

@@ -14,8 +14,8 @@ extension Volume {
 
     /// Why key 0 with cookie 0 is not written: recovery could not tell its header from unused space.
     public static let zeroIDRefusal =
-        "key 0 with cookie 0 cannot be stored: its record would begin with zeros, as unused space "
-        + "does; take an id from the master, which begins with key 1"
+        "key 0 with cookie 0 cannot be stored: its record would look like unused space; use a file "
+        + "id assigned by the master"
 
     /// Whether not even deletes are taken, until the volume is opened again or repaired.
     ///

@@ -60,7 +60,7 @@ extension Volume {
         try exclusively { () throws(NeedleError) in
             guard self.info.size == info.size else { return false }
             self.state.withLock {
-                $0.readOnly = ReadOnlyState(reason: "its time is over and it is being deleted")
+                $0.readOnly = ReadOnlyState(reason: "its TTL has expired and it is being deleted")
             }
             return true
         }

@@ -46,7 +46,7 @@ extension Volume {
             environment.logger.log(
                 preparation.isForeign ? .info : .debug,
                 """
-                volume \(id): removed index files of the original, which this change makes stale: \
+                volume \(id): removed SeaweedFS index files that this write makes stale: \
                 \(preparation.staleFiles.joined(separator: ", "))
                 """)
         }
@@ -66,7 +66,7 @@ extension Volume {
                 try environment.disk.syncDirectory(paths.directory)
             }
             environment.logger.warning(
-                "volume \(id): \(length - end) bytes at offset \(end) are no whole needle; kept in \(path)"
+                "volume \(id): \(length - end) bytes at offset \(end) are not a complete needle; saved to \(path)"
             )
         }
         try disk { () throws(DiskError) in try data.file.truncate(to: end) }

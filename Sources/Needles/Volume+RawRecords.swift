@@ -34,7 +34,7 @@ extension Volume {
         let (data, isClosed) = state.withLock { ($0.generation.data, $0.isClosed) }
         if isClosed { throw .closed(id) }
         guard size <= UInt32(Int32.max) else {
-            throw .invalid("volume \(id): no record has a size of \(size)")
+            throw .invalid("volume \(id): invalid record size \(size)")
         }
         return try data.read(key, IndexEntry(offset: offset, size: size))
     }
@@ -51,7 +51,7 @@ extension Volume {
         let length = data.length(size: size)
         guard length <= UInt64(Volume.rawRecordBytes) else {
             throw .invalid(
-                "volume \(id): a record of \(length) bytes is too large to be sent whole")
+                "volume \(id): a record of \(length) bytes is too large for one message")
         }
         guard offset < end, length <= end - offset, let header = try data.header(at: offset),
             header.isPlausible, header.size == size

@@ -22,7 +22,7 @@ extension Volume {
         // somebody else mended it while this caller waited
         guard current === damaged else { return }
         environment.logger.error(
-            "volume \(id): \(reason); building the index anew from the data file")
+            "volume \(id): \(reason); rebuilding the index from the data file")
         let number = takeGenerationNumber()
         let index = try NeedleIndex(volume: id, path: paths.index(number))
         var recovery = Recovery(
@@ -60,6 +60,6 @@ extension Volume {
         paths.removeIndex(current.number)
         for damage in walk.damages { environment.logger.error("\(damage)") }
         environment.logger.notice(
-            "volume \(id): index built anew, \(builder.counts.files) needles, \(end) bytes read")
+            "volume \(id): index rebuilt, \(builder.counts.files) needles, \(end) bytes read")
     }
 }

@@ -30,9 +30,9 @@ extension Volume {
         guard let last = state.withLock({ $0.damagedLast }) else { return nil }
         return (
             last.file,
-            "at offset \(last.offset) expected a needle, found \(last.found); it was the last of "
-                + "volume \(id), whose index was lost, so its upload may never have been finished; "
-                + "an earlier version, if there is one, is served in its place"
+            "at offset \(last.offset) expected a needle, found \(last.found); it is the last record "
+                + "of volume \(id), whose index was lost, so its upload may not have completed; an "
+                + "earlier version, if any, is served instead"
         )
     }
 
@@ -74,8 +74,8 @@ extension Volume {
             guard recent[key] == nil else { return }
             if let entry { return try check(key, entry) }
             result.add(
-                "volume \(id): the entry of needle \(hex(key)) in the index has a wrong checksum; the "
-                    + "next read of that file builds the index anew")
+                "volume \(id): the entry of needle \(hex(key)) in the index has a wrong checksum; "
+                    + "the next read of that file rebuilds the index")
         }
         for (key, entry) in recent.entries { try check(key, entry) }
         if let last = damagedLastFile {

@@ -30,7 +30,7 @@ extension VolumeStore {
                 id, collection: collection, replication: .single, ttl: .none, diskType: "")
         case .opening: throw .overloaded(id)
         case .failed(let reason), .outOfReach(let reason):
-            throw .invalid("volume \(id) cannot be used: \(reason)")
+            throw .invalid("volume \(id) is unavailable: \(reason)")
         }
     }
 }

@@ -212,7 +212,7 @@ public final class Volume: Sendable {
             return true
         }
         guard changed else { return }
-        environment.logger.error("volume \(id) is read only from here on: \(reason)")
+        environment.logger.error("volume \(id) is now read only: \(reason)")
         environment.onChange()
     }
 

@@ -56,7 +56,7 @@ struct VolumeInfoFile: Decodable, Equatable {
         guard var fields = fields(text) else {
             // then it says nothing of this either
             guard new.values.contains(where: { !$0.isDefault }) else { return }
-            throw .invalid("\(paths.info) is not JSON: mend or remove it, then ask again")
+            throw .invalid("\(paths.info) is not valid JSON: fix or remove it, then try again")
         }
         // the original leaves fields out, too
         let isNew = new.contains { name, value in
@@ -102,7 +102,7 @@ struct VolumeInfoFile: Decodable, Equatable {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         guard let data = try? encoder.encode(JSONValue.object(fields)) else {
-            throw .invalid("\(paths.info) cannot be written as JSON again: nothing was changed")
+            throw .invalid("\(paths.info) cannot be encoded as JSON: nothing was changed")
         }
         try Needles.disk { () throws(DiskError) in
             try disk.replaceFile(paths.info, in: paths.directory, with: Array(data))

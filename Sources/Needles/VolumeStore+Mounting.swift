@@ -20,7 +20,7 @@ extension VolumeStore {
             case .failed(let directory, let name, _)?:
                 state.slots[id] = .unmounted(directory: directory, name)
                 return nil
-            case .opening?: throw .invalid("volume \(id) is being opened: unmount it in a moment")
+            case .opening?: throw .invalid("volume \(id) is loading: retry the unmount shortly")
             case .deleting?, .unmounted?, nil: return nil
             }
         }
@@ -43,7 +43,7 @@ extension VolumeStore {
             switch state.slots[id] {
             case .open?: return false
             case .opening?, .deleting?:
-                throw .invalid("volume \(id) is being opened or deleted: mount it in a moment")
+                throw .invalid("volume \(id) is loading or being deleted: retry the mount shortly")
             case .failed?, .unmounted?, nil:
                 guard let first = found.places.first, let name = found.name else {
                     throw .noVolume(id)
@@ -87,7 +87,8 @@ extension VolumeStore {
                 }
                 do throws(NeedleError) {
                     try mount(name.id)
-                    let change = slot == nil ? "came to \(directory)" : "in \(directory) is mended"
+                    let change =
+                        slot == nil ? "was added to \(directory)" : "in \(directory) has recovered"
                     lines.append("volume \(name) \(change) and is served")
                 } catch {
                     lines.append("\(error)")
@@ -119,7 +120,7 @@ extension VolumeStore {
         }
         guard names.count <= 1 else {
             throw .invalid(
-                "volume \(id) is there as \(names.sorted().joined(separator: " and as ")): move the "
+                "volume \(id) exists as \(names.sorted().joined(separator: " and as ")): move the "
                     + "files of one away")
         }
         return (places, found)

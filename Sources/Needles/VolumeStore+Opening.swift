@@ -32,8 +32,9 @@ extension VolumeStore {
                 } else if let other = state.slots[name.id] {
                     state.report.append(
                         """
-                        volume \(name.id) is there twice, as \(other.place(configuration)) and in \
-                        \(configuration.directories[number].path) as \(name).dat: the second is left alone
+                        duplicate volume \(name.id), as \(other.place(configuration)) and in \
+                        \(configuration.directories[number].path) as \(name).dat: ignoring the \
+                        second
                         """)
                 } else {
                     state.slots[name.id] = .opening(directory: number, name)
@@ -88,7 +89,7 @@ extension VolumeStore {
                 "opened \(state.slots.count - still.count) volumes in \(seconds) s", at: 0)
             if !still.isEmpty {
                 state.report.append(
-                    "volumes \(still) are still being indexed; the others serve meanwhile")
+                    "volumes \(still) are still being indexed; the others are served meanwhile")
             }
         }
     }
@@ -141,7 +142,7 @@ extension VolumeStore {
     private func newest(_ places: [Int], _ name: VolumeName) throws(NeedleError) -> Int {
         let paths = places.map { configuration.paths($0, name).data }
         let all =
-            "volume \(name.id) is there \(paths.count) times, as "
+            "volume \(name.id) exists \(paths.count) times, as "
             + paths.joined(separator: " and as ")
         var best: (number: Int, path: String, age: (UInt64, UInt16))?
         for (number, path) in zip(places, paths) {
@@ -156,13 +157,13 @@ extension VolumeStore {
                 if best.map({ $0.age < age }) ?? true { best = (number, path, age) }
             } catch {
                 throw .invalid(
-                    "\(all); nobody knows which is newer, move the older one away: "
-                        + "\(path): \(error)")
+                    "\(all); cannot determine which is newer, move the older one away: \(path): "
+                        + "\(error)")
             }
         }
         guard let best else { return places[0] }
         let line =
-            "\(all): \(best.path) was changed last and serves, the rest is left alone until "
+            "\(all): serving \(best.path), the most recently modified; the others are ignored until "
             + "the volume is deleted"
         logger.warning("\(line)")
         table.state.withLock { $0.report.append(line) }
@@ -192,8 +193,8 @@ extension Volume {
     ) throws(NeedleError) -> (Volume, RecoveryReport) {
         if environment.disk.exists(paths.unfinishedCopyNote) {
             throw .invalid(
-                "\(paths.unfinishedCopyNote) marks a copy that was not finished; remove it to use what "
-                    + "is there, or remove the volume's files")
+                "\(paths.unfinishedCopyNote) marks an incomplete copy; remove it to use the data as "
+                    + "it is, or remove the volume's files")
         }
         if indexes == nil { try paths.adoptIndexBesideData(on: environment.disk) }
         var recovery = Recovery(

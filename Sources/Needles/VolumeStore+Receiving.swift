@@ -33,15 +33,15 @@ extension VolumeStore {
 
     private func isHere(_ id: VolumeID) -> NeedleError {
         .invalid(
-            "volume \(id) is here already: its files are not overwritten; delete it first, if others are to "
-                + "take its place")
+            "volume \(id) already exists: its files are not overwritten; delete it first to replace "
+                + "it")
     }
 
     private func expectFiles(of name: VolumeName, in directory: Int) {
         table.state.withLock { state in
             state.slots[name.id] = .failed(
                 directory: directory, name,
-                "its files come one by one, and it is to be mounted then")
+                "its files are being received; mount it when the transfer is complete")
         }
     }
 
@@ -52,8 +52,8 @@ extension VolumeStore {
         case nil:
             if let place = space.outOfReach {
                 throw .invalid(
-                    "volume \(id) does not come here, as there could be two then: \(place), or without "
-                        + "that directory")
+                    "refusing to receive volume \(id), which could create a duplicate: \(place), or "
+                        + "without that directory")
             }
             let name = VolumeName(collection: collection, id: id)
             // some came before the last start
@@ -111,7 +111,9 @@ extension VolumeStore {
         for paths in places.map({ configuration.paths($0, name) }) where isReceiving(paths) {
             for path in [paths.data, paths.info, paths.legacyIndex]
             where configuration.disk.exists(path + VolumePaths.incomingSuffix) {
-                throw .invalid("\(path) is on its way: mount volume \(name.id) when it has come")
+                throw .invalid(
+                    "\(path) is still being received: mount volume \(name.id) when the transfer is complete"
+                )
             }
             try checkReceived(paths)
             try disk { () throws(DiskError) in

@@ -15,13 +15,15 @@ extension VolumeStore {
         let status = directoryStatuses[number]
         guard status.free > length else {
             throw .diskFull(
-                "\(status.path): \(status.free) of \(length) bytes are free, and the volume \(older.id) "
-                    + "that is here stays until the copy is whole")
+                "\(status.path): \(status.free) of \(length) bytes are free, and the existing volume "
+                    + "\(older.id) is kept until the copy is complete")
         }
         let isFirst = table.state.withLock { state in
             !state.isClosed && state.replaced.insert(older.id).inserted
         }
-        guard isFirst else { throw .invalid("volume \(older.id) is being copied here already") }
+        guard isFirst else {
+            throw .invalid("volume \(older.id) is already being copied to this server")
+        }
         do throws(NeedleError) {
             return try IncomingVolume(
                 self, directory: number, older.paths.name, length: length, replacing: older)
@@ -49,7 +51,8 @@ extension VolumeStore {
             try older.exclusively { () throws(NeedleError) in
                 if before?.isFault != true { try older.prepareForChange() }
                 older.state.withLock {
-                    $0.readOnly = Volume.ReadOnlyState(reason: "a newer copy takes its place")
+                    $0.readOnly = Volume.ReadOnlyState(
+                        reason: "it is being replaced by a newer copy")
                 }
             }
             try newer.checkIncludes(older)
@@ -70,8 +73,10 @@ extension VolumeStore {
         try result.get()
         if let volume = volume(name.id) { return volume }
         let reason =
-            if case .failed(let reason) = lookup(name.id) { reason } else { "the server stops" }
-        throw .invalid("volume \(name.id) was copied and does not serve: \(reason)")
+            if case .failed(let reason) = lookup(name.id) { reason } else {
+                "the server is stopping"
+            }
+        throw .invalid("volume \(name.id) was copied but cannot be loaded: \(reason)")
     }
 }
 
@@ -82,7 +87,7 @@ extension Volume {
     ) throws(NeedleError) {
         func refusal(_ what: String) -> NeedleError {
             .invalid(
-                "volume \(id) is here already and stays as it is, because \(what) in the new copy: "
+                "volume \(id) already exists and is left unchanged, because \(what) in the new copy: "
                     + "copy it from another replica, or delete it here first")
         }
         if inheritedGaps.bytes > 0, other.inheritedGaps.bytes == 0 {
@@ -118,8 +123,8 @@ extension Volume {
         for (key, entry) in recent.entries { try look(key, entry) }
         guard let first else { return }
         throw .invalid(
-            "volume \(id) is here already and has \(count) files that the copy lacks, needle "
-                + "\(hex(first)) first: it stays as it is; delete it if the copy is to take its place"
+            "volume \(id) already exists and has \(count) files that the copy lacks (first: needle "
+                + "\(hex(first))): it is unchanged; delete it first to replace it"
         )
     }
 }

@@ -61,11 +61,11 @@ extension VolumeStore {
         _ id: VolumeID, collection: String, diskType: String, bytes: UInt64 = 0
     ) throws(NeedleError) -> (directory: Int, VolumeName) {
         guard VolumeName.isValid(collection: collection) else {
-            throw .invalid("\"\(collection)\" cannot be the name of a collection")
+            throw .invalid("invalid collection name \"\(collection)\"")
         }
         let name = VolumeName(collection: collection, id: id)
         if let unserved = unservedVolume(id) {
-            throw .invalid("volume \(id) is here already: \(unserved.reason)")
+            throw .invalid("volume \(id) already exists: \(unserved.reason)")
         }
         let number = try chooseDirectory(diskType, bytes)
         let taken = table.state.withLock { state in
@@ -87,7 +87,7 @@ extension VolumeStore {
         if onlyEmpty { try volume(id)?.stopIfEmpty() }
         let slot = try table.state.withLock { state throws(NeedleError) -> Slot in
             switch state.slots[id] {
-            case .opening?: throw .invalid("volume \(id) is being opened: delete it in a moment")
+            case .opening?: throw .invalid("volume \(id) is loading: retry the delete shortly")
             case nil where space.outOfReach != nil:
                 throw .invalid("volume \(id) is not deleted: \(space.outOfReach ?? "")")
             case .deleting?, nil: throw .noVolume(id)

@@ -34,6 +34,6 @@ public final class EventLog: Sendable {
         }
         return Page.Section(
             id: "events", title: "Recent events",
-            body: rows.isEmpty ? "<p>Nothing has happened yet.</p>" : "<ol>\(rows)</ol>")
+            body: rows.isEmpty ? "<p>No recent events.</p>" : "<ol>\(rows)</ol>")
     }
 }

@@ -63,9 +63,9 @@ public struct Page: Sendable {
             <title>\(title)</title><link rel="icon" href="/favicon.ico">
             <style>\(Page.style)</style></head><body>
             <header><p>\(name)</p><p>as of <time>\(Logger.localTime().prefix(19))</time></p></header>
-            <p id="lost" role="alert" hidden>No answer since <time></time>: what you see is old.</p>
+            <p id="lost" role="alert" hidden>No response since <time></time>: this page is out of date.</p>
             <main>\(state)\(parts)</main>
-            <footer><p>\(footer)</p><noscript><p>Reload this page for news.</p></noscript></footer>
+            <footer><p>\(footer)</p><noscript><p>Reload this page to update it.</p></noscript></footer>
             <script>\(Page.script)</script></body></html>
 
             """
@@ -76,10 +76,10 @@ public struct Page: Sendable {
 
     private var state: HTML {
         let worst = troubles.first?.effect ?? .note
-        let things = count == 1 ? "1 thing needs you" : "\(count) things need you"
+        let things = count == 1 ? "1 problem found" : "\(count) problems found"
         let head =
             if let bad = worst.verdict { "\(bad): \(things)" } else if count > 0 {
-                "\(verdict), and \(things)"
+                "\(verdict); \(things)"
             } else { verdict }
         let cards = troubles.map(\.html)
         let facts = facts.map { name, value -> HTML in

@@ -53,7 +53,7 @@ public struct Table<Row> {
     /// table without rows.
     public init(
         _ id: String, prefix: String, at address: PageAddress, find hint: String? = nil,
-        empty: HTML = "<p>There are none.</p>", columns: [Column]
+        empty: HTML = "<p>None.</p>", columns: [Column]
     ) {
         (self.id, self.prefix, self.address) = (id, prefix, address)
         (self.columns, self.hint, self.empty) = (columns, hint, empty)
@@ -73,7 +73,7 @@ public struct Table<Row> {
         let shown = order.dropFirst(first).prefix(Self.pageRows).map { html(rows[$0]) }
         let body: HTML =
             shown.isEmpty
-            ? (total == 0 ? empty : "<p>Nothing is found by that.</p>")
+            ? (total == 0 ? empty : "<p>No matches.</p>")
             : """
             <table role="table" aria-labelledby="\(id)-title"><thead role="rowgroup"><tr role="row">\(head)</tr></thead>
             <tbody role="rowgroup">\(shown)</tbody></table>
@@ -152,7 +152,7 @@ public struct Table<Row> {
             <form role="search" action="#\(id)">\(address.hidden(except: names))
             <label for="\(id)-q">\(hint)</label>
             <input id="\(id)-q" type="search" name="\(prefix)q" value="\(search)"><button>Find</button>
-            <output>\(search.isEmpty ? all : "\(HTML.number(found)) of \(all)")</output></form>
+            <output>\(search.isEmpty ? "\(all) total" : "\(HTML.number(found)) of \(all)")</output></form>
             """
     }
 

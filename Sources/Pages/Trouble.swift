@@ -27,7 +27,7 @@ public struct Trouble: Sendable, Hashable {
         var verdict: String? {
             switch self {
             case .unreadable: "Some files cannot be read"
-            case .atRisk: "Some files lack a copy"
+            case .atRisk: "Some files are at risk"
             case .unwritable: "Some files cannot be stored"
             case .attention, .note: nil
             }

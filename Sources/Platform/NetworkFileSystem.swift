@@ -9,8 +9,8 @@ public enum NetworkFileSystem {
 
     /// What may happen to a server whose files are there; behind "… is on NFS: ".
     public static let danger =
-        "when its other end fails this process hangs or ends, a full disk may stop writes until a "
-        + "restart, and a second server may not be kept out; use a local disk"
+        "if the file server fails this process may hang or crash, a full disk may stop writes until "
+        + "a restart, and locking may not keep out a second server; use a local disk"
 
     /// The names by the types that `statfs(2)` gives.
     static func name(type: Int64) -> String? {

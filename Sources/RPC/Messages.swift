@@ -67,7 +67,8 @@ extension WireMessage {
             case .tooDeep:
                 throw RPCError(code: .resourceExhausted, message: "\(error)")
             case .tooLarge, .exceedsMemory:
-                throw RPCError(code: .resourceExhausted, message: "\(error): send less at once")
+                throw RPCError(
+                    code: .resourceExhausted, message: "\(error): send a smaller message")
             case .truncated, .malformed, .invalidText:
                 throw RPCError(
                     code: .invalidArgument,

@@ -82,7 +82,7 @@ public final class PeerChannels: Sendable {
             state.clock += 1
             if state.isClosed { return (0, "this server is stopping") }
             if state.streams.count >= PeerChannels.streamLimit {
-                return (0, "\(PeerChannels.streamLimit) streams are open already")
+                return (0, "too many open streams (\(PeerChannels.streamLimit))")
             }
             state.streams[state.clock] = channel
             return (state.clock, nil)
@@ -164,8 +164,8 @@ public final class PeerChannels: Sendable {
         guard (1...Int(UInt16.max)).contains(address.grpcPort) else {
             throw PeerError(
                 .unreachable,
-                "\(address.http) has no gRPC port: \(address.port) + \(PeerAddress.grpcOffset) is no "
-                    + "port, and none is given (host:port.grpcPort)")
+                "\(address.http) has no gRPC port: \(address.port) + \(PeerAddress.grpcOffset) is "
+                    + "out of range; specify it as host:port.grpcPort")
         }
         let loop = loops.next()
         return OnLoop(

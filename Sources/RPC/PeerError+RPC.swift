@@ -22,7 +22,7 @@ extension PeerError: RPCErrorConvertible {
         switch error {
         case let error as PeerError: self = error
         case let error as RPCError: self.init(error, from: peer)
-        case is CancellationError: self.init(.unreachable, "\(peer): the call was given up")
+        case is CancellationError: self.init(.unreachable, "\(peer): the call was cancelled")
         default: self.init(.unreachable, "\(peer): \(error)")
         }
     }
@@ -39,7 +39,7 @@ extension PeerError: RPCErrorConvertible {
             }
         let text =
             switch error.code {
-            case .deadlineExceeded: "no answer in time"
+            case .deadlineExceeded: "deadline exceeded"
             case .unavailable: "unavailable: " + error.message
             default: error.message
             }

@@ -71,7 +71,7 @@ extension RPCError {
         case let error as RPCError: self = error
         case let error as any RPCErrorConvertible: self.init(error)
         case is CancellationError:
-            self.init(code: .cancelled, message: "the call was given up")
+            self.init(code: .cancelled, message: "the call was cancelled")
         default: self.init(code: .unknown, message: "\(error)")
         }
     }

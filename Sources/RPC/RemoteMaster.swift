@@ -87,7 +87,7 @@ public struct RemoteMaster: MasterPeer {
         _ volume: VolumeInfo, isReadOnly: Bool, at url: String
     ) async throws(PeerError) {
         guard let address = PeerAddress(url) else {
-            throw PeerError(.refused, "\"\(url)\" is no address of a volume server")
+            throw PeerError(.refused, "invalid volume server address \"\(url)\"")
         }
         guard let master = await heartbeat.joined(within: RemoteMaster.joinTime)?.master else {
             throw PeerError(.unreachable, heartbeat.problem)

@@ -9,7 +9,9 @@ extension VolumeInfo {
     ///
     /// A value that does not fit is cut down to the nearest that does; the caller checks names.
     public init(_ message: MasterPb_VolumeInformationMessage) {
-        let reason = message.readOnlyReason.isEmpty ? "read only there" : message.readOnlyReason
+        let reason =
+            message.readOnlyReason.isEmpty
+            ? "reported read only by its server" : message.readOnlyReason
         self.init(
             id: message.id, collection: message.collection,
             replication: ReplicaPlacement(stored: UInt8(clamping: message.replicaPlacement)),
@@ -31,7 +33,7 @@ extension VolumeInfo {
             replication: ReplicaPlacement(stored: UInt8(clamping: message.replicaPlacement)),
             ttl: TimeToLive(message: message.ttl), diskType: DiskTypeName.inner(message.diskType),
             diskID: message.diskID, version: UInt8(clamping: message.version),
-            readOnlyReason: message.readOnly ? "read only there" : nil,
+            readOnlyReason: message.readOnly ? "reported read only by its server" : nil,
             readOnlyCanDelete: message.readOnlyCanDelete)
     }
 

@@ -15,9 +15,9 @@ public enum RaftCodingError: Error, Sendable, Hashable, CustomStringConvertible 
     public var description: String {
         switch self {
         case .truncated(let what, let at, let length):
-            "\(what) ends early: more wanted at byte \(at), there are \(length)"
+            "\(what) is truncated: more data expected at byte \(at), length is \(length)"
         case .trailing(let what, let at, let length):
-            "\(what) ends at byte \(at), but there are \(length)"
+            "\(what) has trailing data: it ends at byte \(at), length is \(length)"
         case .version(let what, let found, let expected):
             "\(what) has version \(found), expected \(expected): written by another release"
         case .invalid(let what, let field, let value):
@@ -57,7 +57,7 @@ public struct RaftFaults: ByteFaults {
 
     /// A text that is none.
     public func notText(at position: Int) -> RaftCodingError {
-        .invalid(what: what, field: "a text", value: "bytes that are not UTF-8")
+        .invalid(what: what, field: "a string", value: "bytes that are not UTF-8")
     }
 }
 
@@ -73,7 +73,7 @@ extension RaftDecoder {
     /// Reads a truth value; only 0 and 1 are.
     public mutating func bool() throws(RaftCodingError) -> Bool {
         let value = try integer(UInt8.self)
-        guard value < 2 else { throw invalid("a truth value", "\(value)") }
+        guard value < 2 else { throw invalid("a boolean", "\(value)") }
         return value == 1
     }
 

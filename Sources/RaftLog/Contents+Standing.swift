@@ -70,15 +70,14 @@ extension Contents {
             guard let first = try entry(1, txn.reading, &refuse), first.entry == genesis.entry
             else {
                 throw refuse(
-                    "this node has pledged itself to cluster \(identity.cluster), a second pledge "
-                        + "to \(genesis.identity.cluster) is not allowed")
+                    "this node is already bootstrapping cluster \(identity.cluster) and cannot also "
+                        + "bootstrap \(genesis.identity.cluster)")
             }
             return standing
         }
         guard genesis.membership.isVoter(node) else {
             throw refuse(
-                "node \(Hexadecimal.text(node)) has no vote in the cluster it is to pledge itself "
-                    + "to")
+                "node \(Hexadecimal.text(node)) is not a voter in the cluster to be bootstrapped")
         }
         var link = try last(txn.reading, &refuse)
         try append(genesis.entry, after: &link, txn, &refuse)
@@ -108,7 +107,7 @@ extension Contents {
                 try last(txn.reading, &refuse).index == 0
             else {
                 throw refuse(
-                    "this node is of epoch \(own.epoch) of its cluster, not of \(identity.epoch)")
+                    "this node is in epoch \(own.epoch) of its cluster, not \(identity.epoch)")
             }
         }
         let joining = Standing(phase: .joining, identity: identity)

@@ -35,7 +35,7 @@ extension Contents {
                 throw refuse(
                     "the log of an earlier release has \(last.index) entries but "
                         + (state == nil ? "no state" : "no cluster")
-                        + ": it cannot be taken over, start with a new directory")
+                        + ": it cannot be upgraded, start with a new directory")
             } else if let identity {
                 try forgetCluster(txn)
                 _ = try pledge(

@@ -40,7 +40,7 @@ extension Contents {
     ) throws(LMDBError) {
         let hasLog = batch.snapshot != nil || !batch.entries.isEmpty
         guard tail.standing.phase != .blank || !hasLog else {
-            throw refuse("this node belongs to no cluster yet")
+            throw refuse("this node has not joined a cluster yet")
         }
         if let snapshot = batch.snapshot {
             try install(snapshot, tail, txn, &refuse)
@@ -53,7 +53,7 @@ extension Contents {
         }
         for entry in batch.entries {
             if let objection = Self.objection(to: entry, in: tail.standing) {
-                throw refuse("entry \(entry.index) is not of this node's cluster: \(objection)")
+                throw refuse("entry \(entry.index) is not from this node's cluster: \(objection)")
             }
             try append(entry, after: &tail.link, txn, &refuse)
         }
@@ -157,8 +157,8 @@ extension Contents {
         let stored = try snapshotIndex(txn.reading)
         guard snapshot.index >= max(tail.hardState.commit, stored, 1) else {
             throw refuse(
-                "a snapshot of entry \(snapshot.index) is behind: committed up to "
-                    + "\(tail.hardState.commit), the stored one is of entry \(stored)")
+                "the snapshot at entry \(snapshot.index) is stale: committed up to "
+                    + "\(tail.hardState.commit), the stored snapshot is at entry \(stored)")
         }
         if try term(at: snapshot.index, txn.reading, &refuse) != snapshot.term {
             try txn.removeAll(in: tables.log)
@@ -195,7 +195,7 @@ extension Contents {
         of snapshot: Snapshot, _ standing: Standing, _ refuse: inout Refusals
     ) throws(LMDBError) {
         if let objection = Self.objection(to: snapshot.identity, in: standing) {
-            throw refuse("a snapshot is not of this node's cluster: \(objection)")
+            throw refuse("the snapshot is not from this node's cluster: \(objection)")
         }
     }
 

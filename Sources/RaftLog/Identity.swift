@@ -49,7 +49,7 @@ struct Identity: Equatable {
         }
         let cluster = ClusterID(String(clusterText))
         guard cluster != nil || clusterText == "none" else {
-            throw .unreadableIdentity(path: path, reason: "'cluster \(clusterText)' is no id")
+            throw .unreadableIdentity(path: path, reason: "invalid id in 'cluster \(clusterText)'")
         }
         return Identity(
             node: node, cluster: cluster, created: fields["created"].map(String.init) ?? "unknown")

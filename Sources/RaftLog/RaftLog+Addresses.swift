@@ -27,7 +27,7 @@ extension RaftLog {
         try contents.transact { (txn, refuse) throws(LMDBError) in
             let old = try contents.advertise(txn.reading, &refuse)?.version ?? 0
             guard record.version >= old else {
-                throw refuse("announcement \(record.version) is older than announcement \(old)")
+                throw refuse("address version \(record.version) is older than version \(old)")
             }
             try contents.putAdvertise(record, txn)
         }

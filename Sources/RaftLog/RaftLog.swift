@@ -65,7 +65,7 @@ public final class RaftLog: Sendable {
         let contents = Contents(environment: environment, tables: tables)
         let version = try contents.storedVersion()
         if version == nil, let identity {
-            throw Self.lost(identity, "\(environment.path) holds no node")
+            throw Self.lost(identity, "\(environment.path) contains no Raft node")
         }
         if let version, version < Schema.version {
             guard opening != .inspection else {

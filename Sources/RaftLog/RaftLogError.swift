@@ -37,7 +37,7 @@ public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {
         case .diskFull(let origin): self = .diskFull(path: origin.path)
         case .invalid(let origin, let reason):
             self = .damaged(
-                path: origin.path, record: origin.call, expected: "a page that is whole",
+                path: origin.path, record: origin.call, expected: "an intact page",
                 found: reason)
         default: self = .database(error)
         }
@@ -57,26 +57,26 @@ public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {
                 + "Not starting a new cluster. To rejoin: weed raft reset, "
                 + "then -peers=<a live master> (\(detail))"
         case .mixed(let directory, let field, let identity, let log):
-            "\(directory): IDENTITY says \(field) \(identity), the log says \(log): files of two "
-                + "masters were mixed; put back the ones that belong together"
+            "\(directory): IDENTITY has \(field) \(identity), the log has \(log): the files are from "
+                + "different masters; restore a matching set"
         case .unreadableIdentity(let path, let reason):
-            "\(path): \(reason); restore the file, or move the directory away to start anew"
+            "\(path): \(reason); restore the file, or move the directory away to start as a new master"
         case .damaged(let path, let record, let expected, let found):
-            "\(path): \(record): expected \(expected), found \(found); nothing was changed. A bad "
-                + "record is never cut off, it may have been acknowledged: keep the directory, "
-                + "check the disk, then rejoin with a new id (weed raft reset, -peers=<a live master>) or "
-                + "restore a copy of a lone master"
+            "\(path): \(record): expected \(expected), found \(found); nothing was changed. A "
+                + "corrupt record is never truncated, because it may have been acknowledged. Keep "
+                + "the directory and check the disk, then rejoin with a new id (weed raft reset, "
+                + "-peers=<a live master>) or, for a single master, restore a backup"
         case .blankDirectory(let directory):
-            "\(directory): no master ever ran here; name its directory with -mdir"
+            "\(directory): no master state in this directory; check -mdir"
         case .olderVersion(let path, let version):
-            "\(path): the log has version \(version), this program writes \(Schema.version); the "
-                + "next start of the master takes it over"
+            "\(path): the log has version \(version), this release writes \(Schema.version); the "
+                + "master upgrades it at its next start"
         case .unknownEntry(let path, let index, let type):
-            "\(path): log entry \(index) has type \(type), which this program does not know; it is "
-                + "never skipped: use the newer program"
+            "\(path): log entry \(index) has unknown type \(type) and cannot be skipped: use a newer "
+                + "release"
         case .unknownVersion(let path, let record, let version):
-            "\(path): \(record) has version \(version), this program knows up to "
-                + "\(Schema.version); use the newer program"
+            "\(path): \(record) has version \(version), this release supports up to "
+                + "\(Schema.version); use a newer release"
         case .refused(let path, let reason):
             "\(path): \(reason); nothing was written"
         case .tooLarge(let path, let what, let size, let limit):

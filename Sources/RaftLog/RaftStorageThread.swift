@@ -117,7 +117,7 @@ extension RaftStorageThread {
             if shared.isClosed { return .refused(.refused(path: log.directory, reason: "closed")) }
             guard shared.jobs.count < Self.queueLimit else {
                 let error = RaftLogError.tooLarge(
-                    path: log.directory, what: "the queue of writes", size: shared.jobs.count + 1,
+                    path: log.directory, what: "the write queue", size: shared.jobs.count + 1,
                     limit: Self.queueLimit)
                 shared.failure = shared.failure ?? error
                 return .refused(error)

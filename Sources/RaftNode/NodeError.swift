@@ -18,11 +18,11 @@ public enum NodeError: Error, Sendable, Hashable, CustomStringConvertible {
         switch self {
         case .notLeader(let leader?): "not the leader; ask \(leader.address)"
         case .notLeader(nil): "no leader is known; retry"
-        case .overloaded: "too many requests wait for a majority of the masters; retry"
+        case .overloaded: "too many requests are waiting for quorum; retry"
         case .leadershipLost:
             "leadership was lost before the outcome was known: it may still take effect"
         case .refused(let reason): reason
-        case .stopped(let reason): "this master serves no more: \(reason)"
+        case .stopped(let reason): "this master has stopped serving: \(reason)"
         }
     }
 }

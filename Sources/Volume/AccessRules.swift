@@ -31,8 +31,8 @@ struct AccessRules: Sendable {
     var refusal: String? {
         guard networks.isEmpty else { return nil }
         return
-            "writes are taken from this machine only: start the server with a -whiteList that names "
-            + "this client, or with -insecure"
+            "writes are allowed from localhost only: start the server with a -whiteList that "
+            + "includes this client, or with -insecure"
     }
 
     /// Whether a client may write and delete; a token may be asked for beside this.

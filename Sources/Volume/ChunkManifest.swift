@@ -125,7 +125,7 @@ enum ChunkManifestError: Error, Equatable, CustomStringConvertible {
     var description: String {
         switch self {
         case .tooLarge(let bytes):
-            "chunk manifest of \(bytes) bytes, at most \(ChunkManifest.maxBytes) can be read"
+            "chunk manifest of \(bytes) bytes exceeds the limit of \(ChunkManifest.maxBytes)"
         case .tooMany:
             "chunk manifest with more than \(ChunkManifest.maxChunks) chunks: use larger chunks"
         case .badFileID(let i, let text):
@@ -134,8 +134,8 @@ enum ChunkManifestError: Error, Equatable, CustomStringConvertible {
             "chunk \(i) of the manifest has offset \(offset) and size \(size), expected 0 to "
                 + "\(ChunkManifest.maxLength)"
         case .overlap(let later, let earlier):
-            "chunk \(later) of the manifest begins inside of chunk \(earlier)"
-        case .cycle(let id): "chunk manifest \(id) names itself as a chunk"
+            "chunk \(later) of the manifest overlaps chunk \(earlier)"
+        case .cycle(let id): "chunk manifest \(id) lists itself as a chunk"
         }
     }
 }

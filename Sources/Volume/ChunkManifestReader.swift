@@ -117,9 +117,9 @@ struct LocalChunkFetcher: ChunkFetcher {
         switch store.lookup(chunk.volume) {
         case .absent: ChunkError(status: 404, fileID: chunk)
         case .open, .opening:
-            ChunkError(status: 503, fileID: chunk, reason: "its volume is being opened, try again")
+            ChunkError(status: 503, fileID: chunk, reason: "its volume is loading, try again")
         case .failed(let reason), .outOfReach(let reason):
-            ChunkError(status: 500, fileID: chunk, reason: "its volume cannot be used: \(reason)")
+            ChunkError(status: 500, fileID: chunk, reason: "its volume is unavailable: \(reason)")
         }
     }
 
@@ -135,7 +135,7 @@ struct LocalChunkFetcher: ChunkFetcher {
             // no end.
             guard !needle.isChunkManifest else {
                 throw ChunkError(
-                    status: 500, fileID: chunk, reason: "the chunk is a manifest itself")
+                    status: 500, fileID: chunk, reason: "nested chunk manifests are not supported")
             }
             guard needle.isCompressed else { return (needle.body, false) }
             let front = try needle.body.read(at: 0, count: 2)

@@ -75,7 +75,8 @@ enum ManifestDeletion {
         do {
             return try ManifestJSON.withBytes(of: needle) { try parse(json: $0) }
         } catch is InflateError {
-            throw ChunkDeletionError.manifest("the manifest is marked as gzip and is none")
+            throw ChunkDeletionError.manifest(
+                "the manifest is marked as gzip but is not valid gzip data")
         } catch is ChunkManifestError {
             throw ChunkDeletionError.manifest("larger than \(ChunkManifest.maxBytes) bytes")
         } catch is JSONScanner.Invalid {

@@ -17,13 +17,13 @@ enum InflateError: Error, Equatable, CustomStringConvertible {
     var description: String {
         switch self {
         case .broken(let code, let offset):
-            "gzip data is broken at byte \(offset) (zlib \(code)); "
-                + "fetch it with Accept-Encoding: gzip"
+            "gzip data is corrupt at byte \(offset) (zlib \(code)); fetch it with Accept-Encoding: "
+                + "gzip"
         case .truncated(let offset):
-            "gzip data ends at byte \(offset) inside a member; fetch it with Accept-Encoding: gzip"
+            "gzip data is truncated at byte \(offset); fetch it with Accept-Encoding: gzip"
         case .tooLarge(let limit):
-            "gzip data unpacks to more than \(limit) bytes; fetch it with Accept-Encoding: gzip"
-        case .noMemory: "no memory to unpack gzip data; try again"
+            "gzip data decompresses to more than \(limit) bytes; fetch it with Accept-Encoding: gzip"
+        case .noMemory: "out of memory while decompressing gzip data; try again"
         }
     }
 }

@@ -308,7 +308,7 @@ public enum MultipartError: Error, Sendable, Equatable, CustomStringConvertible 
         case .partOfFile(let range):
             "Content-Range \"\(range.prefix(64))\": a file can only be stored whole, not in parts"
         case .timeToLive(let text):
-            "ttl \"\(text.prefix(16))\" is no time to live: a number from 1 to 255 and m, h, d, w, M or y"
+            "invalid ttl \"\(text.prefix(16))\": expected a number from 1 to 255 followed by m, h, d, w, M or y"
         case .notMultipart: "request Content-Type isn't multipart/form-data"
         case .noBoundary: "no multipart boundary param in Content-Type"
         }

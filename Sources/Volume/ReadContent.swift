@@ -69,7 +69,7 @@ struct ContentEndedEarly: Error, CustomStringConvertible {
     /// Where it ended.
     let offset: UInt64
     /// What happened.
-    var description: String { "content ends at byte \(offset), before its announced length" }
+    var description: String { "content is truncated at byte \(offset)" }
 }
 
 /// Reads stored bytes as they are.

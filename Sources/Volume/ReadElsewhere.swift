@@ -18,7 +18,7 @@ protocol ReadForwarder: Sendable {
 /// A volume is here, but its files cannot be used.
 private struct VolumeUnusable: Error, CustomStringConvertible {
     let reason: String
-    var description: String { "its volume cannot be used: \(reason)" }
+    var description: String { "its volume is unavailable: \(reason)" }
 }
 
 /// Answers reads that this server cannot answer from its own disk.

@@ -168,7 +168,7 @@ extension VolumeService {
             take(reply)
         } catch {
             state.withLock { $0.unheard = ($0.unheard?.since ?? .now, "\(error)") }
-            logger.warning("the master did not take the report, trying again: \(error)")
+            logger.warning("heartbeat failed, retrying: \(error)")
         }
     }
 
@@ -231,8 +231,8 @@ extension VolumeService {
         for volume in store.volumes.map(\.info) where Expiry.isDeletable(volume, now: now) {
             logger.info(
                 """
-                volume \(volume.id): last written at \(volume.modifiedAtSecond), time to live \(volume.ttl) \
-                is over: deleting it
+                volume \(volume.id): last written at \(volume.modifiedAtSecond), TTL \
+                \(volume.ttl) has expired: deleting it
                 """)
             do {
                 let store = store
@@ -242,7 +242,7 @@ extension VolumeService {
                     if isStopped == true { try store.delete(volume.id) }
                 }
             } catch {
-                logger.error("volume \(volume.id): could not be deleted after its time: \(error)")
+                logger.error("volume \(volume.id): cannot delete the expired volume: \(error)")
             }
         }
     }

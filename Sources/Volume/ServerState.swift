@@ -31,8 +31,8 @@ final class ServerState: Sendable {
                     serializedBytes: try disk.readFile(path, limit: ServerState.fileBytes))
             } catch {
                 throw .invalid(
-                    "\(path) does not say whether this server is in maintenance: \(error); mend or "
-                        + "remove it, then start again")
+                    "cannot read the maintenance state from \(path): \(error); fix or remove the "
+                        + "file, then restart")
             }
         }
         current = Mutex(value)
@@ -62,7 +62,7 @@ final class ServerState: Sendable {
                         ServerState.path(in: directory), in: directory,
                         with: next.serializedBytes())
                 } catch {
-                    throw .io("the state of the server stays as it was: \(error)")
+                    throw .io("cannot save the server state, it is unchanged: \(error)")
                 }
                 let changed = next
                 current.withLock { $0 = changed }

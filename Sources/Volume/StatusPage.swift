@@ -17,7 +17,7 @@ enum StatusPage {
             "weed volume server \(service.url)",
             troubles: service.missingVolumeTroubles + service.troubles(directories, volumes),
             verdict: volumes.isEmpty
-                ? "Ready for the first volume" : "Every volume here is in order",
+                ? "No volumes yet" : "All volumes are healthy",
             summary: masters(service), sections: [],
             footer: "Version \(service.configuration.version), server \(service.store.serverID)")
         func sum(_ field: KeyPath<VolumeInfo, UInt64>) -> UInt64 {
@@ -31,14 +31,14 @@ enum StatusPage {
             ("Stored", Quantity.size(sum(\.size))),
             ("Garbage", Quantity.size(sum(\.deletedByteCount))),
             ("Volumes", HTML.number(volumes.count)),
-            ("Reads since the start", requests(service.counters.reads)),
-            ("Writes since the start", requests(service.counters.writes)),
+            ("Reads since startup", requests(service.counters.reads)),
+            ("Writes since startup", requests(service.counters.writes)),
         ]
         let table = Table<VolumeInfo>.volumes(address, limit: service.store.volumeSizeLimit)
         let found = volumes.filter { $0.isFound(by: table.search.lowercased()) }
         page.sections = [
             Page.Section(
-                id: "directories", title: "Directories and their disks",
+                id: "directories", title: "Data directories",
                 body: Table<DirectoryRow>.directories(address)
                     .html(directories, of: directories.count)),
             Page.Section(
@@ -57,7 +57,7 @@ enum StatusPage {
             let url = PublicURL(name)?.url(path: "/") ?? ""
             return #"\#(place > 0 ? ", " : "")<a href="\#(url)">\#(name)</a>"#
         }
-        return "<p>The whole cluster is shown by its masters: \(links)</p>"
+        return "<p>Cluster status is on the masters: \(links)</p>"
     }
 }
 
@@ -98,7 +98,7 @@ extension VolumeInfo {
 
     /// What it does, and why not more.
     fileprivate var state: String {
-        readOnlyReason.map { "read-only: \($0)" } ?? "takes files"
+        readOnlyReason.map { "read-only: \($0)" } ?? "writable"
     }
 }
 
@@ -112,7 +112,7 @@ extension Table<DirectoryRow> {
                 Column("Volumes", "volumes", number: { UInt64($0.volumes) }) {
                     "\(HTML.number($0.volumes)) of \(HTML.number($0.limit))"
                 },
-                Column("Full", "full", number: { UInt64($0.share * 10_000) }) { row in
+                Column("Used", "full", number: { UInt64($0.share * 10_000) }) { row in
                     guard row.status.all > 0 else { return "" }
                     let garbage = Double(row.garbage) / Double(row.status.all)
                     return .disk(row.share, garbage: garbage)
@@ -131,8 +131,8 @@ extension Table<DirectoryRow> {
 extension Table<VolumeInfo> {
     fileprivate static func volumes(_ address: PageAddress, limit: UInt64) -> Table {
         Table(
-            "volumes", prefix: "", at: address, find: "Number, collection or state",
-            empty: "<p>The master makes them here when files are to be stored.</p>",
+            "volumes", prefix: "", at: address, find: "Volume id, collection or state",
+            empty: "<p>No volumes yet. The master creates them on demand.</p>",
             columns: [
                 Column("Volume", "id", number: { UInt64($0.id) }, rising: true) { "\($0.id)" },
                 Column("Collection", "collection", by: { $0.collection }) { "\($0.collection)" },
@@ -148,14 +148,14 @@ extension Table<VolumeInfo> {
                 Column("Garbage", "garbage", number: { $0.deletedByteCount }) {
                     "\(Quantity.size($0.deletedByteCount))"
                 },
-                Column("Copies", "copies", number: { UInt64($0.replication.copies) }) {
+                Column("Replicas", "copies", number: { UInt64($0.replication.copies) }) {
                     "\($0.replication.copies)"
                 },
-                Column("Time to live", "ttl", number: { $0.ttl.seconds }) {
-                    $0.ttl.isNone ? "for ever" : "\($0.ttl)"
+                Column("TTL", "ttl", number: { $0.ttl.seconds }) {
+                    $0.ttl.isNone ? "none" : "\($0.ttl)"
                 },
                 Column("State", "state", by: { $0.state }) { info in
-                    info.readOnlyReason.map { "read-only<small>\($0)</small>" } ?? "takes files"
+                    info.readOnlyReason.map { "read-only<small>\($0)</small>" } ?? "writable"
                 },
             ])
     }

@@ -54,11 +54,11 @@ extension VolumeService {
             let path = row.status.path
             if let problem = row.status.problem, row.status.all == 0 {
                 return Trouble(
-                    .unreadable, "\(path) cannot be used", reasons: [problem],
-                    remedy: "Put its disk right, then start this server again.")
+                    .unreadable, "\(path) is unavailable", reasons: [problem],
+                    remedy: "Fix or mount the disk, then restart this server.")
             }
             let more =
-                "Or let more fit: add a directory on another disk to `-dir`, or another server."
+                "To add capacity, add a directory on another disk to `-dir`, or add a server."
             if let problem = row.status.problem, PosixDisk().isReadOnly(at: path) {
                 return Trouble(
                     .unwritable, "\(path) is on a read-only file system", reasons: [problem],
@@ -66,16 +66,16 @@ extension VolumeService {
             }
             if let problem = row.status.problem {
                 return Trouble(
-                    .unwritable, "The disk of \(path) is full: its volumes take no files",
+                    .unwritable, "The disk of \(path) is full: its volumes reject uploads",
                     reasons: [problem], remedy: more)
             }
             guard row.share >= Trouble.fullShare else { return nil }
             return Trouble(
                 .attention, "The disk of \(path) is nearly full",
                 reasons: [
-                    "\(Quantity.size(row.status.free)) of \(Quantity.size(row.status.all)) are left, "
-                        + "\(Quantity.size(row.garbage)) of what is used is garbage"
-                ], remedy: "Delete what is not needed, and vacuum. " + more)
+                    "\(Quantity.size(row.status.free)) of \(Quantity.size(row.status.all)) free; "
+                        + "\(Quantity.size(row.garbage)) is garbage"
+                ], remedy: "Delete unneeded files and run a vacuum. " + more)
         }
     }
 
@@ -89,9 +89,9 @@ extension VolumeService {
                 Trouble(
                     .unreadable,
                     failed.count == 1
-                        ? "A volume cannot be used" : "\(failed.count) volumes cannot be used",
+                        ? "1 volume is unavailable" : "\(failed.count) volumes are unavailable",
                     reasons: failed.map { "volume \($0): \($1)" }.limited,
-                    remedy: "Other servers that have copies are asked for its files."))
+                    remedy: "Reads use replicas on other servers, if there are any."))
         }
         let unserved = store.unservedVolumes
         if !unserved.isEmpty {
@@ -99,9 +99,9 @@ extension VolumeService {
                 Trouble(
                     .unreadable,
                     unserved.count == 1
-                        ? "A volume is not served" : "\(unserved.count) volumes are not served",
+                        ? "1 volume is not served" : "\(unserved.count) volumes are not served",
                     reasons: unserved.map { "volume \($0.id): \($0.reason)" }.limited,
-                    remedy: "Nothing of them is lost."))
+                    remedy: "No data is lost."))
         }
         let full = Set(directories.compactMap(\.status.problem))
         let odd = volumes.compactMap { volume -> String? in
@@ -112,8 +112,9 @@ extension VolumeService {
             troubles.append(
                 Trouble(
                     .attention,
-                    odd.count == 1 ? "A volume is read-only" : "\(odd.count) volumes are read-only",
-                    reasons: odd.limited, remedy: "Its files are served; new ones go to others."))
+                    odd.count == 1 ? "1 volume is read-only" : "\(odd.count) volumes are read-only",
+                    reasons: odd.limited, remedy: "Reads are served. New files go to other volumes."
+                ))
         }
         return troubles
     }
@@ -127,19 +128,19 @@ extension VolumeService {
         let flags =
             "-node=\(url)" + (state.withLock { $0.masters.first }.map { " -master=\($0)" } ?? "")
         var remedy =
-            "Look after the disk; `weed volume verify -all \(flags)` finds what else is damaged. "
+            "Check the disk. To find other damaged files, run `weed volume verify -all \(flags)`. "
         if let first = copied.first {
             remedy +=
-                "Clients get these files from other copies. Masters make a new copy of a volume here "
-                + "when the damaged one is gone: `weed volume delete \(flags) \(first)`"
+                "Clients read these files from other replicas. Delete the damaged replica and the "
+                + "master creates a new one: `weed volume delete \(flags) \(first)`"
         } else {
-            remedy += "There is no other copy of these files: upload them again."
+            remedy += "These files have no other replica: upload them again."
         }
         return Trouble(
             copied.isEmpty ? .unreadable : .atRisk,
             damaged.count == 1
-                ? "A file is damaged on this disk"
-                : "\(damaged.count) files are damaged on this disk",
+                ? "1 file is damaged on this server"
+                : "\(damaged.count) files are damaged on this server",
             reasons: damaged.map { "file \($0): \($1)" }.limited, remedy: remedy)
     }
 
@@ -159,35 +160,35 @@ extension VolumeService {
         let count = copies.ledger.debtCount
         guard count > 0 else { return nil }
         return Trouble(
-            .atRisk, "\(Quantity.count(count, "file")) may differ on other servers",
+            .atRisk, "\(Quantity.count(count, "file")) may differ between replicas",
             remedy:
-                "They are made equal by themselves as soon as the servers that have copies answer.")
+                "They are repaired automatically when the other replicas are reachable.")
     }
 
     private var unheard: Trouble? {
         guard let unheard = state.withLock({ $0.unheard }) else { return nil }
         return Trouble(
-            .unwritable, "No master takes this server's reports: it is given no new files",
+            .unwritable, "Heartbeats are failing: no new files are assigned to this server",
             seconds: max(0, (ContinuousClock.now - unheard.since).components.seconds),
             reasons: [unheard.why],
-            remedy: "Files that are here can be read. Start a master, or start this server with "
-                + "`-master=<address of one>`")
+            remedy: "Existing files can be read. Start a master, or restart this server with "
+                + "`-master=<host:port>`")
     }
 
     private var opening: Trouble? {
         let count = store.openingVolumes.count
         guard count > 0 else { return nil }
         return Trouble(
-            .note, "\(Quantity.count(count, "volume")) are still being opened",
-            remedy: "Wait: their indexes are read. Other servers with copies are asked meanwhile.")
+            .note, "Loading \(Quantity.count(count, "volume"))",
+            remedy: "Wait for the indexes to load. Reads use other replicas meanwhile.")
     }
 
     private var maintenance: Trouble? {
         guard serverState.value.maintenance else { return nil }
         return Trouble(
-            .note, "This server is in maintenance: it takes no new volumes",
+            .note, "This server is in maintenance mode: it accepts no new volumes",
             remedy:
-                "`volumeServer.state -nodes \(url) -maintenanceOff` in the shell of SeaweedFS ends that."
+                "To end it, run `volumeServer.state -nodes \(url) -maintenanceOff` in the SeaweedFS shell."
         )
     }
 }

@@ -31,8 +31,8 @@ extension VolumeService {
         if !limit.isNone, head.ttl.seconds > limit.seconds {
             // the volume goes as a whole when its own time is over
             let error =
-                "ttl \(head.ttl) is longer than \(limit), the time to live of volume \(volume.id): ask the "
-                + "master for an id with ttl=\(head.ttl)"
+                "ttl \(head.ttl) is longer than \(limit), the TTL of volume \(volume.id): request a "
+                + "file id with ttl=\(head.ttl)"
             return respond(exchange, to: request, 400, error: error)
         }
         // before the body comes: it may be large, and the disk be the reason
@@ -83,7 +83,7 @@ extension VolumeService {
                 return self.respond(
                     exchange, to: request, 503,
                     error:
-                        "too many uploads at once: \(MemoryBudget.defaultBytes) bytes are in use",
+                        "too many concurrent uploads: \(MemoryBudget.defaultBytes) bytes are in use",
                     retryAfter: 1)
             }
             isSmall ? context(reserved).receiveWhole() : UploadStream.receive(context(reserved))
@@ -95,12 +95,12 @@ extension VolumeService {
         switch store.lookup(id) {
         case .opening, .open:
             respond(
-                exchange, to: request, 503, error: "volume \(id) is being opened, try again",
+                exchange, to: request, 503, error: "volume \(id) is loading, try again",
                 retryAfter: 1)
         case .failed(let reason):
             respond(
                 exchange, to: request, 500,
-                error: "volume \(id) cannot be used on \(url): \(reason)")
+                error: "volume \(id) is unavailable on \(url): \(reason)")
         case .absent, .outOfReach:
             forwardWrite(request, exchange, id)
         }
@@ -134,7 +134,7 @@ extension UploadContext {
             service.respond(exchange, to: request, 400, error: "request body: \(text)")
         case .timedOut:
             service.respond(
-                exchange, to: request, 408, error: "request body: nothing came for too long")
+                exchange, to: request, 408, error: "request body: read timed out")
         case .disconnected: break
         }
         service.budget.release(reserved)

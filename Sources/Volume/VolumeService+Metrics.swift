@@ -19,7 +19,7 @@ extension VolumeService {
             VolumeService.write(traffic, port: port, to: &text)
         }
         let slots = store.maxVolumesByDirectory.reduce(0, +)
-        text.gauge("SeaweedFS_volumeServer_max_volumes", "Volumes that there is room for.") {
+        text.gauge("SeaweedFS_volumeServer_max_volumes", "Maximum number of volumes.") {
             $0.add(slots)
         }
         writeVolumes(to: &text)
@@ -31,7 +31,7 @@ extension VolumeService {
         text.gauge(
             "SeaweedFS_volumeServer_in_flight_upload_size", "Bytes of uploads held in memory."
         ) { $0.add(budget.used) }
-        text.histogram("weed_sync_seconds", "Time until the disk had what was written.") {
+        text.histogram("weed_sync_seconds", "Latency of syncing writes to disk.") {
             $0.add(store.syncTimes)
         }
     }
@@ -43,12 +43,14 @@ extension VolumeService {
                 $0.add(["type": kind.method, "code": "\(kind.status)"], count)
             }
         }
-        text.histogram(prefix + "request_seconds", "Time until an answer began.") {
+        text.histogram(
+            prefix + "request_seconds", "Time from request to the start of the response."
+        ) {
             for (method, durations) in traffic.durations.sorted(by: { $0.key < $1.key }) {
                 $0.add(["type": method], durations)
             }
         }
-        text.gauge(prefix + "in_flight_requests", "Requests without a whole answer.") {
+        text.gauge(prefix + "in_flight_requests", "Requests in flight.") {
             for (method, count) in traffic.underWay.sorted(by: { $0.key < $1.key }) {
                 $0.add(["type": method], count)
             }
@@ -67,7 +69,7 @@ extension VolumeService {
         }
         text.gauge(
             "SeaweedFS_volumeServer_read_only_volumes",
-            "Volumes that take no writes, and which of them take deletes."
+            "Read-only volumes, by whether they accept deletes."
         ) {
             for (name, volumes) in collections {
                 let closed = volumes.filter { $0.readOnlyReason != nil }
@@ -80,7 +82,7 @@ extension VolumeService {
         }
         text.gauge(
             "SeaweedFS_volumeServer_total_disk_size",
-            "Bytes of data files, and those in them that a vacuum gives back."
+            "Size of data files, and bytes that a vacuum would reclaim."
         ) {
             for (name, volumes) in collections {
                 let size = volumes.reduce(0) { $0 + $1.size }
@@ -93,7 +95,10 @@ extension VolumeService {
 
     private func writeDirectories(to text: inout MetricsText) {
         let directories = store.directoryStatuses
-        text.gauge("SeaweedFS_volumeServer_resource", "Bytes of each directory's disk.") {
+        text.gauge(
+            "SeaweedFS_volumeServer_resource",
+            "Total, used and free bytes of each directory's disk."
+        ) {
             for directory in directories {
                 for (type, bytes) in [
                     ("all", directory.all), ("used", directory.used), ("free", directory.free),
@@ -103,7 +108,7 @@ extension VolumeService {
         }
         text.gauge(
             "SeaweedFS_volumeServer_disk_error_status",
-            "1 while a directory takes no writes."
+            "1 if a directory is not writable."
         ) {
             for directory in directories {
                 let isBad = directory.problem != nil
@@ -116,10 +121,10 @@ extension VolumeService {
         let debts = copies.ledger.debts
         text.gauge(
             "weed_files_owed",
-            "Files that another server may not have as they are here; they are made equal."
+            "Files that may differ between replicas and await repair (pending hints)."
         ) { $0.add(debts.count) }
         text.gauge(
-            "weed_files_owed_oldest_seconds", "Since when the longest of them waits."
+            "weed_files_owed_oldest_seconds", "Age of the oldest pending hint."
         ) {
             let now = WallClock.seconds
             let first = min(debts.values.min() ?? now, now)

@@ -254,7 +254,7 @@ public enum VolumeServiceError: Error, Sendable, Equatable, CustomStringConverti
     public var description: String {
         switch self {
         case .whiteList(let entry):
-            "white list entry \"\(entry)\" is no address: write 10.1.2.3, 10.0.0.0/8 or fd00::/8"
+            "invalid -whiteList entry \"\(entry)\": expected an address such as 10.1.2.3, 10.0.0.0/8 or fd00::/8"
         }
     }
 }

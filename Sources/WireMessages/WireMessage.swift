@@ -93,10 +93,10 @@ public enum WireError: Error, Hashable, CustomStringConvertible {
     /// What is wrong, and where.
     public var description: String {
         switch self {
-        case .truncated(let place): "the message ends within the field at byte \(place)"
-        case .malformed(let place): "the message has no valid field at byte \(place)"
-        case .invalidText(let place): "the text at byte \(place) of the message is not UTF-8"
-        case .tooDeep(let limit): "more than \(limit) messages lie within each other"
+        case .truncated(let place): "the message is truncated in the field at byte \(place)"
+        case .malformed(let place): "invalid field at byte \(place) of the message"
+        case .invalidText(let place): "the string at byte \(place) of the message is not UTF-8"
+        case .tooDeep(let limit): "messages are nested more than \(limit) deep"
         case .tooLarge(let length):
             "a message of \(length) bytes would take more than \(WireReader.growth) times as much "
                 + "memory"

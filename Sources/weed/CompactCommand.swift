@@ -8,7 +8,7 @@ internal import Wire
 /// `weed compact`: compaction of volumes whose server is stopped.
 struct CompactCommand: Runnable {
     static let command = Command(
-        "compact", "Compact a volume whose server is stopped: deleted files leave the disk.",
+        "compact", "Compact a volume offline to reclaim the space of deleted files.",
         details: """
             weed compact -dir=./data -volumeId=3
             weed compact -dir=/disk1,/disk2 -dir.idx=/ssd/index
@@ -23,7 +23,7 @@ struct CompactCommand: Runnable {
     init(_ flags: FlagReader) {
         selection = VolumeSelection(flags)
         megabytesPerSecond = flags.value(
-            "compactionMBps", default: 0, "Megabytes a second to copy at most; 0 is no limit.")
+            "compactionMBps", default: 0, "Compaction rate limit in MB/s; 0 is unlimited.")
         output = OutputFormat(flags)
     }
 

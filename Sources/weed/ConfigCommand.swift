@@ -4,13 +4,13 @@ internal import Wire
 /// `weed config`: what a server would be told, and by whom.
 enum ConfigCommand {
     static let command = Command(
-        "config", "Show what a server would be told, and who says so.",
+        "config", "Show the effective configuration of a server.",
         details: """
             weed config server -options=/etc/weed/weed.toml
 
-            Write `config` into the command line of a server and it starts nothing, but shows the value of each flag \
-            and where it is from. It ends with 2 and the error when the server would not start with them: a check \
-            before a restart.
+            Insert `config` into a server's command line to print each flag's value and source \
+            without starting the server. Exits with 2 and the error if the configuration is \
+            invalid, so it can be used as a check before a restart.
             """,
         commands: [
             part(ServerCommand.self, "server"), part(MasterCommand.self, "master"),
@@ -20,7 +20,8 @@ enum ConfigCommand {
     private static func part<Task: Runnable & SendableMetatype>(_ task: Task.Type, _ name: String)
         -> Command
     {
-        Command(name, "Show what `weed \(name)` would be told.", ShownSettings<Task>.init)
+        Command(
+            name, "Show the effective configuration of `weed \(name)`.", ShownSettings<Task>.init)
     }
 }
 
@@ -44,12 +45,12 @@ private struct ShownSettings<Task: Runnable>: Runnable {
         let more = try SecurityFile.whiteList()
         switch format {
         case .text:
-            var table = TextTable("FLAG", "VALUE", "FROM")
+            var table = TextTable("FLAG", "VALUE", "SOURCE")
             for setting in settings {
                 let words = setting.standard.isEmpty ? "-" : "(\(setting.standard))"
                 table.add(setting.name, setting.value ?? words, "\(setting.source)")
             }
-            if !more.isEmpty { table.add("", more, "guard.white_list, beside -whiteList") }
+            if !more.isEmpty { table.add("", more, "guard.white_list, in addition to -whiteList") }
             Terminal.out(table.text)
         case .json:
             var json = JSONWriter(pretty: true)

@@ -7,25 +7,25 @@ internal import Flags
 extension FlagReader {
     /// What a master of the original is told beside the flags it has here.
     func takeForeignMasterFlags(prefix: String) {
-        let noneSent = "nothing is ever sent anywhere"
+        let noneSent = "no telemetry is sent"
         ignored(prefix + "telemetry", isSwitch: true, noneSent)
         ignored(prefix + "telemetry.url", noneSent)
         ignored(prefix + "resumeState", isSwitch: true, "the master always resumes")
-        ignored(prefix + "raftHashicorp", isSwitch: true, "there is one implementation")
+        ignored(prefix + "raftHashicorp", isSwitch: true, "there is only one Raft implementation")
         ignored(prefix + "raftBootstrap", isSwitch: true, "a new directory bootstraps itself")
-        ignored(prefix + "volumePreallocate", isSwitch: true, "space is taken as needed")
+        ignored(prefix + "volumePreallocate", isSwitch: true, "disk space is allocated as needed")
         ignored(prefix + "maxParallelVacuumPerServer", "one volume is compacted at a time")
-        ignored(prefix + "pulseSeconds", "volume servers say when they report")
+        ignored(prefix + "pulseSeconds", "volume servers choose the heartbeat interval")
         ignored(
             prefix + "vacuumDeleteEmptyAfterSeconds",
-            "empty volumes are deleted when their time to live is over")
+            "empty volumes are deleted when their TTL expires")
     }
 
     /// What a volume server of the original is told beside the flags it has here.
     func takeForeignVolumeFlags(prefix: String) {
-        let smallIndex = "the index is always on disk and small in memory"
-        let bounded = "bodies are streamed in bounded pieces"
-        ignored(prefix + "pulseSeconds", "a report is sent at every change, and every 5 s")
+        let smallIndex = "the index is always on disk and uses little memory"
+        let bounded = "bodies are streamed through bounded buffers"
+        ignored(prefix + "pulseSeconds", "a heartbeat is sent on every change and every 5 s")
         ignored(prefix + "index", smallIndex)
         ignored(prefix + "index.leveldbTimeout", smallIndex)
         ignored(prefix + "hasSlowRead", isSwitch: true, "slow reads never block others")
@@ -34,17 +34,17 @@ extension FlagReader {
         ignored(prefix + "concurrentDownloadLimitMB", bounded)
         ignored(prefix + "inflightUploadDataTimeout", bounded)
         ignored(prefix + "inflightDownloadDataTimeout", bounded)
-        ignored(prefix + "tags", "volumes are placed by disk type alone")
+        ignored(prefix + "tags", "placement uses disk types, not tags")
         // the original writes this one the same way in both commands
         ignored(
             "volume.allowUntrustedRemoteEndpoints", isSwitch: true,
-            "files are never fetched from elsewhere")
-        refused(prefix + "images.fix.orientation", "this server does not change images")
+            "files are never fetched from remote storage")
+        refused(prefix + "images.fix.orientation", "this server does not modify images")
     }
 
     /// What every server of the original is told of its log, and of looks into the process.
     func takeForeignServerFlags() {
-        let profiles = "perf looks into any process"
+        let profiles = "use perf for profiling"
         for name in ["debug", "pprof"] { ignored(name, isSwitch: true, profiles) }
         for name in ["debug.port", "cpuprofile", "memprofile"] { ignored(name, profiles) }
         let toStderr = "the log goes to standard error"

@@ -7,7 +7,7 @@ internal import Wire
 /// `weed index`: looks into the index of a volume, also while its server runs.
 enum IndexCommand {
     static let command = Command(
-        "index", "Look into the index of a volume; changes nothing, also while its server runs.",
+        "index", "Inspect the index of a volume without modifying it, even while its server runs.",
         commands: [
             Stats.command, IndexList.command, Get.command, Verify.command, IndexExport.command,
         ])
@@ -48,14 +48,14 @@ enum IndexCommand {
         ) -> VolumeResult {
             let values: [(name: String, label: String, value: UInt64)] = [
                 ("entries", "entries", UInt64(found.entries)),
-                ("deleted", "of deleted files", UInt64(found.deleted)),
+                ("deleted", "deleted entries", UInt64(found.deleted)),
                 ("liveBytes", "bytes of live records", found.liveBytes),
-                ("watermark", "covers the data file up to", found.watermark),
-                ("dataLength", "length of the data file", found.dataLength),
+                ("watermark", "watermark (data offset)", found.watermark),
+                ("dataLength", "data file length", found.dataLength),
                 ("revision", "compaction revision", UInt64(found.revision)),
                 ("maxKey", "largest key", found.maxKey),
-                ("depth", "depth of the tree", UInt64(found.depth)),
-                ("usedBytes", "bytes of the index in use", UInt64(found.usedBytes)),
+                ("depth", "tree depth", UInt64(found.depth)),
+                ("usedBytes", "index bytes in use", UInt64(found.usedBytes)),
                 ("files", "live files", UInt64(found.files)),
                 ("unindexedRecords", "records since checkpoint", UInt64(found.unindexedRecords)),
             ]
@@ -75,7 +75,7 @@ enum IndexCommand {
     /// `weed index get`.
     struct Get: Runnable {
         static let command = Command(
-            "get", "Where one file lies in the data file.",
+            "get", "Show the location of one file in the data file.",
             details: "weed index get -dir=./data 3,01637037d6", Get.init)
 
         let selection: VolumeSelection
@@ -137,7 +137,7 @@ enum IndexCommand {
                       offset   \(found.offset)
                       size     \(found.size)
                       state    \(state)
-                      found    \(found.isAboveWatermark ? "by scanning behind the index" : "in the index")
+                      found    \(found.isAboveWatermark ? "by scanning past the watermark" : "in the index")
                     """,
                 fields: { json in
                     json.field("key", key)
@@ -153,7 +153,7 @@ enum IndexCommand {
     /// `weed index verify`.
     struct Verify: Runnable {
         static let command = Command(
-            "verify", "Check index and data file against each other; exit 1 when one is wrong.",
+            "verify", "Verify the index against the data file; exit with 1 on a mismatch.",
             Verify.init)
 
         let selection: VolumeSelection

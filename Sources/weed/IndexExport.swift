@@ -7,13 +7,13 @@ internal import Platform
 /// `weed index export`.
 struct IndexExport: Runnable {
     static let command = Command(
-        "export", "Write the .idx files that the Go original reads beside each .dat.",
+        "export", "Export the .idx files that SeaweedFS needs next to each .dat file.",
         details: """
             weed index export -dir=/disk1,/disk2 -offsetBytes=4
 
-            A stop of the server leaves them, where it can; without, the original loses the empty files that \
-            release 0.1 stored. Without -volumeId the server must be stopped, and every volume gets its .idx \
-            where the original looks for it.
+            A clean shutdown also writes them where possible. Without them, SeaweedFS loses the \
+            empty files stored by release 0.1. Without -volumeId, the server must be stopped, and \
+            each volume's .idx is written where SeaweedFS expects it.
             """, IndexExport.init)
 
     let selection: VolumeSelection
@@ -25,14 +25,15 @@ struct IndexExport: Runnable {
         path = flags.optional(
             "o",
             """
-            Where to write the .idx of one volume. Default: <collection>_<volumeId>.idx in this directory.
+            Output path for the .idx of one volume. Default: <collection>_<volumeId>.idx in the \
+            current directory.
             """)
         offsetBytes = flags.optional(
             "offsetBytes",
             """
-            Which build of the original shall read it: 4 for the ordinary one (its version begins \
-            with 30GB), 5 for large_disk (8000GB). Default: as its volumes beside this one say, else 5 for \
-            one volume.
+            Offset size of the SeaweedFS build that will read it: 4 for the standard build \
+            (version starts with 30GB), 5 for large_disk (8000GB). Default: detected from the \
+            volumes in the directory, else 5 for a single volume.
             """)
     }
 
@@ -43,10 +44,10 @@ struct IndexExport: Runnable {
         }
         guard selection.volumeID == nil else { return }
         guard path == nil, selection.collection.isEmpty else {
-            throw UsageError("-o and -collection are for one volume: name it with -volumeId")
+            throw UsageError("-o and -collection require -volumeId")
         }
         for directory in directories where !PosixDisk().exists(directory) {
-            throw UsageError("-dir=\(directory) is not there")
+            throw UsageError("-dir=\(directory) does not exist")
         }
     }
 
@@ -66,11 +67,11 @@ struct IndexExport: Runnable {
         } catch {
             throw CommandFailure(error)
         }
-        Terminal.out("\(rows) rows written to \(path), for \(build(width)) of the original")
+        Terminal.out("\(rows) rows written to \(path), for \(build(width)) of SeaweedFS")
     }
 
     private func build(_ width: OffsetWidth) -> String {
-        width == .four ? "the ordinary build" : "the large_disk build"
+        width == .four ? "the standard build" : "the large_disk build"
     }
 
     /// A stop leaves them: so does this one.
@@ -100,13 +101,13 @@ struct IndexExport: Runnable {
         let missing = store.handOver()
         guard let width else {
             throw CommandFailure(
-                "no volume here tells which build of the original is to read it: say -offsetBytes=4, or 5 "
-                    + "when its version begins with 8000GB")
+                "cannot detect the SeaweedFS build from these volumes: pass -offsetBytes=4, or 5 "
+                    + "if its version starts with 8000GB")
         }
         guard wanted ?? width == width else {
             throw CommandFailure(
-                "the volumes here come from \(build(width)) of the original, and every .idx was written for "
-                    + "that one: it alone can read them")
+                "these volumes come from \(build(width)) of SeaweedFS, so every .idx was written "
+                    + "for that build: no other can read them")
         }
         for (id, reason) in failed.sorted(by: { $0.key < $1.key }) {
             Terminal.error("weed: volume \(id): \(reason)")
@@ -114,6 +115,6 @@ struct IndexExport: Runnable {
         guard missing.isEmpty, failed.isEmpty else {
             throw CommandFailure("\(missing.count + failed.count) volumes have no .idx")
         }
-        Terminal.out("\(count) volumes have an .idx for \(build(width)) of the original")
+        Terminal.out("\(count) volumes have an .idx for \(build(width)) of SeaweedFS")
     }
 }

@@ -9,6 +9,6 @@ enum OutputFormat: String, CaseIterable, FlagValue {
 
     /// The flag that chooses.
     init(_ flags: FlagReader) {
-        self = flags.value("o", default: .text, "How to print it; names in JSON stay as they are.")
+        self = flags.value("o", default: .text, "Output format. JSON field names are stable.")
     }
 }

@@ -5,12 +5,13 @@ internal import Platform
 /// `weed scaffold`: a file of settings to begin with.
 struct ScaffoldCommand: Runnable {
     static let command = Command(
-        "scaffold", "Print a file with every setting of the servers, its help and its default.",
+        "scaffold", "Print a configuration file with every server setting and its default.",
         details: """
             weed scaffold > weed.toml
             weed server -options=weed.toml
 
-            One file may serve master and volume server, in one process or two. `weed config` shows what counts.
+            One file can configure both master and volume server, in one process or two. `weed \
+            config` shows the effective configuration.
             """, ScaffoldCommand.init)
 
     /// Which file to print; those of the original that are not here say so.
@@ -26,24 +27,24 @@ struct ScaffoldCommand: Runnable {
         kind = flags.value(
             "config", default: .weed,
             """
-            What to print: all settings, those of a master or a volume server alone, or the security.toml that \
-            they read. The others are files of the original for which there is no use here.
+            The file to print: all settings, master or volume server settings only, or \
+            security.toml. The other values name SeaweedFS files that weed does not use.
             """)
         directory = flags.optional(
-            "output", "A directory to write the file to. Default: it is printed.")
+            "output", "Directory to write the file to. Default: standard output.")
     }
 
     func run() throws {
         guard let text else {
             throw CommandFailure(
-                "there is no \(kind.rawValue).toml here: weed has masters and volume servers alone; "
-                    + "`weed scaffold` prints their settings")
+                "\(kind.rawValue).toml is not supported: weed has only masters and volume "
+                    + "servers; `weed scaffold` prints their settings")
         }
         guard let directory else { return Terminal.out(String(text.dropLast())) }
         let name = kind == .security ? "security.toml" : "weed.toml"
         guard !PosixDisk().exists("\(directory)/\(name)") else {
             throw CommandFailure(
-                "\(directory)/\(name) is there already: move it away, or choose another -output")
+                "\(directory)/\(name) already exists: move it away, or choose another -output")
         }
         do throws(ClusterError) {
             let file = try TargetFile(in: directory)
@@ -67,25 +68,26 @@ struct ScaffoldCommand: Runnable {
     private static func settings(_ parts: [Command]) -> String {
         SampleFile(
             """
-            Settings of weed, read with -options=weed.toml. Each is shown with its default: take away the # and \
-            change it.
+            Configuration for weed, read with -options=weed.toml. Each setting is shown with its \
+            default; uncomment it to change it.
 
-            The environment (WEED_MASTER_PORT) and the command line (-master.port) go before this file. \
-            `weed config server -options=weed.toml` shows what counts.
+            The environment (WEED_MASTER_PORT) and the command line (-master.port) override this \
+            file. `weed config server -options=weed.toml` shows the effective configuration.
 
-            `weed master` and `weed volume` read the same file: what stands above the first table is for all, and \
-            may stand in [master] or [volume] too when they are processes of their own.
+            `weed master` and `weed volume` read the same file. Settings above the first table \
+            apply to both; when they run as separate processes, these may also be set in [master] \
+            or [volume].
             """, whole: ServerCommand.command, parts: parts
         ).text
     }
 
     private static let security = """
-        # security.toml is looked for in ., $HOME/.seaweedfs, /usr/local/etc/seaweedfs and /etc/seaweedfs.
-        # Masters and volume servers take one setting from it. Where it has keys or certificates for them they do not
-        # start: they have neither tokens nor TLS, and would leave open what somebody believes to be closed.
+        # security.toml is searched for in ., $HOME/.seaweedfs, /usr/local/etc/seaweedfs and /etc/seaweedfs.
+        # Masters and volume servers read one setting from it. They do not support JWT or TLS, and refuse
+        # to start if the file configures keys or certificates for them.
 
         [guard]
-        # Addresses and networks that may write, beside those of -whiteList.
+        # Addresses and networks that may write, in addition to -whiteList.
         white_list = ""
 
         """

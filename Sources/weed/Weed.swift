@@ -9,13 +9,14 @@ internal import Platform
 enum Weed {
     /// Every command there is.
     static let command = Command(
-        "weed", "A blob store compatible with SeaweedFS: a file in, a file out.",
+        "weed", "A distributed blob store compatible with SeaweedFS.",
         details: """
-            Flags are written -name=value, -name value or --name=value. A switch may stand alone or \
-            say -name=false. `weed help <command>` lists the flags of a command.
+            Write flags as -name=value, -name value or --name=value, and switches as -name or \
+            -name=false. `weed help <command>` lists the flags of a command.
 
-            What the command line lacks is taken from the environment (WEED_PORT for -port), then from the \
-            file that -options names. `weed scaffold` prints such a file, `weed config` what counts in the end.
+            Flags not on the command line are read from the environment (WEED_PORT for -port), \
+            then from the -options file. `weed scaffold` prints such a file, and `weed config` \
+            shows the effective configuration.
             """,
         commands: [
             ServerCommand.command, MasterCommand.command, VolumeCommand.command,
@@ -27,14 +28,14 @@ enum Weed {
             VersionCommand.command,
         ],
         absent: [
-            "filer": "there is no filer here",
-            "s3": "there is no S3 gateway here",
-            "mount": "there is no mount here",
-            "fix": "an index is rebuilt by itself at start; `weed index verify` checks one",
+            "filer": "the filer is not supported",
+            "s3": "the S3 gateway is not supported",
+            "mount": "mounting is not supported",
+            "fix": "indexes are rebuilt automatically at startup; `weed index verify` checks one",
             "export": "use `weed index export`",
             "shell":
-                "`weed cluster`, `weed volume`, `weed collection` and `weed drain` do the same; the original's shell "
-                + "works with these servers, too",
+                "use `weed cluster`, `weed volume`, `weed collection` and `weed drain`; the "
+                + "SeaweedFS shell also works with these servers",
         ])
 
     /// Exit codes: 0 done, 1 failed, 2 wrong usage, 78 a configuration or state that must be changed first.

@@ -83,8 +83,8 @@ struct FlagsTests {
                 "-index has no effect: there is one kind",
                 "-index has no effect: there is one kind",
             ])
-        #expect(message("serve -filer") == "-filer is not taken: there is no filer")
-        #expect(message("serve -frob -filer=x") == "-filer is not taken: there is no filer")
+        #expect(message("serve -filer") == "-filer is not supported: there is no filer")
+        #expect(message("serve -frob -filer=x") == "-filer is not supported: there is no filer")
     }
 
     @Test(
@@ -104,7 +104,7 @@ struct FlagsTests {
             ("serve -share=y -p=x", "The value 'y' is invalid for '-share <share>'"),
             ("serve -p -1", "Missing value for '-p <main.port>'"),
             ("serve -dir", "Missing value for '-dir <dir>'"),
-            ("serve -open=maybe", "The value 'maybe' is invalid for '-open <open>'"),
+            ("serve -open=maybe", "The value 'maybe' is invalid for '-open=<true|false>'"),
             (
                 "serve -mode=quick",
                 "The value 'quick' is invalid for '-mode <mode>'. Please provide one of 'slow', "
@@ -205,7 +205,7 @@ struct FlagsTests {
         It stops when asked.
 
         USAGE: blob serve [-dir <dir>] [-main.port <main.port>] [-other.port <other.port>] \
-        [-open <open>] [-mode <mode>] [-share <share>]
+        [-open] [-mode <mode>] [-share <share>]
 
         COMMON FLAGS:
           -dir <dir>              Where blobs are.
@@ -215,25 +215,26 @@ struct FlagsTests {
         OTHER FLAGS:
           -other.port <other.port>
                                   Another port. (default: 81)
-          -open <open>            Let everybody in. (default: false)
+          -open                   Let everybody in. (default: false)
           -mode <mode>            How to work. (values: slow, fast,
                                   careful; default: fast)
           -share <share>          How much of the disk to take.
                                   (default: 0.5)
 
         OPTIONS:
-          -options <options>      More flags from a file: TOML if
-                                  its name ends in .toml (`weed
-                                  scaffold` prints one), else
-                                  name=value on each line. The
+          -options <options>      Read flags from a file: TOML if
+                                  its name ends in .toml (see `weed
+                                  scaffold`), otherwise one
+                                  name=value per line. The
                                   environment (WEED_PORT for -port)
-                                  and the command line go before it.
+                                  and the command line override it.
           -h, --help              Show help information.
 
-        TAKEN FROM THE ORIGINAL'S COMMAND LINES:
+        SEAWEEDFS COMPATIBILITY FLAGS:
           -index                  No effect: there is one kind.
           -resume                 No effect: it always resumes.
-          -filer                  Only =false: there is no filer.
+          -filer                  Only =false is accepted: there is
+                                  no filer.
 
         """
 

@@ -92,7 +92,7 @@ struct SharedFileTests {
         #expect(whole.values == ["::1", "10", "/a,/b", "20", "true"])
         #expect(
             whole.notes == [
-                "f.toml:8: -front has no effect: it is for `back` in a process of its own"
+                "f.toml:8: -front has no effect: it applies only to a standalone `back` process"
             ])
         #expect(try read("front", file) == (["::1", "10", "/a,/b", "true"], []))
         #expect(try read("back", file) == (["::1", "20", "f:10"], []))
@@ -119,14 +119,14 @@ struct SharedFileTests {
                 == "f.toml:1: unknown flag -port; did you mean -front.port or -back.port?")
         #expect(
             message("whole", "[back]\nip = '::1'")
-                == "f.toml:2: the whole process has one -ip: write it above the first table")
+                == "f.toml:2: -ip applies to the whole process: move it above the first table")
         #expect(
             message("front", "[front]\nport = 'x'")
                 == "f.toml:2: The value 'x' is invalid for '-front.port <port>'")
         #expect(
             message("front", "ip = ['a,b']").hasPrefix(
-                "f.toml:1: ip: expected texts without commas"))
-        #expect(message("front", "ip = 2001-01-01").hasPrefix("f.toml:1: ip: no flag is a date"))
+                "f.toml:1: ip: list items must not contain commas"))
+        #expect(message("front", "ip = 2001-01-01").hasPrefix("f.toml:1: ip: no flag takes a date"))
         #expect(message("front", "ip").hasPrefix("f.toml:1: expected \"=\""))
     }
 

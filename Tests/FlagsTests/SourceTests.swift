@@ -79,17 +79,17 @@ struct SourceTests {
         )
         #expect(
             message("serve", ["WEED_FILER": "true"])
-                == "WEED_FILER: -filer is not taken: there is no filer")
+                == "WEED_FILER: -filer is not supported: there is no filer")
         #expect(message("serve -options=other") == "-options=other cannot be read: no such file")
         let notes = try read("serve -options=flags", file: "index=x\nprot=1\nfiler=false").notes
         #expect(
             notes == [
                 "flags:1: -index has no effect: there is one kind",
-                "flags:2: -prot is no flag of this command",
+                "flags:2: unknown flag -prot for this command",
             ])
         #expect(
             try read("serve", ["WEED_DIR": "a", "WEED_MASTER_COPY_1": "2", "WEED_A": "b"]).notes
-                == ["these variables have no effect here: WEED_A, WEED_MASTER_COPY_1"])
+                == ["these environment variables have no effect: WEED_A, WEED_MASTER_COPY_1"])
     }
 
     @Test("help says what the flags of the original do")
@@ -98,7 +98,9 @@ struct SourceTests {
             throw UsageError("no help")
         }
         #expect(text.contains("\n  -index                  No effect: there is one kind.\n"))
-        #expect(text.contains("\n  -filer                  Only =false: there is no filer.\n"))
+        #expect(
+            text.contains(
+                "\n  -filer                  Only =false is accepted: there is no filer.\n"))
         #expect(!text.contains("[-index]"))
     }
 }

@@ -66,33 +66,36 @@ struct TOMLTests {
     @Test(
         "errors name file and line, what belongs there and what is there",
         arguments: [
-            ("a = 1\na = 2", "f:2: a is set on line 1 already"),
-            ("[t]\na = 1\n[x]\n[t]\na = 2", "f:5: t.a is set on line 2 already"),
+            ("a = 1\na = 2", "f:2: a is already set on line 1"),
+            ("[t]\na = 1\n[x]\n[t]\na = 2", "f:5: t.a is already set on line 2"),
             ("a", "f:1: expected \"=\" after a, found the end of the file"),
             ("\na =\nb = 1", "f:2: expected a value, found the end of the line"),
             ("= 1", "f:1: expected a name, found = 1"),
-            ("[t\na = 1", "f:1: expected \"]\" after the table's name, found the end of the line"),
+            ("[t\na = 1", "f:1: expected \"]\" after the table name, found the end of the line"),
             ("a = 1 b = 2", "f:1: expected the end of the line, found b = 2"),
             (
                 "dir = /data",
-                "f:1: expected a value, found /data: a text stands in quotes, \"/data\""
+                "f:1: expected a value, found /data: strings must be quoted, as in \"/data\""
             ),
-            ("a = \"x\nb = 1", "f:1: expected \" at the end of a text, found the end of the line"),
-            ("a = '''x\n", "f:1: expected ''' at the end of a text, found the end of the file"),
+            ("a = \"x\nb = 1", "f:1: expected \" to close the string, found the end of the line"),
+            ("a = '''x\n", "f:1: expected ''' to close the string, found the end of the file"),
             (
                 #"a = "C:\data""#,
-                #"f:1: \d means nothing in a text: write \\ for a backslash, or the text in single quotes"#
+                #"f:1: invalid escape sequence \d: write \\ for a backslash, or use single quotes"#
             ),
             (
                 #"a = "\u12""#,
-                #"f:1: expected 4 hexadecimal digits of a letter behind \u, found u12""#
+                #"f:1: expected 4 hexadecimal digits after \u, found u12""#
             ),
             ("a = [1 2]", "f:1: expected \",\" or \"]\" in the list a, found 2]"),
             (
                 "a = { b = 1",
                 "f:1: expected \",\" or \"}\" in the table a, found the end of the file"
             ),
-            ("a = 1__0", "f:1: expected a value, found 1__0: a text stands in quotes, \"1__0\""),
+            (
+                "a = 1__0",
+                "f:1: expected a value, found 1__0: strings must be quoted, as in \"1__0\""
+            ),
         ])
     func errors(_ text: String, _ expected: String) {
         #expect(message(text) == expected)
@@ -102,7 +105,7 @@ struct TOMLTests {
     func hostile() {
         #expect(
             message("a = " + String(repeating: "[", count: 100_000))
-                == "f:1: more than 100 lists or tables inside each other")
+                == "f:1: lists or tables are nested more than 100 deep")
         let text =
             "[a]\nb = [\"\\u00e4\", { c = '''x''' }, 1979-05-27 07:32:00] # d\n[[e]]\n\"f\" = 0x1F"
         // every beginning and every missing letter ends with a list or a sentence

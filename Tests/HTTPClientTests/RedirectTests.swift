@@ -84,10 +84,10 @@ struct RedirectTests {
     func limited() async throws {
         try await withServers { client, address, _ in
             for (path, reason) in [
-                ("/loop", "5 redirects were followed already"),
-                ("/0", "5 redirects were followed already"),
-                ("/tls", "\"https://h/\" is no address of plain HTTP"),
-                ("/nowhere", "\"http:///x\" is no address of plain HTTP"),
+                ("/loop", "the limit of 5 redirects is reached"),
+                ("/0", "the limit of 5 redirects is reached"),
+                ("/tls", "\"https://h/\" is not a plain HTTP URL"),
+                ("/nowhere", "\"http:///x\" is not a plain HTTP URL"),
             ] {
                 await #expect(throws: ClientError.redirected(address, reason: reason)) {
                     try await ask(client, path, address)

@@ -64,7 +64,7 @@ import Testing
         var bad = ByteBuffer(string: "z")
         var good = ByteBuffer(string: "1\r\na\r\n0\r\n\r\n")
         #expect(decoder.next(&bad) == .failure("chunked coding: size is not hexadecimal"))
-        #expect(decoder.next(&good) == .failure("chunked coding: broken before"))
+        #expect(decoder.next(&good) == .failure("chunked coding: failed earlier"))
     }
 
     @Test func survivesMutations() {

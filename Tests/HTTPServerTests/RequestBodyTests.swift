@@ -285,7 +285,7 @@ final class NotingSink: BodySink {
             #expect(try client.ask(post("Content-Length: 1", "x")).status == 200)
             #expect(
                 results.all.suffix(2) == [
-                    .failure(.malformed("asked for twice")), .failure(.disconnected),
+                    .failure(.malformed("requested twice")), .failure(.disconnected),
                 ])
         }
     }

@@ -28,8 +28,8 @@ import Testing
             if seen == nil { kept += 100 }
         }
         #expect(
-            seen?.description == "\(environment.path): mdb_txn_commit: ENOSPC: "
-                + "no space left, nothing was kept; free space and retry")
+            seen?.description == "\(environment.path): mdb_txn_commit: ENOSPC: no space left, "
+                + "nothing was committed; free space and retry")
         #expect(kept > 1000)
         #expect(try environment.statistics(of: table).entries == Int(kept))
         #expect(try environment.value16(for: kept, in: table)?.0 == kept - 100)

@@ -158,7 +158,7 @@ import Testing
         let error = failure { () throws(LMDBError) in _ = try one.value16(for: 1, in: two.main) }
         #expect(
             error?.description
-                == "\(one.path): table: MDB_BAD_DBI: the table is not of this environment")
+                == "\(one.path): table: MDB_BAD_DBI: the table belongs to another environment")
         guard case .notFound = failure({ () throws(LMDBError) in _ = try one.table("x") }) else {
             Issue.record("expected notFound")
             return

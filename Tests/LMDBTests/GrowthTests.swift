@@ -131,7 +131,7 @@ import Testing
         // More than the address space holds.
         let first = failure { () throws(LMDBError) in try environment.setMapSize(1 << 61) }
         #expect(first?.description.contains("errno 12: Cannot allocate memory") == true)
-        let reason = "the map could not be moved when it grew"
+        let reason = "remapping failed while growing the map"
         let poisoned = LMDBError.poisoned(path: environment.path, reason: reason)
         #expect(failure { () throws(LMDBError) in try environment.read { _ in } } == poisoned)
         #expect(failure { () throws(LMDBError) in try environment.write { _ in } } == poisoned)

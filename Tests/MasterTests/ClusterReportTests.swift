@@ -11,7 +11,8 @@ import Wire
             let empty = try await http(port, "GET", "/cluster/report").body
             #expect(
                 empty.hasPrefix(#"{"isLeader":true,"leader":"127.0.0.1:\#(port)","topologyId":"#))
-            #expect(empty.contains(#""troubles":[{"effect":"attention","title":"Next: start a"#))
+            #expect(
+                empty.contains(#""troubles":[{"effect":"attention","title":"Next step: start a"#))
             let server = FakeServer("127.0.0.1:8080")
             server.add(VolumeInfo(id: 7))
             _ = try await master.peer.report(server.report, from: server)

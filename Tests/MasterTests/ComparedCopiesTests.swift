@@ -95,8 +95,8 @@ import WireMessages
         #expect(lines.all.isEmpty)
         await core.reviewCopies(different, now: start + .seconds(50))
         let told = lines.all.joined()
-        #expect(told.contains("volume 3 is there more than once with different files"))
-        #expect(told.contains("a:1 (4), b:1 (unknown); delete none"))
+        #expect(told.contains("volume 3 has conflicting replicas"))
+        #expect(told.contains("a:1 (4), b:1 (unknown); do not delete any replica"))
         // Not said again at once.
         await core.reviewCopies(different, now: start + .seconds(60))
         #expect(lines.all.joined() == told)
@@ -133,8 +133,8 @@ import WireMessages
             },
             now: start + .seconds(400))
         let told = lines.all.joined()
-        #expect(told.contains("b:1 has a copy of volume 3, which got others while it was away"))
-        #expect(told.contains("keep it, as 2 of its files are nowhere else"))
+        #expect(told.contains("b:1 has a stale replica of volume 3"))
+        #expect(told.contains("keep it, because 2 of its files exist nowhere else"))
         #expect(!told.contains("delete"))
     }
 

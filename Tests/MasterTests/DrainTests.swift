@@ -113,7 +113,7 @@ import Wire
         try await cluster.core.setDrained(try place(cluster, "s0:1"), true)
         #expect(try await !cluster.moveNext())
         #expect(report(cluster)?.state == .stuck)
-        #expect(report(cluster)?.drain.stuck[1]?.hasPrefix("no server fits") == true)
+        #expect(report(cluster)?.drain.stuck[1]?.hasPrefix("no eligible server") == true)
         #expect(throws: ParameterError.self) { try place(cluster, "nobody:1") }
         #expect(throws: ParameterError.self) { try place(cluster, "s0:1", "/elsewhere") }
     }

@@ -65,7 +65,7 @@ import Wire
                 headers: [("X-Weed-Forwarded", "0000000000000001")])
             #expect(answer.status == 503 && answer.headers["retry-after"] == "1")
             #expect(answer.headers["x-weed-not-leader"] == "1")
-            #expect(answer.body.contains("127.0.0.1:\(masters.ports[0]) leads"))
+            #expect(answer.body.contains("the leader is 127.0.0.1:\(masters.ports[0])"))
         }
     }
 
@@ -76,14 +76,14 @@ import Wire
                 let began = ContinuousClock.now
                 let answer = try await http(masters.ports[1], "GET", path)
                 #expect(answer.status == 503 && answer.headers["retry-after"] == "1", "\(path)")
-                #expect(answer.body.contains(#"{"error":"no master leads"#))
+                #expect(answer.body.contains(#"{"error":"no leader"#))
                 #expect(ContinuousClock.now - began < .seconds(15))
             }
             #expect(try await http(masters.ports[1], "GET", "/readyz").status == 503)
             #expect(try await http(masters.ports[1], "GET", "/cluster/healthz").status == 503)
             #expect(try await http(masters.ports[1], "GET", "/healthz").status == 200)
             let page = try await http(masters.ports[1], "GET", "/")
-            #expect(page.status == 200 && page.body.contains("<li>no master leads"))
+            #expect(page.status == 200 && page.body.contains("<li>no leader"))
         }
     }
 

@@ -146,7 +146,7 @@ import Wire
             _ = try await core.assign(wish(replication: "001"))
             Issue.record("an assign without volumes was answered")
         } catch let AssignRefusal.growing(_, why) {
-            #expect(why?.contains("could not be made on b:1: disk full") == true, "\(why ?? "")")
+            #expect(why?.hasSuffix(" on b:1: disk full") == true, "\(why ?? "")")
         }
         #expect(good.report.volumes.isEmpty)
         core.shared.withLock {

@@ -83,7 +83,7 @@ import Wire
         try await core.take(beat(server, volumes: [VolumeInfo(id: 1)]), from: link(2))
         #expect(
             await refusal(core, beat(server), 1)
-                == "a:1 has opened a later stream: this one is over")
+                == "a:1 opened a newer heartbeat stream, which replaces this one")
         core.disconnected(connection: 1)
         #expect(core.assignNow(try wish())?.fid.volume == 1)
         core.disconnected(connection: 2)
@@ -100,8 +100,8 @@ import Wire
         let copy = identity("b:1", directories: ["d2", "d3"])
         #expect(
             await refusal(core, beat(copy, volumes: [VolumeInfo(id: 1)]), 2)
-                == "b:1 serves directories that a:1 serves too (d2): stop one of them; a copied "
-                + "directory needs an id of its own")
+                == "b:1 and a:1 serve the same directories (d2): stop one of them; a copied "
+                + "directory needs its own id")
         #expect(core.topology.servers.count == 1)
         #expect(core.assignNow(try wish())?.target.url == "a:1")
         // Once the first is gone the other may have them.
@@ -117,14 +117,14 @@ import Wire
         let other = identity("b:1", id: "n1", directories: ["d9"])
         #expect(
             await refusal(core, beat(other), 2)
-                == "volume server id n1 is reported by b:1 (directory d9), but a:1 (directory d1) "
-                + "is connected with it: give one of them another -id")
+                == "volume server id n1 of b:1 (directory d9) is already in use by a:1 (directory "
+                + "d1): give one of them a different -id")
         // A copied directory has the id of its original, and is not it.
         let moved = identity("c:1", id: "n1", directories: ["d1"])
         #expect(
             await refusal(core, beat(moved, volumes: [VolumeInfo(id: 1)]), 2)
-                == "c:1 serves directories that a:1 serves too (d1): stop one of them; a copied "
-                + "directory needs an id of its own")
+                == "c:1 and a:1 serve the same directories (d1): stop one of them; a copied "
+                + "directory needs its own id")
         #expect(core.assignNow(try wish())?.target.url == "a:1")
         core.disconnected(connection: 1)
         try await core.take(beat(moved, volumes: [VolumeInfo(id: 1)]), from: link(3))
@@ -138,11 +138,11 @@ import Wire
         foreign.topologyID = "another"
         #expect(
             await refusal(core, foreign, 1)
-                == "a:1 belongs to cluster another, this master to another cluster, a-topology. Was "
-                + "the directory of this master lost? Copy cluster.json from a -dir of that server to "
-                + "here, stop this master, then: weed raft adopt -mdir=/nowhere/adopted "
-                + "-from=cluster.json -address=127.0.0.1:9333, and start it with "
-                + "-mdir=/nowhere/adopted. If not, check -mserver there"
+                == "a:1 belongs to cluster another, but this master to another cluster, "
+                + "a-topology. If this master's directory was lost, copy cluster.json here from a "
+                + "-dir of that server, stop this master, then run: weed raft adopt "
+                + "-mdir=/nowhere/adopted -from=cluster.json -address=127.0.0.1:9333, and start "
+                + "it with -mdir=/nowhere/adopted. Otherwise check -mserver on that server"
         )
         // clients hear of it while there is nobody else
         await #expect {
@@ -162,8 +162,8 @@ import Wire
         try await core.take(beat(server, volumes: twice), from: link(1))
         #expect(
             core.topology.volumes[1]?.reason?.description
-                == "a:1 has it in directories 0 and 2: move one of the two away, and keep it, as it may "
-                + "have files that the other lacks")
+                == "a:1 has it in directories 0 and 2: move one out of its directory but keep it, "
+                + "as it may have files that the other lacks")
         try await core.take(beat(server, volumes: twice), from: link(1))
         #expect(core.topology.volumes[1]?.reason != nil)
         try await core.take(beat(server, volumes: [VolumeInfo(id: 1)]), from: link(1))
@@ -182,7 +182,7 @@ import Wire
             repeating: VolumeInfo(id: 7), count: Topology.serverVolumeLimit + 1)
         #expect(
             await refusal(core, beat(identity("bad:1"), volumes: many), 2)
-                == "bad:1 reports 131073 volumes, at most 131072 are taken")
+                == "bad:1 reports 131073 volumes, the limit is 131072")
         let long = String(repeating: "x", count: 300)
         for absurd in [
             ServerIdentity(id: long, url: "bad:1"),
@@ -194,8 +194,7 @@ import Wire
         let named = [VolumeInfo(id: 3, collection: long)]
         #expect(
             await refusal(core, beat(identity("bad:1"), volumes: named), 2)
-                == "bad:1: its collection or disk type of volume 3 has 300 bytes, "
-                + "at most 255 are taken")
+                == "bad:1: its collection or disk type of volume 3 has 300 bytes, the limit is 255")
         let types = Dictionary(uniqueKeysWithValues: (0..<300).map { ("t\($0)", 1) })
         #expect(await refusal(core, beat(identity("bad:1"), slots: types), 2) != nil)
         #expect(core.topology.servers.count == 1)

@@ -137,7 +137,7 @@ import Wire
         core.shared.withLock {
             let key = $0.topology.serverKey(servers[0].id) ?? 0
             let text = $0.topology.servers[key]?.whyFull("") ?? ""
-            #expect(text == "s0:1 has 0 of 40 hdd volumes, it failed just now: disk full")
+            #expect(text == "s0:1 has 0 of 40 hdd volumes, it failed recently: disk full")
             #expect($0.topology.servers.values.allSatisfy { $0.pending.isEmpty })
         }
     }
@@ -205,8 +205,8 @@ import Wire
         }
         #expect(
             core.topology.volumes[3]?.reason?.description
-                == "2 copies instead of 1: on a:1, b:1; keep all until the master's log says which has "
-                + "no file of its own")
+                == "2 replicas instead of 1: on a:1, b:1; keep all until the master logs which "
+                + "one has no unique files")
         core.disconnected(two.id)
         #expect(core.topology.volumes[3]?.reason == nil)
     }

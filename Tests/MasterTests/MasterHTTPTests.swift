@@ -355,7 +355,7 @@ import Wire
                     } else {
                         #expect(
                             master.report == [
-                                "\(master.topologyID), 1 master", "this master leads",
+                                "\(master.topologyID), 1 master", "this master is the leader",
                             ])
                     }
                     topology = master.topologyID

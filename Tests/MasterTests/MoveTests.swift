@@ -168,7 +168,7 @@ final class MovingCluster: Sendable {
         #expect(try await !cluster.moveNext())
         #expect(
             cluster.core.shared.withLock { $0.moves.waiting.first?.error }
-                == "shell holds the lock of the shell")
+                == "shell holds the admin lock")
         cluster.core.shared.withLock { $0.adminLocks = AdminLocks() }
         #expect(try await cluster.moveNext())
     }

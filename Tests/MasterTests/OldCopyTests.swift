@@ -89,20 +89,20 @@ import Wire
         #expect(review(after: 339).isEmpty)
         #expect(
             review(after: 340) == [
-                "b:1 has copies of volumes that got others while it was away: look-ups and writes "
-                    + "leave them out; the others have all their files, so delete them: "
-                    + "weed volume delete -node=b:1 3"
+                "b:1 has stale replicas, excluded from lookups and writes; the current replicas "
+                    + "have all their files, so delete them: weed volume delete -node=b:1 3"
             ])
         #expect(review(after: 400).isEmpty)
         // It is no help when a good one is lost, and better than nothing.
         topology.disconnect(one.id)
         #expect(shown == ["c:1"])
-        #expect(reason == "1 of 2 copies connected: on c:1")
+        #expect(reason == "1 of 2 replicas connected: on c:1")
         topology.disconnect(three.id)
         #expect(shown == ["b:1"])
         #expect(
-            reason == "only old copies are connected, on b:1: start a server that has a newer one; "
-                + "if none is left, choose one with /vol/accept?volumeId=3&node=b:1")
+            reason == "only stale replicas are connected, on b:1: start a server that has a "
+                + "current replica; if none is left, promote a stale one with "
+                + "/vol/accept?volumeId=3&node=b:1")
         report(three, after: 500)
         #expect(shown == ["c:1"])
         two.state.withLock { $0.volumes = [:] }
@@ -155,7 +155,7 @@ import Wire
         let later = ContinuousClock.now - start + Topology.surplusPatience
         _ = review(after: Int(later.components.seconds) + 400)
         agree()
-        #expect(shown == ["c:1"] && reason == "1 of 2 copies connected: on c:1")
+        #expect(shown == ["c:1"] && reason == "1 of 2 replicas connected: on c:1")
     }
 
     /// Killed in the middle of an upload, it is longer than the others, and back before them.
@@ -169,16 +169,17 @@ import Wire
         let later = Int((ContinuousClock.now - start).components.seconds) + 11
         report(three, after: later)
         // Not before all masters know.
-        #expect(shown == ["a:1"] && reason == "1 of 2 copies connected: on a:1")
+        #expect(shown == ["a:1"] && reason == "1 of 2 replicas connected: on a:1")
         agree()
         #expect(shown == ["a:1", "c:1"] && reason == nil)
         topology.forgetAll(acceptedVolumeID: 1000, holders: topology.known)
         report(two, after: 200)
         #expect(
-            reason == "only old copies are connected, on b:1: start a server that has a newer one; "
-                + "if none is left, choose one with /vol/accept?volumeId=3&node=b:1")
+            reason == "only stale replicas are connected, on b:1: start a server that has a "
+                + "current replica; if none is left, promote a stale one with "
+                + "/vol/accept?volumeId=3&node=b:1")
         report(one, after: 200)
-        #expect(shown == ["a:1"] && reason == "1 of 2 copies connected: on a:1")
+        #expect(shown == ["a:1"] && reason == "1 of 2 replicas connected: on a:1")
         report(three, after: 200)
         #expect(shown == ["a:1", "c:1"] && reason == nil)
         topology.disconnect(three.id)
@@ -207,7 +208,7 @@ import Wire
         #expect(shown == ["b:1", "c:1"] && reason == nil)
         two.state.withLock { $0.volumes = [:] }
         report(two, after: 7)
-        #expect(shown == ["c:1"] && reason == "1 of 2 copies connected: on c:1")
+        #expect(shown == ["c:1"] && reason == "1 of 2 replicas connected: on c:1")
     }
 
     /// An index that has to be built anew delays the report of a volume.
@@ -240,7 +241,7 @@ import Wire
         #expect(topology.acceptOld(3, on: "c:1") == nil)
         let accepted = topology.acceptOld(3, on: "b:1")
         topology.finish(try #require(accepted))
-        #expect(shown == ["b:1"] && reason == "1 of 2 copies connected: on b:1")
+        #expect(shown == ["b:1"] && reason == "1 of 2 replicas connected: on b:1")
         #expect(topology.acceptOld(3, on: "a:1") == nil)
         report(three, after: 30)
         agree()

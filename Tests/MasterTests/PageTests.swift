@@ -23,8 +23,8 @@ struct PageTests {
     @Test("A new master tells how to go on")
     func fresh() async throws {
         let core = try await makeCore()
-        #expect(titles(core) == ["Next: start a volume server, which keeps the files"])
-        #expect(page(core).contains("<h1>This master is ready, and 1 thing needs you</h1>"))
+        #expect(titles(core) == ["Next step: start a volume server to store files"])
+        #expect(page(core).contains("<h1>This master is ready; 1 problem found</h1>"))
         let server = FakeServer("a:1")
         try await report(server, to: core)
         #expect(titles(core).isEmpty)
@@ -47,12 +47,12 @@ struct PageTests {
         try await report(two, to: core)
         core.disconnected(one.id)
         let troubles = core.troubles(core.clusterView)
-        #expect(troubles.map(\.title) == ["The only copy of a volume is away"])
-        #expect(troubles.first?.reasons == ["a:1 is away with volume 1"])
+        #expect(troubles.map(\.title) == ["1 volume is unavailable"])
+        #expect(troubles.first?.reasons == ["a:1 is disconnected and holds volume 1"])
         #expect(troubles.first?.effect == .unreadable)
-        #expect(page(core).contains("<h1>Some files cannot be read: 1 thing needs you</h1>"))
+        #expect(page(core).contains("<h1>Some files cannot be read: 1 problem found</h1>"))
         try await report(one, to: core)
-        #expect(!titles(core).contains("The only copy of a volume is away"))
+        #expect(!titles(core).contains("1 volume is unavailable"))
     }
 
     @Test("A new leader misses what the last one knew")
@@ -70,7 +70,8 @@ struct PageTests {
         try await report(server, to: core)
         // 2 was on b too and is not there any more: it was deleted
         let troubles = core.troubles(core.clusterView)
-        #expect(troubles.first?.reasons == ["a:1 is away with volume 1"], "\(troubles)")
+        #expect(
+            troubles.first?.reasons == ["a:1 is disconnected and holds volume 1"], "\(troubles)")
     }
 
     @Test("A volume that lacks a copy, one that takes no files, and a full disk are told apart")
@@ -85,15 +86,15 @@ struct PageTests {
         _ = try await core.report(report, from: server)
         #expect(
             titles(core) == [
-                "A volume lacks a copy", "A volume takes no new files", "A disk is nearly full",
+                "1 volume is under-replicated", "1 volume is not writable", "A disk is nearly full",
             ])
         let page = page(core)
-        #expect(page.contains("<h1>Some files lack a copy: 3 things need you</h1>"))
+        #expect(page.contains("<h1>Some files are at risk: 3 problems found</h1>"))
         #expect(page.contains("&lt;i&gt;damaged&lt;/i&gt;") && !page.contains("<i>damaged"))
         report.diskSpace = [:]
         report.directoryProblems = ["/data": "it is <b>gone</b>"]
         _ = try await core.report(report, from: server)
-        #expect(titles(core).last == "A directory needs somebody")
+        #expect(titles(core).last == "1 data directory needs attention")
         #expect(self.page(core).contains("<li>a:1, /data: it is &lt;b&gt;gone&lt;/b&gt;</li>"))
     }
 

@@ -102,7 +102,7 @@ import Wire
         }
         #expect(cluster.shown == ["s0:1"])
         #expect(cluster.servers[2].calls == ["delete 3"])
-        #expect(cluster.reason == "1 of 2 copies connected: on s0:1")
+        #expect(cluster.reason == "1 of 2 replicas connected: on s0:1")
     }
 
     @Test func nobodyWaitsForCopiesThatThereNeverWere() async throws {
@@ -116,7 +116,7 @@ import Wire
             server.add(raised)
             try await cluster.report(server)
         }
-        #expect(cluster.reason == "2 of 3 copies connected: on s0:1, s1:1")
+        #expect(cluster.reason == "2 of 3 replicas connected: on s0:1, s1:1")
         await cluster.repair()
         #expect(cluster.copies.count == 1 && cluster.shown.count == 3 && cluster.reason == nil)
         // one that is lost later may come back

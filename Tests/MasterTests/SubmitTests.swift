@@ -153,7 +153,7 @@ import Wire
             let answer = try await http(
                 master.port, "POST", "/submit", headers: [("Content-Type", "a/b")], body: "x")
             #expect(answer.status == 500)
-            #expect(answer.body == #"{"error":"the volume server answered 503"}"#)
+            #expect(answer.body == #"{"error":"the volume server returned status 503"}"#)
         }
     }
 
@@ -194,16 +194,16 @@ import Wire
     }
 
     @Test(arguments: [
-        ("", "closed the connection before it answered"),
+        ("", "closed the connection before responding"),
         (
             "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nabc",
-            "closed the connection before it answered"
+            "closed the connection before responding"
         ),
-        ("nonsense\r\n\r\n", "sent an answer that is not HTTP"),
+        ("nonsense\r\n\r\n", "sent an invalid HTTP response"),
         (
             "HTTP/1.1 200 OK\r\nContent-Length: 99999\r\n\r\n"
                 + String(repeating: "x", count: 99999),
-            "sent an answer of more than 65536 bytes"
+            "sent a response of more than 65536 bytes"
         ),
     ])
     func answersThatCannotBeUsed(_ text: String, _ fault: String) async throws {

@@ -60,19 +60,19 @@ import Wire
         one.add(volume)
         two.add(volume)
         topology.report(one.report, from: one)
-        #expect(reason(topology, 3) == "1 of 2 copies connected: on a:1")
+        #expect(reason(topology, 3) == "1 of 2 replicas connected: on a:1")
         topology.report(two.report, from: two)
         #expect(isWritable(topology, 3))
         #expect(topology.layouts[0].slots[0].targets.map(\.url) == ["a:1", "b:1"])
         topology.disconnect(one.id)
-        #expect(reason(topology, 3) == "1 of 2 copies connected: on b:1")
+        #expect(reason(topology, 3) == "1 of 2 replicas connected: on b:1")
         two.change(3) { $0.collection = "x" }
         topology.report(two.report, from: two)
         topology.report(one.report, from: one)
         #expect(
             reason(topology, 3)
-                == "its copies disagree: {collection: replication:001 ttl: disk:hdd} on a:1, "
-                + "but {collection:x replication:001 ttl: disk:hdd} on b:1")
+                == "replicas differ: {collection: replication:001 ttl: disk:hdd} on a:1, but "
+                + "{collection:x replication:001 ttl: disk:hdd} on b:1")
         topology.disconnect(one.id)
         topology.disconnect(two.id)
         #expect(topology.volumes.isEmpty)
@@ -109,11 +109,12 @@ import Wire
         #expect(shown() == ["a:1"])
         #expect(topology.changes.list.isEmpty)
         #expect(topology.allLocations.first { $0.server.url == "b:1" }?.added == [])
-        #expect(topology.takeStrangers().first?.contains("look-ups leave out b:1") == true)
+        #expect(topology.takeStrangers().first?.contains("lookups exclude b:1") == true)
         #expect(
             reason(topology, 3)
-                == "2 copies instead of 1: on a:1, b:1; b:1 came later with other files and is left "
-                + "out of look-ups; keep all until the master's log says which has no file of its own"
+                == "2 replicas instead of 1: on a:1, b:1; b:1 connected later with different "
+                + "files and is excluded from lookups; keep all until the master logs which one "
+                + "has no unique files"
         )
         // It is better than nothing, and still a stranger when the other is back.
         topology.disconnect(old.id)
@@ -218,7 +219,7 @@ import Wire
         #expect(topology.slots.free == 1)
         #expect(
             topology.servers[key]?.whyFull("")
-                == "a:1 has 4 of 2 hdd volumes and 1 being made (the limit of its -max)")
+                == "a:1 has 4 of 2 hdd volumes and 1 being created (the limit of its -max)")
         #expect(topology.servers[key]?.whyFull("nvme") == "a:1 has no nvme disk")
     }
 

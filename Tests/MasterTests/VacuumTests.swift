@@ -84,7 +84,7 @@ import Wire
         #expect(await core.vacuum(VacuumWish(threshold: 0.3)).compacted == 1)
         #expect(
             core.shared.withLock { $0.topology.volumes[1]?.reason?.description }
-                == "read-only on s0:1: read-only since it was vacuumed")
+                == "read-only on s0:1: read-only after vacuum")
     }
 
     @Test func whoAsksWaitsForServersThatAreBusyWithAnotherVacuum() async throws {
@@ -102,8 +102,8 @@ import Wire
         #expect(busy.compacted == 0 && busy.busy == [2])
         #expect(
             busy.refusal
-                == "not vacuumed: 1 of the volumes (2), because their servers are busy with another "
-                + "vacuum; ask again when it is over")
+                == "not vacuumed: 1 of the volumes (2), because their servers are running another "
+                + "vacuum; try again when it ends")
         let second = Task {
             servers[0].state.withLock { $0.compactGate = nil }
             return await core.vacuum(VacuumWish(threshold: 0.3, volume: 2))
@@ -168,7 +168,7 @@ import Wire
         for server in servers { #expect(server.calls == ["compact 1", "cleanup 1"]) }
         #expect(
             core.topology.volumes[1]?.reason?.description
-                == "2 of 3 copies connected: on s0:1, s1:1")
+                == "2 of 3 replicas connected: on s0:1, s1:1")
     }
 
     @Test func onlyWhatIsWishedIsVacuumed() async throws {

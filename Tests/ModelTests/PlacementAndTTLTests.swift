@@ -44,7 +44,7 @@ import Testing
         ("m", "strconv.Atoi: parsing \"\": invalid syntax"),
         ("-1h", "strconv.Atoi: parsing \"-1\": invalid syntax"),
         ("99999999999999999999d", "strconv.Atoi: parsing \"99999999999999999999\": invalid syntax"),
-        ("256y", "ttl \"256y\" is longer than 255 years: leave it out to keep files for ever"),
+        ("256y", "ttl \"256y\" is longer than 255 years: omit it for files that never expire"),
         ("5x", "unknown unit in ttl \"5x\": use m, h, d, w, M or y, as in 3m or 90d"),
     ])
     func refusal(_ text: String, _ message: String) {

@@ -163,7 +163,7 @@ import Testing
             try volume.commitCompaction()
         }
         try volume.compact()
-        #expect(throws: NeedleError.invalid("volume 1 is being compacted already")) {
+        #expect(throws: NeedleError.invalid("volume 1 is already being compacted")) {
             try volume.compact()
         }
         volume.discardCompaction()

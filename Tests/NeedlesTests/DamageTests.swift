@@ -164,7 +164,7 @@ import Testing
         let (again, report) = try bench.open()
         let seconds = Double(WallClock.nanoseconds - start) / 1e9
         print("8 MiB of garbage behind the last needle passed in \(seconds) s")
-        #expect(report.notes.contains { $0.contains("bytes behind the last whole needle") })
+        #expect(report.notes.contains { $0.contains("bytes after the last complete needle") })
         #expect(seconds < 30)
         #expect(try bench.scratch.bytes("1.dat").count == size)
         try again.put(2, [2])

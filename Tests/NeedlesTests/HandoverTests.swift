@@ -137,7 +137,7 @@ import Testing
         try volume.checkpoint()
         try volume.state.withLock { $0.generation }.index.corruptEntry(of: 5)
         let error = #expect(throws: NeedleError.self) { try HandoverTests.load(volume) }
-        #expect(error?.description.contains("ask again") == true)
+        #expect(error?.description.contains("try again") == true)
         _ = try check(volume)
         volume.close()
         withExtendedLifetime(bench) {}

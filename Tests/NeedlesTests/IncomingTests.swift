@@ -59,7 +59,7 @@ import Testing
             try IncomingTests.copy(volume, to: target)
         }
         let text = error?.description ?? ""
-        #expect(text.contains("volume 2 is not copied here") && text.contains("in \(bad), which"))
+        #expect(text.contains("refusing to copy volume 2") && text.contains("in \(bad), which"))
         #expect(text.contains("restart the server once that is fixed, or without that directory"))
         #expect(!scratches[1].names.contains { $0.hasPrefix("2.") })
         target.close()
@@ -92,14 +92,14 @@ import Testing
             let volume = try #require(store.volume(2))
             let files = try (1...3).map { try volume.get($0) }
             #expect(files == [nil, [22], [3]])
-            let line = store.startReport.first { $0.contains("is there 2 times") } ?? ""
-            #expect(line.contains("\(new.path)/pics_2.dat was changed last"))
+            let line = store.startReport.first { $0.contains("exists 2 times") } ?? ""
+            #expect(line.contains("serving \(new.path)/pics_2.dat"))
             #expect(line.contains("\(old.path)/pics_2.dat"))
         }
         try new.edit("pics_2.dat") { $0[0] = 9 }
         try run(both) { store in
             #expect(store.volume(2) == nil)
-            #expect(store.failedVolumes[2]?.contains("nobody knows which is newer") == true)
+            #expect(store.failedVolumes[2]?.contains("cannot determine which is newer") == true)
             try store.delete(2)
         }
         for scratch in both { #expect(!scratch.names.contains { $0.hasPrefix("pics_2.") }) }

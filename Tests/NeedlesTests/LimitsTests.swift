@@ -136,6 +136,6 @@ import Testing
         let found = lines.withLock { $0 }
         #expect(found.count == 1)
         #expect(
-            found.first?.contains("\(scratch.path) is on NFS: when its other end fails") == true)
+            found.first?.contains("\(scratch.path) is on NFS: if the file server fails") == true)
     }
 }

@@ -78,7 +78,7 @@ import Testing
         let reason = again.info.readOnlyReason ?? "none"
         #expect(
             reason.hasPrefix(
-                "damage was found when the index was built, 120 bytes are no needle"), "\(reason)")
+                "damage was found when the index was built (120 bytes)"), "\(reason)")
         try again.compact()
         try again.commitCompaction()
         try again.put(9, [9])

@@ -85,7 +85,7 @@ import Testing
         #expect(error?.description.contains("volume 7 is not served") == true)
         #expect(try second.mountNew().first?.contains("volume 7 is not served") == true)
         try PosixDisk().remove(scratch.file("\(place).note"))
-        #expect(try second.mountNew().first?.contains("is mended and is served") == true)
+        #expect(try second.mountNew().first?.contains("has recovered and is served") == true)
         #expect(try second.mountNew() == [])
         #expect(try second.volume(7)?.get(1) == pattern(7, 50))
         second.close()

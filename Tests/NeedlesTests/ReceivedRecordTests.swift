@@ -115,7 +115,7 @@ import Testing
         for place in [16, 17, 20, 60, 119, 121, 128, 131] {
             var bytes = whole
             bytes[place] ^= 0x40
-            #expect(problem(bytes)?.contains("volume 1: needle abc came damaged") == true)
+            #expect(problem(bytes)?.contains("volume 1: received needle abc is damaged") == true)
         }
         #expect(problem(Array(whole.prefix(100)))?.contains("found a part of it") == true)
         let long = whole + [UInt8](repeating: 0, count: Record.longestFields + 64)

@@ -58,7 +58,8 @@ import Testing
         let incoming = try IncomingTests.copy(newer, to: target)
         let error = #expect(throws: NeedleError.self) { try incoming.finish(info: nil) }
         #expect(
-            error?.description.contains("has 2 files that the copy lacks, needle ab first") == true)
+            error?.description.contains("has 2 files that the copy lacks (first: needle ab)")
+                == true)
         incoming.abandon()
         #expect(target.volume(2) === older && leftovers(scratches[1]).isEmpty)
         // it takes writes as before, and may be replaced when it holds nothing more than the copy

@@ -89,7 +89,7 @@ import Testing
         try bench.scratch.edit("1.dat") { $0 += [UInt8](repeating: 0, count: count) }
         let (volume, report) = try bench.open()
         #expect(report.damages.isEmpty)
-        #expect(!report.notes.contains { $0.contains("behind the last whole needle") })
+        #expect(!report.notes.contains { $0.contains("after the last complete needle") })
         try volume.put(4, [4])
         #expect(torn(bench).isEmpty)
         #expect(try volume.get(3) == [3] && volume.get(4) == [4])

@@ -51,7 +51,7 @@ import Testing
         let refused = #expect(throws: NeedleError.self) {
             try store.create(41, collection: "", replication: .single, ttl: .none, diskType: "")
         }
-        #expect(refused?.description.contains("volume 41 is here already") == true)
+        #expect(refused?.description.contains("volume 41 already exists") == true)
         store.close()
         #expect(try one.bytes("cold_40.vif") == info)
     }

@@ -43,7 +43,7 @@ struct HTMLTests {
     @Test("The newest events come first, and old ones go")
     func events() {
         let log = EventLog()
-        #expect(log.section.body.markup == "<p>Nothing has happened yet.</p>")
+        #expect(log.section.body.markup == "<p>No recent events.</p>")
         for number in 0...EventLog.limit {
             log.add(
                 Logger.Event(

@@ -17,12 +17,12 @@ struct PageTests {
     func heads() {
         #expect(head() == "All is well")
         #expect(head(.note) == "All is well")
-        #expect(head(.attention) == "All is well, and 1 thing needs you")
+        #expect(head(.attention) == "All is well; 1 problem found")
         #expect(
-            head(.note, .attention, .unwritable) == "Some files cannot be stored: 2 things need you"
+            head(.note, .attention, .unwritable) == "Some files cannot be stored: 2 problems found"
         )
-        #expect(head(.atRisk) == "Some files lack a copy: 1 thing needs you")
-        #expect(head(.atRisk, .unreadable) == "Some files cannot be read: 2 things need you")
+        #expect(head(.atRisk) == "Some files are at risk: 1 problem found")
+        #expect(head(.atRisk, .unreadable) == "Some files cannot be read: 2 problems found")
     }
 
     @Test("The worst comes first, each with since when, why and what to do")

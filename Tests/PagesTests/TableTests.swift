@@ -80,8 +80,8 @@ struct TableTests {
                 #"class="number" aria-sort="descending"><a href="?t-sort=-size#things">Size"#))
         #expect(page.components(of: "aria-sort") == 1)
         #expect(page.contains(#"<th role="columnheader" scope="col">Plain</th>"#))
-        #expect(table(["t-q": "x"]).html([], of: 250).markup.contains("Nothing is found by that."))
-        #expect(table([:]).html([], of: 0).markup == "<p>There are none.</p>")
+        #expect(table(["t-q": "x"]).html([], of: 250).markup.contains("No matches."))
+        #expect(table([:]).html([], of: 0).markup == "<p>None.</p>")
     }
 }
 

@@ -29,8 +29,8 @@ import Testing
         let text = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
         #expect(
             text.contains(
-                "weed: the disk cannot read \(path): the process ends; the file was removed, and the "
-                    + "next start makes it anew\n"))
+                "weed: I/O error reading \(path): exiting; the file was removed, and the "
+                    + "next start rebuilds it\n"))
     }
 
     @Test func `another file is named and stays`() async throws {
@@ -45,7 +45,7 @@ import Testing
         #expect(unsafe access(path, F_OK) == 0)
         let text = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
         #expect(
-            text.contains("weed: the disk cannot read \(path): the process ends; the file stays"))
+            text.contains("weed: I/O error reading \(path): exiting; the file is unchanged"))
     }
 
     @Test func `a signal that somebody sent removes nothing`() async throws {

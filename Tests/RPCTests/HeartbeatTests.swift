@@ -229,7 +229,7 @@ import WireMessages
         let memory = ClusterMemory(topologyID: "mine", epoch: 1)
         let behind = try await HeartbeatPair(topologyID: "mine", memory: memory)
         behind.client.update(report([]))
-        await until { behind.client.problem.contains("is in epoch 0 of its cluster") }
+        await until { behind.client.problem.contains("is in stale epoch 0") }
         #expect(behind.client.membership == nil && behind.master.streams.current == 0)
         await behind.end()
 

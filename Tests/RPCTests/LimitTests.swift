@@ -128,8 +128,8 @@ import WireMessages
         #expect(calls.map(\.answer.status) == [4, 4])
         #expect(
             calls.map(\.answer.message) == [
-                "3 of 10 bytes of a message came in 60 seconds: send it again, whole",
-                "no message came in 60 seconds",
+                "timed out: received 3 of 10 bytes of a message in 60 seconds",
+                "timed out: no message received in 60 seconds",
             ])
         #expect(!pair.isClosed)
     }
@@ -179,8 +179,8 @@ import WireMessages
         #expect(call.answer.status == 8)
         #expect(
             call.answer.message
-                == "a message of 1048577 bytes to \(RawCaller.assign): at most 1048576 bytes are taken, "
-                + "send less at once")
+                == "a message of 1048577 bytes to \(RawCaller.assign) exceeds the limit of 1048576 "
+                + "bytes: send a smaller message")
     }
 
     @Test("A call ends when its caller stops waiting, and odd times are none")
@@ -204,7 +204,7 @@ import WireMessages
         #expect(call.answer.status == 8)
         #expect(
             call.answer.message
-                == "the head of a call has more than 16384 bytes: send less metadata")
+                == "request headers exceed 16384 bytes: send less metadata")
         #expect(try pair.call([], []).answer.status == nil && !pair.isClosed)
         _ = try pair.call(Array(repeating: ("a", ""), count: 4500), [])
         #expect(pair.isClosed)
@@ -227,7 +227,7 @@ import WireMessages
         socket.arrivals.append(.bytes(Array("GET / HTTP/1.1\r\nHost: a\r\n\r\n".utf8)))
         loop.settle()
         let answer = String(decoding: socket.takeSent(), as: UTF8.self)
-        #expect(answer.hasPrefix("HTTP/1.1 400 ") && answer.contains("this port speaks gRPC"))
+        #expect(answer.hasPrefix("HTTP/1.1 400 ") && answer.contains("this port serves only gRPC"))
         #expect(socket.isClosed)
     }
 
@@ -237,8 +237,8 @@ import WireMessages
         for (path, message) in [
             ("/a.B/C", "a.B/C is not implemented by this server"),
             ("//a.B/C", "/a.B/C is not implemented by this server"),
-            ("a.B/C", "\"a.B/C\" names no method: expected /package.Service/Method"),
-            ("", "\"\" names no method: expected /package.Service/Method"),
+            ("a.B/C", "invalid method name \"a.B/C\": expected /package.Service/Method"),
+            ("", "invalid method name \"\": expected /package.Service/Method"),
         ] {
             let answer = try pair.call([(":path", path)], []).answer
             #expect(answer.status == 12 && answer.message == message)
@@ -260,12 +260,12 @@ import WireMessages
                     code: .resourceExhausted,
                     message:
                         "a message of 200000 bytes would take more than 32 times as much memory: "
-                        + "send less at once"))
+                        + "send a smaller message"))
         #expect(
             refusal([UInt8](repeating: 0x0b, count: 200))
                 == RPCError(
                     code: .resourceExhausted,
-                    message: "more than 100 messages lie within each other"))
+                    message: "messages are nested more than 100 deep"))
         #expect(
             refusal([0x08, 1, 0x08, 1], FieldLimit(1, refusal: "one is enough"))
                 == RPCError(code: .resourceExhausted, message: "one is enough"))
@@ -274,8 +274,8 @@ import WireMessages
                 == RPCError(
                     code: .invalidArgument,
                     message:
-                        "Can't deserialize to message of type MasterPb_Heartbeat: the message has "
-                        + "no valid field at byte 2"))
+                        "Can't deserialize to message of type MasterPb_Heartbeat: invalid field at "
+                        + "byte 2 of the message"))
     }
 
     @Test("Too many frames without use end the connection, and it is told why")
@@ -288,7 +288,7 @@ import WireMessages
         #expect(busy.isClosed)
         #expect(
             String(decoding: busy.heard, as: UTF8.self).contains(
-                "ping at most 10000 times a second"))
+                "at most 10000 pings a second"))
     }
 
     @Test("A request that came in parts has its place until it is answered")

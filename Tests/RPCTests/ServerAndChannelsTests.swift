@@ -104,7 +104,7 @@ import WireMessages
             }
         }
         #expect(error?.kind == .unreachable)
-        #expect(error?.description.contains("no answer in time") == false, "it waited to the end")
+        #expect(error?.description.contains("deadline exceeded") == false, "it waited to the end")
         mayWake.store(true, ordering: .relaxed)
         await channels.close()
         await server.shutdown(grace: .seconds(2))

@@ -104,9 +104,10 @@ import Testing
         #expect(text.hasPrefix("\(directory.data): log entry 13: expected checksum "))
         #expect(
             text.hasSuffix(
-                " computed; nothing was changed. A bad record is never cut off, it may have been "
-                    + "acknowledged: keep the directory, check the disk, then rejoin with a new id "
-                    + "(weed raft reset, -peers=<a live master>) or restore a copy of a lone master"
+                " computed; nothing was changed. A corrupt record is never truncated, because it may "
+                    + "have been acknowledged. Keep the directory and check the disk, then rejoin "
+                    + "with a new id (weed raft reset, -peers=<a live master>) or, for a single "
+                    + "master, restore a backup"
             ))
     }
 

@@ -62,14 +62,14 @@ import Testing
                 ),
                 (
                     PersistBatch(snapshot: log.snapshot(at: 1)),
-                    "a snapshot of entry 1 is behind: committed up to 2, the stored one is of "
+                    "the snapshot at entry 1 is stale: committed up to 2, the stored snapshot is at "
                         + "entry 1"
                 ),
                 (
                     PersistBatch(entries: [
                         Entry(index: 4, term: 2, type: 4, payload: foreign.encoded)
                     ]),
-                    "entry 4 is not of this node's cluster: cluster \(foreign.identity.cluster)"
+                    "entry 4 is not from this node's cluster: cluster \(foreign.identity.cluster)"
                 ),
             ]
             for (batch, reason) in cases {

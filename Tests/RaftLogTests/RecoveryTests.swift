@@ -91,8 +91,8 @@ import Testing
         let before = try members[0].directory.withLog { log throws in try log.load() }
         let cases: [([NodeID], String)] = [
             ([members[1].id], "which is not among those to keep"),
-            ([members[0].id, members[0].id], "a node is named twice"),
-            ([members[0].id, 77], "node 000000000000004d is no member; the members are "),
+            ([members[0].id, members[0].id], "a node is listed twice"),
+            ([members[0].id, 77], "node 000000000000004d is not a member; the members are "),
         ]
         for (keep, reason) in cases {
             let error = failure { () throws(RaftLogError) in

@@ -41,6 +41,6 @@ import Testing
         let again = failure { () throws(RaftLogError) in
             _ = try RaftOffline.adopt(directory.raft, next, address: "a:1", commands: [])
         }
-        #expect(again?.description.contains("a master has its log here") == true)
+        #expect(again?.description.contains("already contains a Raft log") == true)
     }
 }

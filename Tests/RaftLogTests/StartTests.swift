@@ -51,7 +51,7 @@ import Testing
         .close()
         #expect(
             openingFailure(directory)?.description
-                == lostText(name, "none", "\(directory.data) holds no node"))
+                == lostText(name, "none", "\(directory.data) contains no Raft node"))
     }
 
     @Test func `a crash before the identity file was written is healed`() throws {
@@ -76,9 +76,8 @@ import Testing
         try two.store(one.bytes(one.identity), at: two.identity)
         #expect(
             openingFailure(two)?.description
-                == "\(two.raft): IDENTITY says node \(names.0), the log "
-                + "says \(names.1): files of two masters were mixed; put back the ones that "
-                + "belong together")
+                == "\(two.raft): IDENTITY has node \(names.0), the log has \(names.1): the files are "
+                + "from different masters; restore a matching set")
     }
 
     @Test(arguments: ["", "garbage", "node 12\ncluster none\n", "node 0123456789abcdef\n"])

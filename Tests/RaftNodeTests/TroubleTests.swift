@@ -141,7 +141,7 @@ import Testing
             cluster.masters = [master]
             let enough = waitsForLine ? 1 : 6
             try await within(.seconds(60), "answers") { answers.load(ordering: .relaxed) >= enough }
-            let name = "it speaks HTTP alone: a master of the original"
+            let name = "it speaks only HTTP: a SeaweedFS master"
             try await within(.seconds(60), "its name") {
                 master.node.leadership.waiting.first?.contains("\(address) (\(name)") == true
             }

@@ -110,8 +110,8 @@ struct BootstrapAddressTests {
         subject.hear(mine(subject, boot: 7), at: "z:9")
         #expect(
             subject.stops == [
-                "node 0000000000000001 already runs at z:9: mdir was copied. For another master: "
-                    + "an empty -mdir and -peers=z:9"
+                "node 0000000000000001 is already running at z:9: mdir was copied. To add a master, "
+                    + "use an empty -mdir and -peers=z:9"
             ])
     }
 
@@ -124,7 +124,7 @@ struct BootstrapAddressTests {
         #expect(subject.stops.isEmpty && !subject.bootstrap.dialTargets.contains("z:9"))
         subject.bootstrap.refused(by: 1, boot: 7, at: "a:1", now: subject.now)
         subject.drain()
-        #expect(subject.stops.first?.contains("already runs at a:1: mdir was copied") == true)
+        #expect(subject.stops.first?.contains("is already running at a:1: mdir was copied") == true)
     }
 
     @Test func aLoneMasterSaysThatOthersLookForAMemberHere() {
@@ -180,7 +180,7 @@ struct BootstrapAddressTests {
         #expect(subject.has(.readdress(at: "b:2", request)))
         let now = subject.now
         subject.bootstrap.readdressAnswered(.refused(reason: "no"), from: "b:2", now: now)
-        #expect(subject.waiting.contains { $0.contains("b:2 refuses: no") })
+        #expect(subject.waiting.contains { $0.contains("b:2 rejected the request: no") })
         var membership = Sample.membership(2, 3)
         membership.set(Member(id: 1, role: .voter, address: "n:11", addressVersion: 1))
         subject.core(Sample.status(1, membership, leader: 2, index: 4))
@@ -223,12 +223,12 @@ struct BootstrapAddressTests {
         subject.hear(mine(subject), at: "localhost:9333")
         #expect(
             subject.waiting.contains(
-                "member 0000000000000002 is recorded as localhost:9333, which on this host is me. "
-                    + "Fix: restart it with -ip=<real ip>, or: weed raft readdress "
+                "member 0000000000000002 is recorded as localhost:9333, which on this host is this "
+                    + "master. Restart that member with -ip=<real ip>, or run weed raft readdress "
                     + "-node=0000000000000002 -to=host:port"))
         // reached elsewhere, it is no trouble
         subject.hear(Sample.member(2, of: [1, 2], leader: 2), at: nil)
-        #expect(!subject.waiting.contains { $0.contains("which on this host is me") })
+        #expect(!subject.waiting.contains { $0.contains("which on this host is this master") })
         #expect(subject.bootstrap.addresses(of: 2) == ["b:2"])
     }
 
@@ -250,7 +250,7 @@ struct BootstrapAddressTests {
             .redirect(leader: 2, address: "b:2"), from: asked.last ?? "", now: subject.now)
         subject.drain()
         #expect(subject.joins.count == 6)
-        #expect(subject.waiting.contains { $0.contains("5 masters in a row") })
+        #expect(subject.waiting.contains { $0.contains("too many leader redirects (5)") })
         subject.run(1500)
         #expect(subject.joins.count > 6)
     }

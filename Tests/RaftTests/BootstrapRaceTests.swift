@@ -167,6 +167,9 @@ struct BootstrapRaceTests {
         world.start(second)
         world.run(5000)
         #expect(world.living.allSatisfy { $0.membership.members.count == 1 })
-        #expect(second.said.contains { $0.contains("is in cluster") && $0.contains("I am in") })
+        #expect(
+            second.said.contains {
+                $0.contains("is in cluster") && $0.contains("this master is in")
+            })
     }
 }

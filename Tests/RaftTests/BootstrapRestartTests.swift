@@ -30,7 +30,7 @@ struct BootstrapRestartTests {
         subject.fail("c:3")
         subject.run(6500)
         let text =
-            "waiting for 0000000000000002, 0000000000000003; if those disks are gone: weed raft "
+            "waiting for 0000000000000002, 0000000000000003; if their data is lost, run weed raft "
             + "reset here"
         #expect(subject.waiting == [text])
         #expect(subject.texts.filter { $0 == text }.count == 2)
@@ -51,7 +51,7 @@ struct BootstrapRestartTests {
         subject.run(1500)
         #expect(
             subject.waiting == [
-                "waiting for b:2 (refused) of cluster \(Sample.cluster); if those disks are gone: "
+                "waiting for b:2 (refused) of cluster \(Sample.cluster); if their data is lost, run "
                     + "weed raft reset here"
             ])
         var foreign = Sample.member(2, of: [2])
@@ -60,7 +60,7 @@ struct BootstrapRestartTests {
         #expect(subject.joins.isEmpty)
         #expect(
             subject.waiting.contains(
-                "b:2 is in cluster \(Sample.other), I am in \(Sample.cluster)"))
+                "b:2 is in cluster \(Sample.other), this master is in \(Sample.cluster)"))
         subject.hear(Sample.member(2, of: [2]), at: "b:2")
         #expect(subject.joins == ["b:2"])
     }
@@ -83,8 +83,8 @@ struct BootstrapRestartTests {
         subject.hear(Sample.member(2, of: [1, 2]), at: "b:2")
         subject.hear(Sample.hello(4, .blank), at: "d:4")
         subject.run(3000)
-        #expect(subject.texts.contains("d:4 is no member; use weed raft add"))
-        #expect(!subject.texts.contains { $0.hasPrefix("b:2 is no member") })
+        #expect(subject.texts.contains("d:4 is not a member; use weed raft add"))
+        #expect(!subject.texts.contains { $0.hasPrefix("b:2 is not a member") })
         #expect(subject.pledge == nil)
         #expect(subject.bootstrap.hello(to: nil, dialedAs: "").members.map(\.id) == [1, 2])
     }
@@ -104,7 +104,7 @@ struct BootstrapRestartTests {
         foreign.identity = ClusterIdentity(cluster: Sample.other)
         subject.hear(foreign, at: "d:4")
         subject.run(2000)
-        let text = "d:4 is in cluster \(Sample.other), I am in \(Sample.cluster)"
+        let text = "d:4 is in cluster \(Sample.other), this master is in \(Sample.cluster)"
         #expect(subject.texts.contains(text))
         #expect(!subject.bootstrap.isEnded)
         #expect(subject.joins.isEmpty && subject.pledge == nil)
@@ -120,8 +120,8 @@ struct BootstrapRestartTests {
         #expect(
             subject.waiting == [
                 "no quorum: 1/3 reachable (b:2: refused, c:3: timed out). Start them, and check DNS, "
-                    + "network and firewalls. Only if most of their directories are lost for good: "
-                    + "weed raft recover, which can lose recent changes"
+                    + "network and firewalls. Only if most of their directories are permanently "
+                    + "lost, run weed raft recover, which can lose recent changes"
             ])
         subject.run(6500)
         #expect(subject.texts.filter { $0.hasPrefix("no quorum: 1/3") }.count == 2)
@@ -146,7 +146,7 @@ struct BootstrapRestartTests {
         #expect(subject.quiets.isEmpty)
         hello.term = 3
         subject.hear(hello, at: "b:2")
-        let text = "removed at index 42; weed raft reset to reuse mdir"
+        let text = "removed from the cluster at index 42; run weed raft reset to reuse -mdir"
         #expect(subject.quiets == [text])
         #expect(subject.has(.persistRemoved(42)))
         #expect(subject.waiting == [text])
@@ -175,7 +175,10 @@ struct BootstrapRestartTests {
         subject.run(1000)
         #expect(subject.quiets.isEmpty)
         subject.run(3000)
-        #expect(subject.quiets == ["removed at index 7; weed raft reset to reuse mdir"])
+        #expect(
+            subject.quiets == [
+                "removed from the cluster at index 7; run weed raft reset to reuse -mdir"
+            ])
     }
 
     /// Removed before it knew that it had joined, it has asked again; the log tells of both.
@@ -194,7 +197,10 @@ struct BootstrapRestartTests {
         hello.members.removeFirst()
         subject.hear(hello, at: "b:2")
         subject.core(status)
-        #expect(subject.quiets == ["removed at index 7; weed raft reset to reuse mdir"])
+        #expect(
+            subject.quiets == [
+                "removed from the cluster at index 7; run weed raft reset to reuse -mdir"
+            ])
     }
 
     @Test func theLeaderTellsWhoWasRemoved() {
@@ -219,7 +225,7 @@ struct BootstrapRestartTests {
         var hello = Sample.member(2, of: [2], leader: 2)
         hello.identity?.epoch = 1
         subject.hear(hello, at: "b:2")
-        #expect(subject.quiets == ["cluster was recovered without me (epoch 1)"])
+        #expect(subject.quiets == ["cluster was recovered without this master (epoch 1)"])
         var older = Subject(memberOf: [1, 2, 3])
         hello.identity?.epoch = 0
         older.hear(hello, at: "b:2")

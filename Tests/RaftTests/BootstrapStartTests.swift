@@ -113,8 +113,8 @@ struct BootstrapBlankTests {
         subject.fail("c:3")
         subject.run(12_000)
         let text =
-            "waiting to form a new cluster: 2/3 answered; missing c:3 (refused). Gone for good? "
-            + "restart without it in -peers"
+            "waiting to form a new cluster: 2/3 responded; missing c:3 (refused). If permanently "
+            + "lost, remove it from -peers and restart"
         #expect(subject.waiting == [text])
         #expect(subject.texts.filter { $0 == text }.count == 3)
         #expect(subject.said.last?.isWaiting == true)
@@ -130,7 +130,8 @@ struct BootstrapBlankTests {
         third.peers = ["a:1", "b:2", "c:3"]
         subject.hear(third, at: "c:3")
         subject.run(6000)
-        #expect(subject.waiting == ["-peers differ: I have a:1, b:2, c:3, b:2 has a:1, b:2"])
+        #expect(
+            subject.waiting == ["-peers differ: this master has a:1, b:2, c:3, b:2 has a:1, b:2"])
         #expect(subject.pledge == nil)
     }
 
@@ -145,8 +146,8 @@ struct BootstrapBlankTests {
         subject.hear(Sample.hello(2, .blank, met: []), at: "b:2")
         subject.run(2000)
         let text =
-            "b:2 is also waiting. Start exactly one master without -peers, or give all the full "
-            + "list"
+            "b:2 is also waiting. Start exactly one master without -peers, or give every master the "
+            + "full list"
         #expect(subject.waiting == [text])
         #expect(subject.texts.contains(text))
         #expect(subject.pledge == nil)
@@ -158,14 +159,14 @@ struct BootstrapBlankTests {
         subject.fail("b:2")
         subject.run(11_500)
         let text =
-            "cannot reach b:2 (refused); retrying. For a NEW cluster omit -peers or include my "
-            + "address a:1"
+            "cannot reach b:2 (refused); retrying. For a NEW cluster omit -peers or include this "
+            + "master's address a:1"
         #expect(subject.waiting == [text])
         #expect(subject.texts.filter { $0 == text }.count == 3)
         // One that answers is no reason for a second cluster.
         subject.fail("b:2", Bootstrap.saying + "you are unknown")
         #expect(
-            subject.waiting == ["b:2 refuses this master; retrying; it says: you are unknown"])
+            subject.waiting == ["b:2 rejects this master; retrying; remote error: you are unknown"])
     }
 
     @Test func twoClustersAmongThePeersAreNotMixed() {

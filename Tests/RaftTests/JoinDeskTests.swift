@@ -17,7 +17,7 @@ struct JoinDeskTests {
         #expect(lines.count == 3 && lines.allSatisfy { $0.severity == .error })
         #expect(
             lines[0].text.hasPrefix(
-                "member 0000000000000003 (\(Sample.address(3))) lacks entries that it had acknowledged"
+                "member 0000000000000003 (\(Sample.address(3))) lost entries that it had acknowledged"
             ))
     }
 
@@ -33,7 +33,7 @@ struct JoinDeskTests {
                 .answer(
                     7,
                     .refused(
-                        reason: "announcement \(UInt64.max) of its address cannot follow 0"))))
+                        reason: "address version \(UInt64.max) cannot follow version 0"))))
     }
 
     @Test func aNodeIsProbedAddedAndGetsAVote() {
@@ -87,7 +87,7 @@ struct JoinDeskTests {
         var office = Office(membership)
         office.join(4, at: "d:4", over: Sample.remote)
         let reason =
-            "member 0000000000000001 is known as 127.0.0.1:1, which means every machine itself; "
+            "member 0000000000000001 is recorded as 127.0.0.1:1, a loopback or wildcard address; "
             + "restart that master with -ip=<its address>"
         #expect(office.answers == [.retry(reason: reason)])
         var near = Office(membership)
@@ -167,7 +167,7 @@ struct JoinDeskTests {
         var wrong = Office()
         wrong.join(4, at: "d:4")
         wrong.probe("d:4", 5)
-        #expect(wrong.refusal?.contains("answers node 0000000000000005") == true)
+        #expect(wrong.refusal?.contains("at d:4 is 0000000000000005") == true)
         var absent = Office()
         absent.join(4, at: "d:4")
         absent.desk.probed("d:4", .failed(reason: "refused"), now: absent.now)
@@ -186,7 +186,7 @@ struct JoinDeskTests {
         var office = Office()
         office.join(4, at: "d:4")
         office.probe("d:4", 4, .member)
-        #expect(office.refusal?.contains("was removed; there: weed raft reset") == true)
+        #expect(office.refusal?.contains("was removed; run weed raft reset there") == true)
     }
 
     @Test func anotherClusterIsRefused() {

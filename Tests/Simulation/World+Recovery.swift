@@ -50,7 +50,7 @@ extension World {
             coverage.rebuilds += 1
             damageIsKnown = !report.damages.isEmpty
         }
-        if report.notes.contains(where: { $0.contains("behind the last whole needle") }) {
+        if report.notes.contains(where: { $0.contains("after the last complete needle") }) {
             coverage.tailsCut += 1
         }
     }

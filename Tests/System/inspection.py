@@ -89,7 +89,7 @@ class Inspection(unittest.TestCase):
     def stop(self):
         os.killpg(self.server.pid, signal.SIGTERM)
         self.assertEqual(self.server.wait(60), 0)
-        self.assertNotIn("not everything was tidied", (self.root / "log").read_text())
+        self.assertNotIn("shutdown cleanup failed", (self.root / "log").read_text())
 
     def assign(self, count=1):
         return json.loads(request(self.ports[0], "GET", f"/dir/assign?collection=pics&count={count}"))["fid"]

@@ -88,7 +88,7 @@ def headless(lab):
     for host in HOSTS:
         lab.start(host, "master", "-peers=masters.test:9333")
     lab.publish(HOSTS[:1])
-    lab.says(HOSTS[0], "has led only to this master")
+    lab.says(HOSTS[0], "has resolved only to this master")
     assert not any("TopologyId" in status(host) for host in HOSTS)
     lab.publish(HOSTS[:2])
     lab.wait("the second record", lambda: HOSTS[1] in json.dumps(status(HOSTS[2])))

@@ -32,8 +32,8 @@ import Testing
         #expect(rules.allows("192.168.1.5"))
         #expect(!rules.allows("192.168.1.6"))
         #expect(
-            rules.refusal == "writes are taken from this machine only: start the server with a "
-                + "-whiteList that names this client, or with -insecure")
+            rules.refusal == "writes are allowed from localhost only: start the server with a "
+                + "-whiteList that includes this client, or with -insecure")
         #expect(try self.rules([]) { $0.isInsecure = true }.allows("192.168.1.6"))
         #expect(try self.rules([]) { $0.signingKey = [1] }.allows("192.168.1.6"))
     }

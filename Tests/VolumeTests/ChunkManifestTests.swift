@@ -70,9 +70,9 @@ struct ChunkManifestTests {
             ),
             (
                 chunk("42,0100000001", 0, 10) + "," + chunk("42,0200000002", 9, 1),
-                "chunk 42,0200000002 of the manifest begins inside of chunk 42,0100000001"
+                "chunk 42,0200000002 of the manifest overlaps chunk 42,0100000001"
             ),
-            (chunk("3,01637037d6", 0, 1), "chunk manifest 3,01637037d6 names itself as a chunk"),
+            (chunk("3,01637037d6", 0, 1), "chunk manifest 3,01637037d6 lists itself as a chunk"),
         ])
     func absurd(chunks: String, message: String) {
         let error = #expect(throws: ChunkManifestError.self) {

@@ -25,7 +25,7 @@ struct OutOfReachTests {
     @Test("Nobody hears that their files do not exist")
     func unknown() async throws {
         try await run { server in
-            let place = "volume 9 not found on \(server.service.url): it may lie in "
+            let place = "volume 9 not found on \(server.service.url): it may be in "
             #expect(try await server.send("GET", "/9,01637037d6").status == 500)
             let deleted = try await server.send("DELETE", "/9,01637037d6")
             #expect(deleted.status == 500 && deleted.text.contains(place))

@@ -24,7 +24,7 @@ struct PageTests {
             }
             #expect(try await server.post(Self.path, [1, 2, 3]).status == 201)
             let all = try await page(server)
-            #expect(all.contains("<h1>Every volume here is in order</h1>"))
+            #expect(all.contains("<h1>All volumes are healthy</h1>"))
             #expect(all.contains("<dt>Files</dt><dd>1</dd>"))
             let found = try await page(server, "?q=photo")
             #expect(
@@ -53,13 +53,13 @@ struct PageTests {
             try handle.write(contentsOf: Data([9]))
             try handle.close()
             let told = try await page(server)
-            #expect(told.contains("<h2>A file is damaged on this disk</h2>"))
+            #expect(told.contains("<h2>1 file is damaged on this server</h2>"))
             #expect(told.contains("found &lt;noise&gt;</li>"))
             let problems = server.service.makeReport().directoryProblems
             #expect(problems == ["volumes in \(server.directory)": "volume 3 has 1 damaged file"])
             try await VolumePeer(service: server.service).deleteVolume(3)
             #expect(server.service.makeReport().directoryProblems.isEmpty)
-            #expect(try await !page(server).contains("damaged on this disk"))
+            #expect(try await !page(server).contains("damaged on this server"))
         }
     }
 
@@ -71,13 +71,13 @@ struct PageTests {
             _ = try? await server.service.loadNewVolumes()
             while server.service.state.withLock({ $0.unheard }) == nil { await Task.yield() }
             let page = try await page(server)
-            #expect(page.contains("<h1>Some files cannot be read: 2 things need you</h1>"))
+            #expect(page.contains("<h1>Some files cannot be read: 2 problems found</h1>"))
             #expect(
                 page.contains("<li>volume 8: ") && page.contains("<li>&lt;nobody&gt; is there</li>")
             )
             let problem = server.service.makeReport().directoryProblems[
                 "volumes in \(server.directory)"]
-            #expect(problem?.hasPrefix("volume 8 cannot be used: ") == true, "\(problem ?? "")")
+            #expect(problem?.hasPrefix("volume 8 is unavailable: ") == true, "\(problem ?? "")")
         }
     }
 }

@@ -81,11 +81,11 @@ struct ReadManifestTests {
             _ = try await server.post("/3,0400000004?cm=true", chunk("3,0400000004"))
             let own = try await server.send("GET", "/3,0400000004")
             #expect(own.status == 500)
-            #expect(own.text == "chunk manifest 3,0400000004 names itself as a chunk\n")
+            #expect(own.text == "chunk manifest 3,0400000004 lists itself as a chunk\n")
             _ = try await server.post("/3,0500000005?cm=true", chunk("3,0400000004"))
             let other = try await server.send("GET", "/3,0500000005")
             #expect(other.status == 500)
-            #expect(other.text.hasSuffix("the chunk is a manifest itself\n"))
+            #expect(other.text.hasSuffix("nested chunk manifests are not supported\n"))
         }
     }
 }

@@ -138,7 +138,7 @@ import Wire
             #expect(
                 refused.text.contains(
                     "failed to write to local disk: volume 3 is read only: \(reason)"))
-            #expect(refused.text.contains("writes go on when 11 MiB are free"))
+            #expect(refused.text.contains("writes resume when 11 MiB are free"))
             #expect(try await server.send("GET", "/3,01637037d6").status == 200)
             #expect(try await server.send("DELETE", "/3,01637037d6").status == 202)
             disk.setFree(12 << 20)

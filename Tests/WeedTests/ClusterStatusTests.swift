@@ -11,7 +11,7 @@ extension BlackBox {
             _ = try cluster.upload("two copies", "-replication=001")
             let good = try cluster.run("cluster status")
             #expect(good.code == 0, "\(good)")
-            #expect(good.output.hasPrefix("Everything is all right: "))
+            #expect(good.output.hasPrefix("Cluster is healthy: "))
             for number in 0..<2 { #expect(good.output.contains(try cluster.server(number))) }
 
             let gone = try cluster.server(1)
@@ -20,9 +20,9 @@ extension BlackBox {
             try cluster.waitUntil("missing", "cluster status") { $0.code == 1 }
             let bad = try cluster.run("cluster status")
             #expect(bad.code == 1)
-            #expect(bad.output.contains("lack copies") || bad.output.contains("lacks copies"))
-            #expect(bad.output.contains("Start \(gone) again."))
-            #expect(bad.errors == "weed: 1 thing needs somebody\n")
+            #expect(bad.output.contains("under-replicated"))
+            #expect(bad.output.contains("Restart \(gone)."))
+            #expect(bad.errors == "weed: 1 problem found\n")
             let json = try cluster.run("cluster status -o json")
             #expect(json.code == 1)
             let report = try JSONDecoder().decode(ClusterReport.self, from: Data(json.output.utf8))
@@ -34,7 +34,7 @@ extension BlackBox {
             _ = cluster.master.wait()
             let silent = try cluster.run("cluster status")
             #expect(silent.code == 1)
-            #expect(silent.errors.hasPrefix("weed: no master answers (127.0.0.1:"))
+            #expect(silent.errors.hasPrefix("weed: cannot reach any master (127.0.0.1:"))
             #expect(try cluster.run("cluster status -o yaml").code == 2)
         }
 

@@ -43,7 +43,7 @@ struct CommandLineClusterTests {
     }
 
     private func joined(_ child: Child) throws {
-        try child.waitUntil("it joined the master") { $0.contains("reports go to the master") }
+        try child.waitUntil("it joined the master") { $0.contains("sending heartbeats to master") }
     }
 
     private func run(_ arguments: [String]) throws -> (code: Int32, output: String, errors: String)
@@ -119,7 +119,7 @@ struct CommandLineClusterTests {
         #expect(stray.wait() == 78)
         #expect(stray.errors.contains("is a master of another cluster"))
         try second.waitUntil("it says whose server came") {
-            $0.contains("Was the directory of this master lost?")
+            $0.contains("If this master's directory was lost")
         }
         second.signal(SIGTERM)
         #expect(second.wait() == 0)
@@ -144,8 +144,8 @@ struct CommandLineClusterTests {
             "master", "-mdir=\(scratch.path("m"))", "-ip=127.0.0.1", "-port=\(place.port)",
             "-port.grpc=\(place.grpcPort)",
         ])
-        try server.waitUntil("it belongs to the new cluster") { $0.contains("took their place") }
-        try second.waitUntil("its volumes are known") { $0.contains("new volumes begin above") }
+        try server.waitUntil("it belongs to the new cluster") { $0.contains("which replaced it") }
+        try second.waitUntil("its volumes are known") { $0.contains("new volume ids start above") }
         let got = try run([
             "download", "-master=\(address)", "-dir=\(scratch.url.path)", fid,
         ])
@@ -183,7 +183,7 @@ struct CommandLineClusterTests {
                 .with { $0.fileIds = ["3,01637037d6"] })
         }
         #expect(error?.kind == .refused)
-        #expect(error?.description.contains("calls from 127.0.0.1 are not taken") == true)
+        #expect(error?.description.contains("calls from 127.0.0.1 are not allowed") == true)
         await channels.close()
     }
 
@@ -195,7 +195,8 @@ struct CommandLineClusterTests {
             let run = try run([arguments[0], "-master=127.0.0.1:1", arguments[1]])
             #expect(run.code == 1)
             #expect(run.output == "")
-            #expect(run.errors.contains("no master answers (127.0.0.1:1: Connection refused)"))
+            #expect(
+                run.errors.contains("cannot reach any master (127.0.0.1:1: Connection refused)"))
         }
     }
 }

@@ -78,7 +78,7 @@ struct CommandLineProcessTests {
         #expect(try Child.curl(["\(volume)/\(fid)"]) == content)
         first.signal(SIGTERM)
         #expect(first.wait() == 0)
-        #expect(first.errors.contains("weed: stopped; everything answered is on disk"))
+        #expect(first.errors.contains("weed: stopped; all acknowledged writes are on disk"))
 
         let second = try Child.server(directory)
         let again = try #require(second.address("volume server"))
@@ -110,8 +110,8 @@ struct CommandLineProcessTests {
         #expect(second.wait() == 78)
         #expect(
             second.errors.contains(
-                "weed: cannot listen on 127.0.0.1:\(port): Address already in use; stop what uses it, "
-                    + "or choose another with -master.port"))
+                "weed: cannot listen on 127.0.0.1:\(port): Address already in use; stop the "
+                    + "process using the port, or choose another with -master.port"))
         first.signal(SIGTERM)
         #expect(first.wait() == 0)
     }
@@ -136,9 +136,9 @@ struct CommandLineProcessTests {
                 == "200"
         }
         server.signal(SIGTERM)
-        try server.waitUntil("the stop began") { $0.contains("finishing requests under way") }
+        try server.waitUntil("the stop began") { $0.contains("for requests in progress") }
         server.signal(SIGTERM)
         #expect(server.wait() == 128 + SIGTERM)
-        #expect(server.errors.contains("weed: second signal: ending at once"))
+        #expect(server.errors.contains("weed: second signal: exiting immediately"))
     }
 }

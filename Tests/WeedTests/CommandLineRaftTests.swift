@@ -63,7 +63,8 @@ struct CommandLineRaftTests {
             }
             let refused = try adopt("early")
             #expect(refused.code == 78)
-            #expect(refused.errors.contains("\(address) runs and is a master of this cluster"))
+            #expect(
+                refused.errors.contains("\(address) is a master of this cluster and is running"))
             #expect(!FileManager.default.fileExists(atPath: base + "/early"))
             stop(process)
             let first = try adopt("new/1")
@@ -87,7 +88,7 @@ struct CommandLineRaftTests {
             let url = try #require(volume.address("volume server"))
             let list = try raft("list", "-master=\(url.dropFirst("http://".count))")
             #expect(list.code == 1)
-            #expect(list.errors.contains("it answers HTTP, but is no master of this kind"))
+            #expect(list.errors.contains("it responds with HTTP and is not a compatible master"))
             stop(volume)
         }
     }
@@ -114,7 +115,7 @@ struct CommandLineRaftTests {
             ]
             #expect(try epoch(reports[0].output) == epoch(reports[1].output))
             let emptied = try #require(
-                reports.firstIndex { $0.output.contains("this log was emptied") })
+                reports.firstIndex { $0.output.contains("this log was cleared") })
             let (waiting, place) = try master("\(base)/\(emptied + 1)")
             let list = try raft("list", "-master=\(place)")
             #expect(list.code == 1)

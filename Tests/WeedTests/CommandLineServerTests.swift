@@ -45,7 +45,7 @@ struct CommandLineServerTests {
                 .init(path: "/a", maxVolumes: 5, diskType: "ssd"),
                 .init(path: "/b", maxVolumes: 0, diskType: "ssd"),
             ])
-        #expect(server.process.address == .init(host: "10.1.2.3", reason: "given by -ip"))
+        #expect(server.process.address == .init(host: "10.1.2.3", reason: "set by -ip"))
         #expect(server.process.bind == "0.0.0.0")
         #expect(server.master.directory == "/m")
         #expect(server.master.ports == (1, 10_001))
@@ -73,35 +73,35 @@ struct CommandLineServerTests {
             ("-volume.port=-1", "-volume.port=-1 is not a port, 0 to 65535"),
             (
                 "-volume.port=9333",
-                "-master.port and -volume.port are the same: 9333"
+                "-master.port and -volume.port use the same port: 9333"
             ),
             (
                 "-volume.max=1,2",
-                "-volume.max has 2 values for 1 directories: give one, or one each"
+                "-volume.max has 2 values for 1 directories: give one value, or one per directory"
             ),
             ("-volume.max=x", "-volume.max: \"x\" is not a number of volumes, 0 or more"),
-            ("-dir=a,a", "-dir names a directory twice: a,a"),
-            ("-dir=,", "-dir names 0 directories; it takes 1 to 64"),
+            ("-dir=a,a", "-dir lists a directory twice: a,a"),
+            ("-dir=,", "-dir lists 0 directories; expected 1 to 64"),
             (
                 "-master.garbageThreshold=30",
-                "-master.garbageThreshold=30.0 is not a share from 0 to 1"
+                "-master.garbageThreshold=30.0 must be from 0 to 1"
             ),
             (
                 "-master.defaultReplication=abc",
-                "-master.defaultReplication: unexpected replication type: abc; it is xyz, as in 001"
+                "-master.defaultReplication: unexpected replication type: abc; expected three digits, such as 001"
             ),
             (
                 "-master.peers=a:1,b",
-                "-master.peers: \"b\" is not host:port; it is a list with commas, or none"
+                "-master.peers: \"b\" is not host:port; expected a comma-separated list, or none"
             ),
-            ("-threads=0", "-threads=0 is not from 1 to 256"),
-            ("-ip=http://x", "-ip=http://x is no host name or address"),
+            ("-threads=0", "-threads=0 must be from 1 to 256"),
+            ("-ip=http://x", "-ip=http://x is not a host name or IP address"),
             (
                 "-sync=sometimes",
                 "The value 'sometimes' is invalid for '-sync <sync>'. Please provide one of "
                     + "'always', 'interval:<ms>' or 'none'."
             ),
-            ("-filer", "-filer is not taken: this server has no filer"),
+            ("-filer", "-filer is not supported: this server has no filer"),
         ])
     func badValues(flag: String, expected: String) {
         #expect(Line.message(["server", "-ip=127.0.0.1", flag]) == expected)
@@ -144,10 +144,10 @@ struct CommandLineServerTests {
                 "weed \(Version.text) (\(Version.platform)): ready after 1.23 s",
                 "  master         http://10.0.0.9:9333",
                 "  volume server  http://10.0.0.9:8080",
-                "  address        10.0.0.9: given by -ip",
+                "  address        10.0.0.9: set by -ip",
                 "  listening on   0.0.0.0",
                 "  data           /d",
-                "  sync           none: a power cut may take answered writes of the last half minute",
+                "  sync           none: a power failure may lose about the last 30 s of acknowledged writes",
                 "  recovery       1 volume in 12 ms",
                 "                 volume 3: 2 needles after the checkpoint",
                 "try it: curl -F file=@/etc/hostname http://10.0.0.9:9333/submit",
@@ -160,10 +160,10 @@ struct CommandLineServerTests {
         #expect(OpenFiles.shortage(volumes: 100, limit: 1024) == nil)
         #expect(
             OpenFiles.shortage(volumes: 300, limit: 1024)
-                == "300 volumes take 600 of 1024, which leaves 424 to connections: raise the hard limit "
-                + "(ulimit -Hn, LimitNOFILE= of systemd)")
+                == "300 volumes use 600 of 1024 file descriptors, leaving 424 for connections: "
+                + "raise the hard limit (ulimit -Hn, or LimitNOFILE= in systemd)")
         #expect(
-            OpenFiles.shortage(volumes: 600, limit: 1024)?.contains("leaves 0 to") == true)
+            OpenFiles.shortage(volumes: 600, limit: 1024)?.contains("leaving 0 for") == true)
     }
 
     @Test("flags of the original without effect are left out and told")
@@ -173,8 +173,8 @@ struct CommandLineServerTests {
                 "server", "-master.telemetry=false", "-volume.index", "leveldb",
                 "-master.resumeState", "-dir=x", "-filer=false",
             ]) == [
-                "-master.telemetry has no effect: nothing is ever sent anywhere",
-                "-volume.index has no effect: the index is always on disk and small in memory",
+                "-master.telemetry has no effect: no telemetry is sent",
+                "-volume.index has no effect: the index is always on disk and uses little memory",
                 "-master.resumeState has no effect: the master always resumes",
             ])
     }
@@ -187,7 +187,7 @@ struct CommandLineServerTests {
         ])
     func refusedFlags(flag: String) {
         let name = flag.split(separator: "=")[0]
-        #expect(Line.message(["server", flag]).hasPrefix("\(name) is not taken: this server "))
+        #expect(Line.message(["server", flag]).hasPrefix("\(name) is not supported: this server "))
         #expect(Line.message(["server", "\(name)=false", "-ip=127.0.0.1"]) == "accepted")
     }
 }

@@ -109,29 +109,31 @@ struct CommandLineSettingsTests {
     func badValues() {
         #expect(
             Line.message(["volume", "-max=1,2"])
-                == "-max has 2 values for 1 directories: give one, or one each")
+                == "-max has 2 values for 1 directories: give one value, or one per directory")
         #expect(
             Line.message(["volume", "-port=8080", "-port.grpc=8080"])
-                == "-port and -port.grpc are the same: 8080")
+                == "-port and -port.grpc use the same port: 8080")
         #expect(
             Line.message(["master", "-port=60000"])
-                == "the HTTP port 60000 leaves no room for a gRPC port 10000 above it: give -port.grpc"
+                == "HTTP port 60000 is too high for the default gRPC port (port + 10000): set -port.grpc"
         )
         #expect(
             Line.message(["master", "-peers=a,b:2"])
-                == "-peers: \"a\" is not host:port; it is a list with commas, or none")
+                == "-peers: \"a\" is not host:port; expected a comma-separated list, or none")
         #expect(
             Line.message(["volume", "-preStopSeconds=-1"])
                 == "-preStopSeconds=-1 is not a number of seconds from 0 to 3600")
         #expect(
-            Line.message(["volume", "-ip=999.1.1.1"]) == "-ip=999.1.1.1 is no host name or address")
-        #expect(Line.message(["volume", "-ip=1:2"]) == "-ip=1:2 is no host name or address")
+            Line.message(["volume", "-ip=999.1.1.1"])
+                == "-ip=999.1.1.1 is not a host name or IP address")
+        #expect(Line.message(["volume", "-ip=1:2"]) == "-ip=1:2 is not a host name or IP address")
         #expect(
             Line.message(["master", "-whiteList=10.0.0.0/8,junk"])
-                == "-whiteList: \"junk\" is no address: write 10.1.2.3, 10.0.0.0/8 or fd00::/8")
+                == "-whiteList: \"junk\" is not an IP address or network, such as 10.1.2.3, 10.0.0.0/8 or fd00::/8"
+        )
         #expect(
             Line.message(["volume", "-images.fix.orientation"])
-                == "-images.fix.orientation is not taken: this server does not change images")
+                == "-images.fix.orientation is not supported: this server does not modify images")
     }
 
     @Test("a gRPC port that is taken is named with the flag that chooses another")
@@ -144,8 +146,8 @@ struct CommandLineSettingsTests {
             let failure = StartFailure.make(error, bind: "127.0.0.1", port: 9333, flag)
             #expect(
                 failure.description
-                    == "cannot listen for gRPC on 127.0.0.1:19333: in use; stop what uses it, or choose "
-                    + "another with \(named)")
+                    == "cannot listen for gRPC on 127.0.0.1:19333: in use; stop the process using "
+                    + "the port, or choose another with \(named)")
             #expect(failure.exitCode == 78)
         }
     }
@@ -169,7 +171,7 @@ struct CommandLineSettingsTests {
             ).lines == [
                 "weed \(Version.text) (\(Version.platform)): ready after 5.0 ms",
                 "  master         http://10.0.0.1:9333",
-                "  address        10.0.0.1: given by -ip",
+                "  address        10.0.0.1: set by -ip",
                 "  listening on   10.0.0.1",
                 "  master state   /m",
             ])
@@ -184,11 +186,11 @@ struct CommandLineSettingsTests {
                 "weed \(Version.text) (\(Version.platform)): ready after 5.0 ms",
                 "  volume server  http://10.0.0.2:8080",
                 "                 gRPC on port 99: 10.0.0.2:8080.99",
-                "  address        10.0.0.2: given by -ip",
+                "  address        10.0.0.2: set by -ip",
                 "  listening on   10.0.0.2",
                 "  masters        10.0.0.1:9333",
                 "  data           /v",
-                "  sync           always: an answered write is on disk",
+                "  sync           always: acknowledged writes are on disk",
                 "  recovery       0 volumes in 0.0 ms",
             ])
     }

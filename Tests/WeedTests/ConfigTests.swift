@@ -45,7 +45,7 @@ struct ConfigTests {
         try Data("dir = '/a'\nmetricsPort = 8000\n".utf8).write(to: URL(filePath: file))
         let clash = try run(words)
         #expect(clash.code == 2)
-        #expect(clash.errors.contains("the same: 8000 (-metricsPort is set by \(file):2)\n"))
+        #expect(clash.errors.contains("the same port: 8000 (-metricsPort is set by \(file):2)\n"))
 
         try Data("dir = '/a'\n[master]\nprot = 9000\n".utf8).write(to: URL(filePath: file))
         for name in ["server", "master", "volume"] {
@@ -66,7 +66,7 @@ struct ConfigTests {
         let file = directory.file("weed.toml")
         #expect(try run(["scaffold", "-output=\(directory.path)"]).code == 0)
         let again = try run(["scaffold", "-output=\(directory.path)"])
-        #expect(again.code == 1 && again.errors.contains("weed.toml is there already"))
+        #expect(again.code == 1 && again.errors.contains("weed.toml already exists"))
         let text = try String(contentsOfFile: file, encoding: .utf8)
         #expect(try run(["scaffold"]).output == text)
         let plain = text.split(separator: "\n", omittingEmptySubsequences: false).map { line in
@@ -96,7 +96,7 @@ struct ConfigTests {
     func foreign() throws {
         let filer = try run(["scaffold", "-config=filer"])
         #expect(filer.code == 1 && filer.output == "")
-        #expect(filer.errors.hasPrefix("weed: there is no filer.toml here"))
+        #expect(filer.errors.hasPrefix("weed: filer.toml is not supported"))
         let security = try run(["scaffold", "-config=security"]).output
         #expect(try SecurityFile.protection(asked: security, "s") == [])
         #expect(try run(["scaffold", "-config=master"]).output.contains("\n[master]\n"))

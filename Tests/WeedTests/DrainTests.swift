@@ -84,7 +84,7 @@ struct DrainTests {
             result.errors == """
                 weed: 127.0.0.1:8080:/data 2 is not safe to remove: nothing fits
                   volume 7: no server has room
-                It goes on by itself when that changes; the same command looks on
+                The drain resumes automatically once the cause is fixed; rerun this command to watch progress
 
                 """)
         let listed = try await run("drain", answers)
@@ -105,7 +105,7 @@ struct DrainTests {
     func refused() async throws {
         let old = try await run("drain 127.0.0.1:8080", [:])
         #expect(old.code == 1)
-        #expect(old.errors.contains("moves no volumes: it is of another version"))
+        #expect(old.errors.contains("does not support moves: it runs another version"))
         let refused = try await run(
             "drain 127.0.0.1:8080", ["POST /vol/drain": [(406, #"{"error":"no such server"}"#)]])
         #expect(refused.code == 1)
@@ -148,12 +148,12 @@ struct DrainTests {
                 "GET /vol/moves": [(200, #"{"moves":[]}"#)],
             ])
         #expect(lost.code == 1)
-        #expect(lost.errors.contains("another master leads since"))
+        #expect(lost.errors.contains("the leader changed"))
     }
 
     @Test("a move that cannot begin is given up")
     func waits() async throws {
-        let waiting = move(1, "waiting", #","error":"somebody holds the lock of the shell""#)
+        let waiting = move(1, "waiting", #","error":"shell holds the admin lock""#)
         let result = try await run(
             "volume move -patience=0 3",
             [
@@ -164,7 +164,7 @@ struct DrainTests {
         #expect(result.code == 1)
         #expect(
             result.errors.hasPrefix(
-                "weed: volume 3: not moved: somebody holds the lock of the shell\n"))
+                "weed: volume 3: not moved: shell holds the admin lock\n"))
         #expect(result.asked.last == "POST /vol/move/stop?id=1")
     }
 
@@ -176,10 +176,10 @@ struct DrainTests {
         let shown = try await run("volume balance", ["GET /vol/balance": [(200, answer)]])
         #expect(
             shown.output == """
-                VOLUME SERVER  DISKS     HAS  EVEN WOULD BE
-                a:1            hdd    2.0 kB         1.5 kB
+                VOLUME SERVER  DISK TYPE    USED  TARGET
+                a:1            hdd        2.0 kB  1.5 kB
 
-                largest difference 31 %, nothing is being moved
+                largest difference 31 %, no moves in progress
 
                 """, "\(shown)")
         let begun = try await run(

@@ -76,13 +76,13 @@ extension BlackBox {
             }
             await gateway.stop()
             try wait(server, "both complain") {
-                server.errors.components(separatedBy: "does not take metrics").count == 3
+                server.errors.components(separatedBy: "cannot push metrics").count == 3
             }
             _ = try await gateway.start(port: port)
             try wait(server, "both go on") {
-                server.errors.components(separatedBy: "takes metrics again").count == 3
+                server.errors.components(separatedBy: "accepts metrics again").count == 3
             }
-            #expect(server.errors.components(separatedBy: "does not take metrics").count == 3)
+            #expect(server.errors.components(separatedBy: "cannot push metrics").count == 3)
             server.signal(SIGTERM)
             #expect(server.wait() == 0)
             // every line is an object with the same first keys

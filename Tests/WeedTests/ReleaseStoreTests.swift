@@ -33,7 +33,7 @@ struct ReleaseStoreTests {
                 "-preStopSeconds=0",
             ])
             try holder.waitUntil("the copies are equal", seconds: 200) { _ in
-                server.log.contains("volume 4: copies of 2 files are equal again")
+                server.log.contains("volume 4: replicas of 2 files are in sync again")
             }
             // alone it has nobody to ask
             #expect(server.stop() == .code(0))

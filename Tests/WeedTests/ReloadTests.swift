@@ -34,14 +34,14 @@ struct ReloadTests {
         try tell("whiteList=127.0.0.1,10.0.0.1")
         server.signal(SIGHUP)
         try server.waitUntil("the list was read") {
-            $0.contains("the white list was read again: 127.0.0.1, 10.0.0.1\n")
+            $0.contains("white list reloaded: 127.0.0.1, 10.0.0.1\n")
         }
         #expect(try Self.status(submit) == "201")
 
         try tell("whiteList=nonsense")
         server.signal(SIGHUP)
         try server.waitUntil("the list was refused") {
-            $0.contains("the white list stays as it is: -whiteList: \"nonsense\" is no address")
+            $0.contains("white list not reloaded: -whiteList: \"nonsense\" is not an IP address")
         }
         #expect(try Self.status(submit) == "201")
 
@@ -50,7 +50,7 @@ struct ReloadTests {
         try Data([3, 0, 0, 0, 0, 0, 0, 0]).write(to: volume)
         server.signal(SIGHUP)
         try server.waitUntil("the volume is served") {
-            $0.contains("SIGHUP: volume brought_77 came to \(directory.path) and is served\n")
+            $0.contains("SIGHUP: volume brought_77 was added to \(directory.path) and is served\n")
         }
         server.signal(SIGTERM)
         #expect(server.wait() == 0)
@@ -62,7 +62,7 @@ struct ReloadTests {
         #expect(server.wait() == 78)
         #expect(
             server.errors.hasPrefix(
-                "weed: the environment asks for protection that this server does "))
+                "weed: the environment configures security that this server does "))
         #expect(server.errors.contains(": WEED_JWT_SIGNING_KEY."))
     }
 

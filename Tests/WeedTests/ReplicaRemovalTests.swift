@@ -105,7 +105,7 @@ extension BlackBox {
                 #expect(refused.errors.contains("only 2 of 3 replicas"), "\(refused)")
             }
             #expect(try setup.delete(0, "-yes").code == 0)
-            #expect(try setup.delete(1, "-yes").errors.contains("it is the last copy"))
+            #expect(try setup.delete(1, "-yes").errors.contains("it is the last replica"))
             kill(1)
             try setup.cluster.waitUntil("absent", "volume list -o json \(setup.id)") {
                 $0.output == "[]\n"

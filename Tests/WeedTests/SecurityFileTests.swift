@@ -47,8 +47,8 @@ import Testing
         }
         #expect(
             error?.description
-                == "s.toml:2: expected a value, found secret: a text stands in quotes, "
-                + "\"secret\"; it may ask for protection that is not here")
+                == "s.toml:2: expected a value, found secret: strings must be quoted, as in "
+                + "\"secret\"; the file may configure unsupported security")
         #expect(error?.exitCode == 78)
     }
 
@@ -101,7 +101,7 @@ import Testing
         try Data("[jwt.signing]\nkey = \"x\"".utf8).write(to: URL(filePath: second))
         let refusal = try #require(SecurityFile.refusal(in: places))
         #expect(refusal.exitCode == 78)
-        #expect(refusal.description.hasPrefix("\(second) asks for"))
+        #expect(refusal.description.hasPrefix("\(second) configures"))
         try Data(SecurityFileTests.empty.utf8).write(
             to: URL(filePath: places[1] + "/security.toml"))
         #expect(SecurityFile.refusal(in: places)?.description == nil)

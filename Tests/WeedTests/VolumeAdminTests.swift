@@ -45,7 +45,7 @@ extension BlackBox {
             #expect(try list(cluster, "-collection=pics -state=missing").isEmpty)
             let table = try cluster.run("volume list \(id)")
             #expect(table.output.hasPrefix("VOLUME  COLLECTION  REPLICATION  TTL  FILES"))
-            #expect(table.output.hasSuffix("  takes files\n"))
+            #expect(table.output.hasSuffix("  writable\n"))
 
             let marked = try cluster.run("volume mark -readonly \(id)")
             #expect(marked.code == 0, "\(marked)")
@@ -73,16 +73,16 @@ extension BlackBox {
             let other = try cluster.server(1)
             let refused = try cluster.run("volume delete -node=\(other) \(id)")
             #expect(refused.code == 1)
-            #expect(refused.errors.contains("not deleted: it is the last copy; without -node"))
+            #expect(refused.errors.contains("not deleted: it is the last replica; omit -node"))
             let unasked = try cluster.run("volume delete \(id)")
             #expect(unasked.code == 1)
-            #expect(unasked.errors.contains("say -yes to delete them for good"))
+            #expect(unasked.errors.contains("pass -yes to delete them permanently"))
             #expect(try cluster.run("volume delete -yes \(id)").code == 0)
             let gone = try cluster.run("volume list \(id) -o json")
             #expect(gone.output == "[]\n")
             let missing = try cluster.run("volume mark -readonly \(id)")
             #expect(missing.code == 1)
-            #expect(missing.errors.contains("volume \(id): no connected server has it"))
+            #expect(missing.errors.contains("volume \(id): not on any connected server"))
         }
 
         @Test("a damaged file is named with its volume and server")
@@ -92,7 +92,7 @@ extension BlackBox {
             let id = volume(fid)
             let good = try cluster.run("volume verify -all")
             #expect(good.code == 0, "\(good)")
-            #expect(good.output.hasSuffix("all are right\n"))
+            #expect(good.output.hasSuffix("no damage found\n"))
             // long enough to be packed
             let text = String(repeating: "many words ", count: 1000)
             let second = try cluster.upload(text, "-collection=text")
@@ -125,7 +125,7 @@ extension BlackBox {
             let id = volume(try cluster.upload("one copy", "-collection=pics"))
             let more = try cluster.run("volume replication 001 -collection=pics")
             #expect(more.code == 0, "\(more)")
-            #expect(more.output.contains("volume \(id): replication 001, 1 copy to be made"))
+            #expect(more.output.contains("volume \(id): replication 001, 1 replica to be created"))
             #expect(try list(cluster, "-state=missing").contains { "\($0.volume)" == id })
             try cluster.waitUntil("copied", "volume list -state=missing -o json") {
                 $0.output == "[]\n"
@@ -164,16 +164,19 @@ extension BlackBox {
 
     @Suite("Command line: what is wrong with commands for a cluster") struct AdminUsageTests {
         @Test(arguments: [
-            ("volume mark 3", "say either -readonly or -writable"),
-            ("volume mark -readonly -writable 3", "say either -readonly or -writable"),
+            ("volume mark 3", "specify either -readonly or -writable"),
+            ("volume mark -readonly -writable 3", "specify either -readonly or -writable"),
             ("volume mark -readonly", "Missing expected argument '<volumes> ...'"),
-            ("volume mark -readonly x", "\"x\" is no number of a volume: 3, or 3-7"),
-            ("volume mark -readonly 7-3", "\"7-3\" is no number of a volume: 3, or 3-7"),
-            ("volume list 1-4294967295", "at most 100000 volumes can be named at once"),
-            ("volume verify", "name volumes, or say -all"),
-            ("volume verify -all 3", "name volumes, or say -all"),
-            ("volume replication 1 3", "\"1\" is no replication: three digits, such as 001"),
-            ("volume replication 001", "name either volumes or a -collection"),
+            ("volume mark -readonly x", "\"x\" is not a volume id or range, such as 3 or 3-7"),
+            ("volume mark -readonly 7-3", "\"7-3\" is not a volume id or range, such as 3 or 3-7"),
+            ("volume list 1-4294967295", "at most 100000 volumes can be given at once"),
+            ("volume verify", "specify volumes or -all"),
+            ("volume verify -all 3", "specify volumes or -all"),
+            (
+                "volume replication 1 3",
+                "\"1\" is not a replication setting: use three digits, such as 001"
+            ),
+            ("volume replication 001", "specify either volumes or -collection"),
             ("volume grow -count=0", "-count must be from 1 to 10000"),
             ("volume vacuum -garbage=2", "-garbage must be from 0 to 1"),
             ("volume lst", "Unexpected argument 'lst'"),

@@ -79,14 +79,16 @@ import WireMessages
                 return error.description
             }
         }
-        #expect(problem([0x10, 1, 0x0a, 2, 0x61]) == "the message ends within the field at byte 2")
-        #expect(problem([0x10, 0x80]) == "the message ends within the field at byte 0")
-        #expect(problem([0x00, 1]) == "the message has no valid field at byte 0")
-        #expect(problem([0x0f]) == "the message has no valid field at byte 0")
+        #expect(
+            problem([0x10, 1, 0x0a, 2, 0x61]) == "the message is truncated in the field at byte 2")
+        #expect(problem([0x10, 0x80]) == "the message is truncated in the field at byte 0")
+        #expect(problem([0x00, 1]) == "invalid field at byte 0 of the message")
+        #expect(problem([0x0f]) == "invalid field at byte 0 of the message")
         #expect(
             problem([0x10] + [UInt8](repeating: 0x80, count: 10))
-                == "the message has no valid field at byte 0")
-        #expect(problem([0x0a, 2, 0xc3, 0x28]) == "the text at byte 2 of the message is not UTF-8")
+                == "invalid field at byte 0 of the message")
+        #expect(
+            problem([0x0a, 2, 0xc3, 0x28]) == "the string at byte 2 of the message is not UTF-8")
     }
 
     @Test("Groups within groups end at the limit of depth")

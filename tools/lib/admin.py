@@ -93,7 +93,7 @@ class Admin:
         volume = self.filled(cluster)
         number, node = volume["volume"], volume["copies"][0]["node"]
         refused = self.weed(cluster, f"volume delete -node={node} {number}", expect=1)
-        check("last copy" in refused[0]["error"], f"delete: {refused}")
+        check("last replica" in refused[0]["error"], f"delete: {refused}")
         self.weed(cluster, f"volume delete -yes {number}")
         cluster.wait("it is gone", lambda: not self.listed(cluster, number))
 

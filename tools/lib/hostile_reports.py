@@ -116,7 +116,7 @@ def absurd_values(context):
             if volume > int(before.split(",")[0]) + 10_000:
                 faults.append(f"after {what} files go to volume {volume}")
     log = context.cluster.master.log(200)
-    for words in ("takes no new files", "given out by a master"):
+    for words in ("is not writable", "a master never assigns keys"):
         if words not in log:
             faults.append(f"the master's log says nothing like {words!r}")
     return first_fault(faults)

@@ -19,7 +19,7 @@ class Rescue:
         while True:
             done = subprocess.run([*prefix, self.weed, *words], capture_output=True, text=True, timeout=30)
             # one that was held up for a moment is back soon
-            if "too few masters answer" not in done.stderr or time.monotonic() - began > 20:
+            if "too few masters are reachable" not in done.stderr or time.monotonic() - began > 20:
                 break
             time.sleep(0.3)
         if done.returncode:
@@ -42,7 +42,7 @@ class Rescue:
         self.one_cluster([first])
         second.start()
         wait_until("the second is told why", lambda: any(
-            "refuses this master" in line for line in second.status().get("Waiting", [])), 10,
+            "rejects this master" in line for line in second.status().get("Waiting", [])), 10,
             [first, second])
         self.command("raft", "add", f"-master={links.hosts[0]}:9333", f"{links.hosts[1]}:9333",
                      netns=links.names[0])

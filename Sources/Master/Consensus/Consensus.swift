@@ -97,7 +97,7 @@ struct Standing: Sendable, Hashable {
         if let stopped { return stopped }
         if !waiting.isEmpty { return waiting.joined(separator: "; ") }
         return topologyID.isEmpty
-            ? "this master belongs to no cluster yet" : "no master leads, an election is under way"
+            ? "this master has not joined a cluster yet" : "no leader, election in progress"
     }
 }
 
@@ -116,13 +116,13 @@ enum ProposalError: Error, Sendable, Hashable, CustomStringConvertible {
 
     var description: String {
         switch self {
-        case .overloaded: "too many commands wait for the masters' log: try again"
+        case .overloaded: "too many pending Raft proposals: try again"
         case .notLeader(let cause): "raft.Server: Not current leader: \(cause)"
         case .leadershipLost: "this master has just lost leadership: try again"
         case .refused(let reason): reason
         case .storage(let reason):
-            "the master's log cannot be written (\(reason)): nothing is assigned until the cause "
-                + "is removed and the master restarted"
+            "cannot write the Raft log (\(reason)): assigns fail until the cause is fixed and the "
+                + "master is restarted"
         }
     }
 }

@@ -64,7 +64,7 @@ final class RaftConsensus: Consensus {
 extension ProposalError {
     fileprivate init(_ error: NodeError) {
         switch error {
-        case .notLeader(let leader?): self = .notLeader(cause: "\(leader.address) leads")
+        case .notLeader(let leader?): self = .notLeader(cause: "the leader is \(leader.address)")
         case .notLeader(nil): self = .notLeader(cause: "no leader is known")
         case .overloaded: self = .overloaded
         case .leadershipLost: self = .leadershipLost

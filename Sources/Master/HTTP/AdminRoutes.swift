@@ -194,7 +194,7 @@ extension MasterHandler {
         let (text, node) = (parameters["volumeId"], parameters["node"])
         guard let id = VolumeID(text), !node.isEmpty else {
             return .error(
-                400, "volumeId and node are required: a number and the host:port of a server",
+                400, "volumeId and node are required: a volume id and the host:port of a server",
                 pretty: parameters.isPretty)
         }
         do {
@@ -260,8 +260,8 @@ extension MasterCore {
         guard failures.isEmpty else {
             throw PeerError(
                 .failed,
-                "collection \(name) is deleted except on \(failures.joined(separator: "; ")): "
-                    + "delete it again when this is repaired")
+                "collection \(name) was deleted except on \(failures.joined(separator: "; ")): "
+                    + "fix the error and delete it again")
         }
         logger.info(
             "collection deleted",

@@ -169,8 +169,10 @@ extension MasterHandler {
         case .found(let places):
             let place = places[Int.random(in: places.indices)]
             guard let server = PublicURL(place.publicURL) ?? PublicURL(place.url) else {
-                return Reply.error(500, "\"\(place.publicURL)\" is no address of a volume server")
-                    .send(request, exchange)
+                return Reply.error(
+                    500, "\"\(place.publicURL)\" is not a valid volume server address"
+                )
+                .send(request, exchange)
             }
             let target = server.url(path: path, query: request.rawQuery)
             var reply = Reply(status: 308, location: target)

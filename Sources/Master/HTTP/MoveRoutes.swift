@@ -48,7 +48,7 @@ extension MasterCore {
     /// Takes a wish for a move.
     fileprivate func move(_ parameters: Parameters) throws(MoveRefusal) -> VolumeMove {
         guard let id = VolumeID(parameters["volumeId"]) else {
-            throw MoveRefusal(status: 400, text: "volumeId is required: the number of a volume")
+            throw MoveRefusal(status: 400, text: "volumeId is required")
         }
         let (source, target) = (parameters["source"], parameters["target"])
         let result = change { shared -> Result<VolumeMove, MoveRefusal> in
@@ -62,7 +62,7 @@ extension MasterCore {
 
     fileprivate func stopMove(_ parameters: Parameters) throws(MoveRefusal) -> VolumeMove {
         guard let id = Int(parameters["id"]) else {
-            throw MoveRefusal(status: 400, text: "id is required: that of a move in /vol/moves")
+            throw MoveRefusal(status: 400, text: "id is required: a move id from /vol/moves")
         }
         let result = change { shared -> Result<VolumeMove, MoveRefusal> in
             Result { () throws(MoveRefusal) in try shared.stopMove(id) }
@@ -106,7 +106,7 @@ extension MasterCore {
         }
         let reports = shared.withLock { $0.drainReports(.now) }
         guard var report = reports.first(where: { $0.drain.place == found }) ?? before else {
-            throw MoveRefusal(status: 503, text: "this master leads no more: ask again")
+            throw MoveRefusal(status: 503, text: "this master lost leadership: try again")
         }
         if !isBegun { report.state = .stopped }
         return report

@@ -187,8 +187,8 @@ extension Parameters {
         let value = UInt64(text) ?? .max
         guard value <= AssignRequest.countLimit else {
             throw ParameterError(
-                description: "count \(text) is more than \(AssignRequest.countLimit) file ids at "
-                    + "once: ask several times")
+                description: "count \(text) exceeds the limit of \(AssignRequest.countLimit) file "
+                    + "ids per request")
         }
         return max(1, value)
     }

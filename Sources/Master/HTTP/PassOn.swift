@@ -87,7 +87,7 @@ extension MasterHandler {
     private func noLeader(_ request: HTTPRequest, _ exchange: Exchange, isPassedOn: Bool) {
         let pretty = !(request.query["pretty"] ?? "").isEmpty
         let text =
-            isPassedOn ? "this master does not lead: \(core.whyNotLeader)" : core.whyNotLeader
+            isPassedOn ? "this master is not the leader: \(core.whyNotLeader)" : core.whyNotLeader
         var reply = Reply.error(503, text, pretty: pretty)
         reply.retryAfter = 1
         reply.isNotLeading = isPassedOn

@@ -90,7 +90,7 @@ final class PassedRequest: AnswerReceiver {
         guard current != leader, !hasBegun, !isRefused, head == nil, feed == nil else { return }
         isRefused = true
         call?.cancel()
-        fail("\(leader) does not lead any more")
+        fail("\(leader) is no longer the leader")
     }
 
     private func forget() {
@@ -105,7 +105,7 @@ final class PassedRequest: AnswerReceiver {
         if head.header("x-weed-not-leader") != nil {
             isRefused = true
             call?.abandon()
-            return fail("\(leader) does not lead any more", wasRefused: true)
+            return fail("\(leader) is no longer the leader", wasRefused: true)
         }
         if let length = head.contentLength, length <= Self.collectedBytes, request.method != .head {
             self.head = head
@@ -153,7 +153,7 @@ final class PassedRequest: AnswerReceiver {
         guard hasBegun else {
             guard !isRefused else { return }
             isRefused = true
-            return fail("the leader \(leader) does not answer: \(error)")
+            return fail("the leader \(leader) is not responding: \(error)")
         }
         body.fail(error)
     }

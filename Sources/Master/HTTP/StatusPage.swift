@@ -21,7 +21,7 @@ enum StatusPage {
             let volumes = VolumeRow.rows(view.topology)
             describe(view.topology, volumes, on: &page)
             if view.secondsLeft != nil {
-                page.verdict = "Looking whether every file has its copies"
+                page.verdict = "Checking replication"
             }
             page.sections += sections(view.topology, volumes, address, core.advertised)
             if !view.moves.isEmpty {
@@ -29,11 +29,11 @@ enum StatusPage {
                 page.sections.append(Page.Section(id: "moves", title: "Moves", body: moves))
             }
         } else if let leader = view.masters.shownLeader {
-            page.verdict = "\(leader.http) leads"
+            page.verdict = "The leader is \(leader.http)"
             let url = PublicURL(leader.http)?.url(path: "/") ?? ""
             page.summary = """
-                <p>This master is ready to take its place. <a href="\(url)">Its page</a> tells of volume servers \
-                and volumes.</p>
+                <p>This master is a follower. <a href="\(url)">The leader's page</a> lists volume \
+                servers and volumes.</p>
                 """
         }
         page.sections.append(core.events.section)
@@ -56,7 +56,7 @@ enum StatusPage {
             return
         }
         let free = topology.servers.values.flatMap(\.diskSpace.values).reduce(0) { $0 &+ $1.free }
-        page.verdict = files > 0 ? "Every file has all its copies" : "Ready for the first file"
+        page.verdict = files > 0 ? "All files are fully replicated" : "Ready for the first file"
         page.facts = [
             ("Files", HTML.number(files)), ("Stored", Quantity.size(bytes)),
             ("Garbage", Quantity.size(garbage)), ("Free", Quantity.size(free)),
@@ -65,8 +65,9 @@ enum StatusPage {
         ]
         guard single > 0 else { return }
         page.summary = """
-            <p>\(Quantity.count(single, "volume")) \(single == 1 ? "keeps" : "keep") one copy only, as asked for: \
-            a broken disk would take the files. Uploads with <code>replication=001</code> get two.</p>
+            <p>\(Quantity.count(single, "volume")) \(single == 1 ? "has" : "have") only one \
+            replica, as configured: a disk failure would lose data. Upload with \
+            <code>replication=001</code> for two replicas.</p>
             """
     }
 
@@ -78,7 +79,7 @@ enum StatusPage {
         let (disks, layouts) = (DiskRow.rows(topology), topology.shownLayouts)
         return [
             Page.Section(
-                id: "servers", title: "Volume servers and their disks",
+                id: "servers", title: "Volume servers and disks",
                 body: servers.html(
                     disks.filter { $0.isFound(by: servers.search) }, of: disks.count)),
             Page.Section(

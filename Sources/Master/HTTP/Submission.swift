@@ -101,7 +101,7 @@ extension ClientError {
     var ofVolumeServer: String {
         switch self {
         case .address(let address): "volume server \(address) cannot be reached: not host:port"
-        case .timedOut(let address, _): "volume server \(address) did not answer in time"
+        case .timedOut(let address, _): "request to volume server \(address) timed out"
         default: "volume server \(self)"
         }
     }

@@ -157,7 +157,7 @@ extension MasterHandler {
     ) -> Reply {
         let upload = UploadAnswer(answer)
         guard (200..<300).contains(answer.status) else {
-            let text = upload.error ?? "the volume server answered \(answer.status)"
+            let text = upload.error ?? "the volume server returned status \(answer.status)"
             return .error((400..<500).contains(answer.status) ? 400 : 500, text, pretty: pretty)
         }
         return .json(201, pretty: pretty) {
@@ -178,7 +178,7 @@ extension MasterHandler {
         let fids = parameters.all("fid")
         guard !fids.isEmpty, fids.count <= MasterHandler.deleteLimit else {
             return .error(
-                400, "1 to \(MasterHandler.deleteLimit) parameters fid expected, got \(fids.count)")
+                400, "expected 1 to \(MasterHandler.deleteLimit) fid parameters, got \(fids.count)")
         }
         var results: [(fid: String, size: UInt64, error: String?)] = []
         for fid in fids {

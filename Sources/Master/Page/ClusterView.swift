@@ -119,17 +119,17 @@ extension VolumeEntry {
     /// What it does, in a few words.
     var state: String {
         switch reason {
-        case nil: "takes files"
+        case nil: "writable"
         case .full: "full"
-        case .missingCopies: "lacks copies"
+        case .missingCopies: "under-replicated"
         case .readOnly: "read-only"
-        case .oldCopies: "only old copies"
-        case .extraCopies: "too many copies"
-        case .twiceOnServer: "twice on a server"
-        case .copiesDiffer: "copies disagree"
-        case .idNotAccepted: "number too high"
+        case .oldCopies: "only stale replicas"
+        case .extraCopies: "over-replicated"
+        case .twiceOnServer: "duplicate on a server"
+        case .copiesDiffer: "replicas differ"
+        case .idNotAccepted: "id too high"
         case .moving: "moving"
-        case .retiring: "about to be deleted"
+        case .retiring: "pending deletion"
         case .some(let reason): reason.description
         }
     }

@@ -9,7 +9,8 @@ extension DrainReport {
         let place = drain.directory.isEmpty ? drain.node : "\(drain.directory) of \(drain.node)"
         let left = rest.volumes.count
         let all = max(drain.volumes, left)
-        let time = secondsLeft.map { ", about \(Quantity.time(Int64(clamping: $0))) to go" } ?? ""
+        let time =
+            secondsLeft.map { ", about \(Quantity.time(Int64(clamping: $0))) remaining" } ?? ""
         let progress =
             "\(all - left) of \(Quantity.count(all, "volume")) moved, \(Quantity.size(rest.bytes)) left\(time)"
         let stuck = drain.stuck.sorted { $0.key < $1.key }.map { "volume \($0): \($1)" }
@@ -21,20 +22,23 @@ extension DrainReport {
         case .done:
             let next =
                 drain.directory.isEmpty
-                ? "Stop it and take it away" : "Start its server without it in `-dir`"
+                ? "Stop the server and remove it"
+                : "Remove the directory from `-dir` and restart its server"
             return Trouble(
                 .note, "\(place) is empty: safe to remove", seconds: seconds,
-                remedy: "\(next). Or use it again: \(stop)")
+                remedy: "\(next). To cancel the drain: \(stop)")
         case .stuck, .away:
             return Trouble(
-                .attention, "\(place) cannot be emptied now", seconds: seconds,
+                .attention, "Drain of \(place) is blocked", seconds: seconds,
                 reasons: [progress] + problems.limited,
-                remedy: "It goes on by itself when that is mended. Or use it again: \(stop)")
+                remedy:
+                    "The drain resumes automatically once the cause is fixed. To cancel it: \(stop)"
+            )
         case .running, .stopped:
             return Trouble(
-                .note, "\(place) is being emptied", seconds: seconds,
+                .note, "Draining \(place)", seconds: seconds,
                 reasons: [progress] + problems.limited,
-                remedy: "Wait for \"safe to remove\". Or use it again: \(stop)")
+                remedy: "Wait for \"safe to remove\". To cancel the drain: \(stop)")
         }
     }
 }
@@ -50,12 +54,12 @@ extension String {
 extension Table<VolumeMove> {
     static func moves(_ address: PageAddress) -> Table {
         Table(
-            "moves", prefix: "v-", at: address, empty: "<p>No volume was moved lately.</p>",
+            "moves", prefix: "v-", at: address, empty: "<p>No recent moves.</p>",
             columns: [
                 Column("Volume") { "\($0.volume)" },
                 Column("From") { "\($0.sourceURL)" },
                 Column("To") { "\($0.targetURL)" },
-                Column("Why") { "\($0.reason.rawValue)" },
+                Column("Reason") { "\($0.reason.rawValue)" },
                 Column("State") { move in
                     let copied = Double(move.control.copied.load(ordering: .relaxed))
                     let bytes = Double(max(move.bytes, 1))

@@ -39,10 +39,10 @@ struct DiskRow {
     /// What somebody should know who wonders why it takes no volumes.
     var state: String {
         if server.isInMaintenance { return "in maintenance" }
-        if server.isDrained { return "being emptied" }
-        if !server.problems.isEmpty { return "needs somebody" }
-        if limit <= volumes { return "takes no more volumes" }
-        return "takes volumes"
+        if server.isDrained { return "draining" }
+        if !server.problems.isEmpty { return "needs attention" }
+        if limit <= volumes { return "no free volume slots" }
+        return "available"
     }
 }
 
@@ -56,8 +56,8 @@ extension Table<DiskRow> {
         Table(
             "servers", prefix: "s-", at: address, find: "Address, data center, rack or state",
             empty: """
-                <p>None is connected. Start one with <code>weed volume -dir=&lt;directory&gt; \
-                -master=\(master)</code></p>
+                <p>No volume server is connected. Start one with <code>weed volume \
+                -dir=&lt;directory&gt; -master=\(master)</code></p>
                 """,
             columns: [
                 Column("Server", "url", by: { $0.server.url }) { row in
@@ -66,14 +66,14 @@ extension Table<DiskRow> {
                     return url.map { #"<a href="\#($0)">\#(row.server.url)</a>"# }
                         ?? "\(row.server.url)"
                 },
-                Column("Place", "place", by: { "\($0.server.dataCenter) \($0.server.rack)" }) {
+                Column("Location", "place", by: { "\($0.server.dataCenter) \($0.server.rack)" }) {
                     "\($0.server.dataCenter), \($0.server.rack)"
                 },
-                Column("Disks", "type", by: { $0.type }) { "\(LayoutKey.shown($0.type))" },
+                Column("Disk type", "type", by: { $0.type }) { "\(LayoutKey.shown($0.type))" },
                 Column("Volumes", "volumes", number: { UInt64($0.volumes) }) {
                     "\(HTML.number($0.volumes)) of \(HTML.number($0.limit))"
                 },
-                Column("Full", "full", number: { UInt64($0.space.share * 10_000) }) { row in
+                Column("Used", "full", number: { UInt64($0.space.share * 10_000) }) { row in
                     let total = Double(row.space.total)
                     return total > 0
                         ? .disk(row.space.share, garbage: Double(row.garbage) / total) : ""
@@ -93,9 +93,9 @@ extension Table<VolumeRow> {
     static func volumes(_ address: PageAddress, _ topology: Topology, master: String) -> Table {
         let limit = Double(max(topology.volumeSizeLimit, 1))
         return Table(
-            "volumes", prefix: "", at: address, find: "Number, collection, server or state",
+            "volumes", prefix: "", at: address, find: "Volume id, collection, server or state",
             empty: """
-                <p>They are made when the first file comes: <code>curl -F file=@&lt;file&gt; \
+                <p>Volumes are created on the first upload: <code>curl -F file=@&lt;file&gt; \
                 http://\(master)/submit</code></p>
                 """,
             columns: [
@@ -113,7 +113,7 @@ extension Table<VolumeRow> {
                 Column("Garbage", "garbage", number: \.garbage) {
                     "\(Quantity.size($0.garbage))"
                 },
-                Column("Copies on") { row in
+                Column("Replicas") { row in
                     let holders = topology.volumes[row.id]?.holders ?? []
                     let urls = holders.compactMap { topology.servers[$0]?.url }
                     return "\(urls.joined(separator: ", "))"
@@ -136,16 +136,16 @@ extension Table<Layout> {
                 Column("Replication", "copies", by: { "\($0.key.replication)" }) {
                     "\($0.key.replication)"
                 },
-                Column("Time to live", "ttl", number: { $0.key.ttl.seconds }) {
-                    $0.key.ttl.isNone ? "for ever" : "\($0.key.ttl)"
+                Column("TTL", "ttl", number: { $0.key.ttl.seconds }) {
+                    $0.key.ttl.isNone ? "none" : "\($0.key.ttl)"
                 },
-                Column("Disks", "type", by: { $0.key.diskType }) {
+                Column("Disk type", "type", by: { $0.key.diskType }) {
                     "\(LayoutKey.shown($0.key.diskType))"
                 },
                 Column("Volumes", "volumes", number: { UInt64($0.volumes.count) }) {
                     "\(HTML.number($0.volumes.count))"
                 },
-                Column("Take files", "writable", number: { UInt64($0.slots.count) }) {
+                Column("Writable", "writable", number: { UInt64($0.slots.count) }) {
                     "\(HTML.number($0.slots.count))"
                 },
             ])
@@ -161,9 +161,9 @@ extension Table<MemberRow> {
                     let url = PublicURL(row.address)?.url(path: "/ui/index.html") ?? ""
                     return #"<a href="\#(url)">\#(row.address)</a>"#
                 },
-                Column("Role") { "\($0.isLeader ? "leads" : $0.role)" },
+                Column("Role") { "\($0.isLeader ? "leader" : $0.role)" },
                 Column("State") { row in
-                    if row.isSilent { return "does not answer" }
+                    if row.isSilent { return "not responding" }
                     guard let behind = row.behind else { return "" }
                     return behind == 0 ? "up to date" : "\(HTML.number(behind)) entries behind"
                 },

@@ -25,11 +25,11 @@ extension Topology {
         return [
             Trouble(
                 .attention,
-                count == 1 ? "A volume takes no new files" : "\(count) volumes take no new files",
+                count == 1 ? "1 volume is not writable" : "\(count) volumes are not writable",
                 reasons: Topology.reasons(ids),
                 remedy:
-                    "Their files are served, and new ones go to other volumes. What was marked read-only "
-                    + "takes files again after `weed volume mark -writable <number> -master=\(master)`"
+                    "Reads continue, and new files go to other volumes. To clear a read-only "
+                    + "mark: `weed volume mark -writable <id> -master=\(master)`"
             )
         ]
     }
@@ -49,9 +49,9 @@ extension Topology {
         guard !reasons.isEmpty else { return [] }
         return [
             Trouble(
-                .unreadable, "Only old copies of some volumes are here, without the newest files",
+                .unreadable, "Some volumes have only stale replicas, which lack the latest writes",
                 reasons: reasons.map(\.1).limited,
-                remedy: "Start the servers that have the newer ones.")
+                remedy: "Start the servers that have the current replicas.")
         ]
     }
 
@@ -71,18 +71,19 @@ extension Topology {
             for (type, space) in server.diskSpace.sorted(by: { $0.key < $1.key })
             where server.problems.isEmpty && space.share >= Trouble.fullShare {
                 full.append(
-                    "\(server.url) has \(Quantity.size(space.free)) of \(Quantity.size(space.total)) left "
-                        + "(\(LayoutKey.shown(type)))")
+                    "\(server.url) has \(Quantity.size(space.free)) of "
+                        + "\(Quantity.size(space.total)) free (\(LayoutKey.shown(type)))")
             }
         }
         var troubles: [Trouble] = []
         if !damages.isEmpty {
             troubles.append(
                 Trouble(
-                    .atRisk, "Some copies are damaged", reasons: damages.limited,
+                    .atRisk, "Some replicas are damaged", reasons: damages.limited,
                     remedy:
-                        "Their files are read from other copies, if there are any. The page of the server "
-                        + "says what to do; `weed volume verify -all -master=\(master)` looks for more."
+                        "Affected files are read from other replicas, if any. See the volume "
+                        + "server's status page for the remedy. To check all volumes: `weed "
+                        + "volume verify -all -master=\(master)`"
                 ))
         }
         if !problems.isEmpty {
@@ -90,10 +91,10 @@ extension Topology {
                 Trouble(
                     .attention,
                     problems.count == 1
-                        ? "A directory needs somebody"
-                        : "\(problems.count) directories need somebody",
+                        ? "1 data directory needs attention"
+                        : "\(problems.count) data directories need attention",
                     reasons: problems.limited,
-                    remedy: "Until then new files go to other servers, if there are any."))
+                    remedy: "Until this is fixed, new files go to other servers, if any."))
         }
         if !full.isEmpty {
             troubles.append(
@@ -101,10 +102,10 @@ extension Topology {
                     .attention,
                     full.count == 1
                         ? "A disk is nearly full"
-                        : "The disks of \(full.count) servers are nearly full",
+                        : "\(full.count) disks are nearly full",
                     reasons: full.limited,
                     remedy:
-                        "Add a directory on another disk to the server's `-dir`, or another server: "
+                        "Add a directory on another disk to the server's `-dir`, or add a server: "
                         + "`weed volume -dir=<directory> -master=\(master)`"))
         }
         return troubles

@@ -25,35 +25,35 @@ extension MasterCore {
         let others = view.standing.membership.members.filter { $0.id != view.standing.node }
             .map(\.address).sorted()
         return Trouble(
-            .unwritable, "No master leads: nothing can be uploaded, reads go on",
+            .unwritable, "No leader: uploads fail, reads continue",
             seconds: view.leaderlessSince?.secondsAgo, reasons: [view.standing.whyNoLeader],
-            remedy: "After a leader has gone another leads within seconds. If none does, start "
+            remedy: "An election normally takes a few seconds. If no leader is elected, start "
                 + (others.isEmpty ? "the other masters" : others.listed(separator: " and "))
-                + " again, each with its `-mdir`. If they run, check name resolution, the network "
-                + "and their disks. Only if the directories of most masters are lost for good: "
-                + "`weed help raft recover`, which can lose recent changes")
+                + " again, each with its `-mdir`. If they are running, check name resolution, the "
+                + "network and their disks. Only if the directories of most masters are "
+                + "permanently lost, see `weed help raft recover`, which can lose recent changes")
     }
 
     private func silentMasters(_ view: MastersView) -> [Trouble] {
         memberRows(view).compactMap { row in
             if row.hasRegressed {
                 return Trouble(
-                    .attention, "The master \(row.address) has lost what it had acknowledged",
+                    .attention, "Master \(row.address) has lost acknowledged Raft entries",
                     remedy:
-                        "Its directory was put back from a backup, or its disk lies. Take it out, "
-                        + "`weed raft remove \(row.id) -master=\(advertised)`, and start it with an "
-                        + "empty `-mdir`.")
+                        "Its directory was restored from a backup, or its disk lost synced "
+                        + "writes. Remove it with `weed raft remove \(row.id) "
+                        + "-master=\(advertised)`, then start it with an empty `-mdir`.")
             }
             if row.isStalled || row.isLeader && view.standing.timing.isDiskStalled {
                 return Trouble(
-                    .attention, "The master \(row.address) does not store new Raft entries",
+                    .attention, "Master \(row.address) is not storing new Raft entries",
                     remedy: "Check the disk of its `-mdir`, and stop no other master until then.")
             }
             guard row.isSilent else { return nil }
             return Trouble(
-                .attention, "The master \(row.address) does not answer",
-                remedy: "Start it again, with its `-mdir`. If it is lost: "
-                    + "`weed raft remove \(row.id) -master=\(advertised)`")
+                .attention, "Master \(row.address) is not responding",
+                remedy: "Restart it with its `-mdir`. If it is permanently lost: `weed raft "
+                    + "remove \(row.id) -master=\(advertised)`")
         }
     }
 
@@ -62,22 +62,23 @@ extension MasterCore {
         let reasons = view.foreigner.map { [$0] } ?? []
         guard view.topology.acceptedVolumeID > 0 else {
             return Trouble(
-                .attention, "Next: start a volume server, which keeps the files", reasons: reasons,
-                remedy: "Here, or on any machine that reaches this one: \(start)")
+                .attention, "Next step: start a volume server to store files", reasons: reasons,
+                remedy: "On this machine, or any that can reach it: \(start)")
         }
         return Trouble(
             .unreadable, "No volume server is connected", reasons: reasons,
-            remedy: "Start them again, each with its directories: \(start)")
+            remedy: "Restart the volume servers with their data directories: \(start)")
     }
 }
 
 extension ClusterView {
     fileprivate var warmUp: Trouble {
-        let missing = awaited.isEmpty ? "" : ", \(awaited.count) of those known have not"
+        let missing = awaited.isEmpty ? "" : ", \(awaited.count) still expected"
         return Trouble(
-            .note, "This master has just begun to lead, and volume servers tell it what they have",
-            reasons: ["\(topology.servers.count) have done so\(missing)"],
-            remedy: "Wait: it takes \(Quantity.time(Int64(secondsLeft ?? 0))) at most.")
+            .note,
+            "This master was just elected leader and is waiting for volume server heartbeats",
+            reasons: ["\(topology.servers.count) connected\(missing)"],
+            remedy: "Wait up to \(Quantity.time(Int64(secondsLeft ?? 0))).")
     }
 
     /// Volumes with files that only servers have which are away.
@@ -99,7 +100,8 @@ extension ClusterView {
         let lines = away.sorted { $0.url < $1.url }.compactMap { server -> String? in
             let gone = server.volumes.filter { topology.volumes[$0] == nil }.sorted()
             ids.formUnion(gone)
-            return gone.isEmpty ? nil : "\(server.url) is away with volume \(gone.listed(8))"
+            return gone.isEmpty
+                ? nil : "\(server.url) is disconnected and holds volume \(gone.listed(8))"
         }
         if ids.isEmpty { return unknownServers }
         let missing = away.filter { !ids.isDisjoint(with: $0.volumes) }
@@ -107,12 +109,12 @@ extension ClusterView {
             Trouble(
                 .unreadable,
                 ids.count == 1
-                    ? "The only copy of a volume is away"
-                    : "\(ids.count) volumes are away with all their copies",
+                    ? "1 volume is unavailable"
+                    : "\(ids.count) volumes are unavailable",
                 seconds: missing.map(\.since).min()?.secondsAgo, reasons: lines.limited,
                 remedy:
-                    "Start \(Set(missing.map(\.url)).sorted().listed(5)) again, with the same directories: "
-                    + "`weed volume -dir=<directory> -master=\(master)`")
+                    "Restart \(Set(missing.map(\.url)).sorted().listed(5)) with the same "
+                    + "directories: `weed volume -dir=<directory> -master=\(master)`")
         ]
     }
 
@@ -123,10 +125,10 @@ extension ClusterView {
             Trouble(
                 .attention,
                 awaited.count == 1
-                    ? "A volume server has not come back since this master started"
-                    : "\(awaited.count) volume servers have not come back since this master started",
-                reasons: awaited.sorted().map { "the one with the id \($0)" }.limited,
-                remedy: "Start them again. Nothing is to be done about those that you took away.")
+                    ? "1 volume server has not reconnected since this master started"
+                    : "\(awaited.count) volume servers have not reconnected since this master started",
+                reasons: awaited.sorted().map { "server id \($0)" }.limited,
+                remedy: "Restart them. Ignore servers that you removed on purpose.")
         ]
     }
 
@@ -137,24 +139,25 @@ extension ClusterView {
         let gone = topology.departed.urls
         var remedy =
             gone.isEmpty
-            ? "Start the servers that have them. " : "Start \(gone.listed(5)) again. "
+            ? "Start the servers that have the missing replicas. " : "Restart \(gone.listed(5)). "
         if seconds == 0 {
-            remedy += "No copies are made by themselves (-repairAfterSeconds=0)."
+            remedy += "Automatic repair is disabled (-repairAfterSeconds=0)."
         } else if !lockHolders.isEmpty {
             remedy +=
-                "No copies are made as long as \(lockHolders.listed(5)) holds the lock of the shell."
+                "Repair is paused while \(lockHolders.listed(5)) holds the admin lock."
         } else {
             remedy +=
-                "A volume that has lacked a copy for \(Quantity.time(Int64(seconds))) gets another one "
-                + "by itself."
+                "Repair starts automatically after a volume has been under-replicated for "
+                + "\(Quantity.time(Int64(seconds)))."
         }
         if !repaired.isEmpty {
-            remedy += " Volume \(repaired.sorted().listed(8)) gets one just now."
+            remedy += " Now repairing volume \(repaired.sorted().listed(8))."
         }
         return [
             Trouble(
                 .atRisk,
-                ids.count == 1 ? "A volume lacks a copy" : "\(ids.count) volumes lack copies",
+                ids.count == 1
+                    ? "1 volume is under-replicated" : "\(ids.count) volumes are under-replicated",
                 seconds: first.secondsAgo,
                 reasons: Topology.reasons(why), remedy: remedy)
         ]

@@ -94,7 +94,7 @@ extension RemoteCalls {
         let info = try await file(".vif", of: id, in: collection, on: server, channels)
         let rows = try await file(".idx", of: id, in: collection, on: server, channels)
         guard let index = CopyIndex(rows: rows, info: String(decoding: info, as: UTF8.self)) else {
-            throw PeerError(.failed, "the index of volume \(id) on \(server) has an unknown form")
+            throw PeerError(.failed, "the index of volume \(id) on \(server) has an unknown format")
         }
         return index
     }

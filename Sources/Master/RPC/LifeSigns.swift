@@ -31,7 +31,7 @@ final class LifeSigns: Sendable {
         }
         throw RPCError(
             code: .unknown,
-            message: "no report came in \(limit): the volume server counts as gone until it "
-                + "connects again")
+            message: "no heartbeat for \(limit): the volume server is considered down until it "
+                + "reconnects")
     }
 }

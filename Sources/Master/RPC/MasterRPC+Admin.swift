@@ -32,7 +32,7 @@ extension MasterRPC {
         guard !request.name.isEmpty else {
             throw RPCError(
                 code: .invalidArgument,
-                message: "collection is required: the default collection is not deleted at once")
+                message: "collection is required: the default collection cannot be deleted")
         }
         _ = try await core.deleteCollection(request.name)
         return .init()
@@ -158,7 +158,7 @@ extension MasterRPC {
         try core.requireLeadership()
         let threshold = Double(request.garbageThreshold)
         guard threshold.isFinite else {
-            throw RPCError(code: .invalidArgument, message: "garbage_threshold is no number")
+            throw RPCError(code: .invalidArgument, message: "garbage_threshold is not a number")
         }
         let report = await core.vacuum(
             VacuumWish(

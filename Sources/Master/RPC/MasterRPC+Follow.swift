@@ -53,7 +53,7 @@ extension MasterRPC {
             }
             defer { group.cancelAll() }
             guard let answer = try await group.next() ?? nil else {
-                throw PeerError(.unreachable, "\(leader.http) does not lead any more")
+                throw PeerError(.unreachable, "\(leader.http) is no longer the leader")
             }
             return answer
         }

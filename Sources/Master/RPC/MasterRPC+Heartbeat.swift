@@ -22,7 +22,7 @@ extension MasterRPC {
             }
         } catch let error as RPCError where error.code == .resourceExhausted {
             core.logger.error(
-                "a volume server was refused",
+                "volume server rejected",
                 metadata: ["peer": "\(context.remotePeer)", "reason": "\(error.message)"])
             throw error
         }
@@ -119,7 +119,7 @@ extension MasterRPC {
     private func refuse(
         _ refusal: HeartbeatRefusal, _ response: RPCWriter<MasterPb_HeartbeatResponse>
     ) async throws -> Never {
-        core.logger.error("a volume server was refused", metadata: ["reason": "\(refusal)"])
+        core.logger.error("volume server rejected", metadata: ["reason": "\(refusal)"])
         if case .duplicateDirectories(let ids, _, _) = refusal {
             var answer = core.greeting(core.ownAddress)
             answer.duplicatedUuids = ids
@@ -141,7 +141,7 @@ extension MasterRPC {
                 server.volumes[request.volumeID] != nil
             else { return false }
             shared.topology.withCopy(of: request.volumeID, on: server.key) {
-                $0.readOnlyReason = request.isReadonly ? "marked read-only there" : nil
+                $0.readOnlyReason = request.isReadonly ? "marked read-only on the server" : nil
             }
             return true
         }

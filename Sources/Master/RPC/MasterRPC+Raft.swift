@@ -37,7 +37,7 @@ extension MasterRPC {
                     + "\"\(request.address.prefix(255))\" is host:port")
         }
         try lead("add", request.id.isEmpty ? request.address : request.id)
-        var failure = ProposalError.refused("no address is left to try")
+        var failure = ProposalError.refused("no addresses left to try")
         for candidate in candidates {
             do throws(ProposalError) {
                 try await core.consensus.add(candidate.http)
@@ -81,8 +81,8 @@ extension MasterRPC {
             throw RPCError(
                 code: .unknown,
                 message:
-                    "raft \(action) server \(id.prefix(255)) failed: \(core.longAddress) is no "
-                    + "current leader: \(core.whyNotLeader)")
+                    "raft \(action) server \(id.prefix(255)) failed: \(core.longAddress) is not "
+                    + "the current leader: \(core.whyNotLeader)")
         }
     }
 
@@ -120,7 +120,7 @@ extension MasterRPC {
         }
         throw RPCError(
             code: .notFound,
-            message: "\"\((id.isEmpty ? address : id).prefix(255))\" is no member; members are "
+            message: "\"\((id.isEmpty ? address : id).prefix(255))\" is not a member; members are "
                 + core.masterAddresses.map(\.long).joined(separator: ", "))
     }
 }

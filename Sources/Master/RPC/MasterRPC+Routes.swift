@@ -7,8 +7,9 @@ extension MasterRPC {
     /// More would take far more memory than bytes.
     static let reportEntries = FieldLimit(
         2 * Topology.serverVolumeLimit + 4096,
-        refusal: "a report of more than \(2 * Topology.serverVolumeLimit + 4096) entries: at most "
-            + "\(Topology.serverVolumeLimit) volumes of one server are taken, move some to others")
+        refusal: "heartbeat has more than \(2 * Topology.serverVolumeLimit + 4096) entries: the "
+            + "limit is \(Topology.serverVolumeLimit) volumes per server; move some to other "
+            + "servers")
 
     func register(in routes: inout RPCRoutes) {
         registerStreams(in: &routes)

@@ -58,7 +58,9 @@ extension MasterRPC {
         guard let watching = core.watch(client) else {
             throw RPCError(
                 code: .resourceExhausted,
-                message: "\(Watchers.limit) clients are connected to this master already: stop some"
+                message:
+                    "the limit of \(Watchers.limit) connected clients is reached on this master: "
+                    + "disconnect some"
             )
         }
         defer { core.unwatch(watching.number) }

@@ -21,7 +21,8 @@ struct MasterRPC: RPCService {
             throw RPCError(
                 code: .resourceExhausted,
                 message:
-                    "\(MasterCore.streamLimit) streams are open on this master already: close some")
+                    "the limit of \(MasterCore.streamLimit) open streams is reached on this "
+                    + "master: close some")
         }
         defer { core.closeStream() }
         try await body()
@@ -98,8 +99,8 @@ struct MasterRPC: RPCService {
         guard request.volumeOrFileIds.count <= MasterRPC.lookupLimit else {
             throw RPCError(
                 code: .resourceExhausted,
-                message: "\(request.volumeOrFileIds.count) ids in one look-up: at most "
-                    + "\(MasterRPC.lookupLimit) are answered, ask several times")
+                message: "\(request.volumeOrFileIds.count) ids in one lookup exceed the limit of "
+                    + "\(MasterRPC.lookupLimit): split the request")
         }
         guard !core.isLeading else { return core.locations(request) }
         do {
@@ -187,8 +188,8 @@ extension MasterCore {
         guard message.count <= AssignRequest.countLimit else {
             throw RPCError(
                 code: .unknown,
-                message: "count \(message.count) is more than \(AssignRequest.countLimit) file "
-                    + "ids at once: ask several times")
+                message: "count \(message.count) exceeds the limit of \(AssignRequest.countLimit) "
+                    + "file ids per request")
         }
         wish.count = max(1, message.count)
         wish.whereabouts = Whereabouts(
@@ -316,7 +317,7 @@ extension RPCError {
                 code: .unknown,
                 message: "failed to find writable volumes for collection:\(layout.collection) "
                     + "replication:\(layout.replication) ttl:\(layout.ttl) error: No writable "
-                    + "volumes where they are wanted: \(why ?? "they are still being made")")
+                    + "volumes in the requested location: \(why ?? "volume growth in progress")")
         case .noFreeSlots(let layout, _) where !hasServers:
             self.init(
                 code: .resourceExhausted,

@@ -92,7 +92,7 @@ enum AdminLockRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     var description: String {
         switch self {
         case .held(let client, let message): "already locked by \(client): \(message)"
-        case .tooMany: "\(AdminLocks.limit) locks are held: none can be added"
+        case .tooMany: "the limit of \(AdminLocks.limit) admin locks is reached"
         }
     }
 }

@@ -35,8 +35,8 @@ struct Admission: Sendable {
 
     /// Why a client at an address is not let in.
     static func refusal(_ address: String) -> String {
-        "\(address) may not use this: start the master with -whiteList naming this client, or with "
-            + "-insecure, or ask from the master's own machine"
+        "access denied for \(address): add this client to the master's -whiteList, start the "
+            + "master with -insecure, or connect from the master's own machine"
     }
 }
 

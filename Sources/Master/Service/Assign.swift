@@ -68,8 +68,9 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
             "no writable volumes for \(layout), volume growth in progress"
                 + (why.map { "; the last attempt failed: \($0)" } ?? "")
         case .warmingUp: "master is warming up, topology is still loading"
-        case .overloaded(let limit): "\(limit) requests already wait for new volumes: try again"
-        case .notLeader(let cause): "this master does not lead: \(cause)"
+        case .overloaded(let limit):
+            "\(limit) requests are already waiting for new volumes: try again"
+        case .notLeader(let cause): "this master is not the leader: \(cause)"
         case .log(let error): "\(error)"
         }
     }

@@ -188,6 +188,6 @@ extension MasterShared {
                 }
             }
         }
-        return .failure(Hindrance(text: "no move makes it better", isBusy: isBusy))
+        return .failure(Hindrance(text: "no move would improve the balance", isBusy: isBusy))
     }
 }

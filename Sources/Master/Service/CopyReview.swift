@@ -23,7 +23,7 @@ extension MasterCore {
             return try await peers.countLoneFiles(copy)
         } catch {
             logger.warning(
-                "copies of volume \(copy.volume) cannot be compared",
+                "cannot compare the replicas of volume \(copy.volume)",
                 metadata: ["server": "\(copy.server.http)", "error": "\(error)"])
             return nil
         }
@@ -38,10 +38,10 @@ extension MasterCore {
                 change { $0.topology.foundSpare(copy) }
             } else {
                 logger.error(
-                    "\(server.url) has a copy of volume \(copy.volume), which got others while it was away: "
-                        + "look-ups and writes leave it out; keep it, as "
-                        + (count.map { "\($0) of its files are nowhere else" }
-                            ?? "it may have files that are nowhere else"))
+                    "\(server.url) has a stale replica of volume \(copy.volume), excluded from "
+                        + "lookups and writes; keep it, because "
+                        + (count.map { "\($0) of its files exist nowhere else" }
+                            ?? "it may have files that exist nowhere else"))
             }
         }
         for line in server.news(of: spare) { logger.error("\(line)") }
@@ -62,18 +62,18 @@ extension MasterCore {
         let spare = copies.first { copy in !lone.contains { $0.copy == copy } }?.server.http
         let advice =
             spare.map {
-                "the copy on \($0) has nothing of its own and can be deleted: "
-                    + "weed volume delete -node=\($0) \(id)"
-            } ?? "delete none"
+                "the replica on \($0) has no unique files and can be deleted: weed volume delete "
+                    + "-node=\($0) \(id)"
+            } ?? "do not delete any replica"
         if lone.isEmpty {
-            logger.warning("volume \(id) has more copies than its replication says: \(advice)")
+            logger.warning("volume \(id) is over-replicated: \(advice)")
         } else {
             let places = lone.map {
                 "\($0.copy.server.http) (\($0.count.map(String.init) ?? "unknown"))"
             }
             logger.error(
-                "volume \(id) is there more than once with different files; files that are nowhere else, which "
-                    + "look-ups find: \(places.joined(separator: ", ")); \(advice)")
+                "volume \(id) has conflicting replicas; unique files by server: "
+                    + "\(places.joined(separator: ", ")); \(advice)")
         }
     }
 }

@@ -154,7 +154,7 @@ extension MasterShared {
             report.state = .away
             report.drain.error =
                 topology.server(at: drain.node)?.isLeaving == false
-                ? "the server runs without that directory" : "the server is not connected"
+                ? "the server is running without that directory" : "the server is not connected"
             return report
         }
         if rest.volumes.isEmpty {
@@ -182,7 +182,8 @@ extension MasterShared {
             return .failure(
                 ParameterError(
                     description:
-                        "no volume server \"\(node)\" is connected: name it as /dir/status does"))
+                        "volume server \"\(node)\" is not connected: use the address shown in "
+                        + "/dir/status"))
         }
         let places = topology.drainPlaces(server)
         if directory.isEmpty { return .success(places[0]) }
@@ -226,7 +227,7 @@ extension MasterCore {
             }
             if isDone { break }
             guard let reign, isCurrent(reign) else {
-                throw PeerError(.failed, "this master leads no more: ask again")
+                throw PeerError(.failed, "this master lost leadership: try again")
             }
         }
         moveNews.tell()

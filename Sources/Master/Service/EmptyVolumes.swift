@@ -90,7 +90,7 @@ extension MasterCore {
             } catch {
                 if error.kind != .notFound {
                     logger.warning(
-                        "empty volume \(volume.id) was not deleted",
+                        "cannot delete empty volume \(volume.id)",
                         metadata: ["server": "\(server.url)", "error": "\(error)"])
                     // What one copy holds the others are to keep.
                     if error.kind == .refused { return false }

@@ -193,14 +193,15 @@ extension MasterCore {
             overdue.cancel()
             if let failure = report.failure {
                 logger.warning(
-                    "volumes are missing",
+                    "volume growth failed",
                     metadata: [
-                        "layout": "\(plan.layout)", "made": "\(report.volumes)",
+                        "layout": "\(plan.layout)", "created": "\(report.volumes)",
                         "wanted": "\(plan.volumes)", "error": "\(failure)",
                     ])
             }
             let outcome: GrowthOutcome =
-                report.volumes > 0 ? .progressed : .failed(report.failure ?? "no volume was made")
+                report.volumes > 0
+                ? .progressed : .failed(report.failure ?? "no volume was created")
             wake(plan.layout, reign, outcome) { $0.growths[plan.layout] = nil }
         }
     }

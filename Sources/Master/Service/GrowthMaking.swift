@@ -106,7 +106,7 @@ extension MasterCore {
             }
             guard shared.withLock({ $0.reign == reign }) else {
                 for volume in planned { release(volume, plan.layout) }
-                report.failure = "this master leads no more"
+                report.failure = "this master lost leadership"
                 break
             }
             // What made a try fail says more than that nothing is left to try.
@@ -170,7 +170,7 @@ extension MasterCore {
             shared.withLock { $0.topology.accept(ids.upperBound - 1) }
             return ids
         case .refused(let refusal): throw refusal
-        default: throw ProposalError.storage("\(count) volume ids wanted, got \(result)")
+        default: throw ProposalError.storage("expected \(count) volume ids, got \(result)")
         }
     }
 
@@ -216,7 +216,7 @@ extension MasterCore {
             try? await volume.servers[index].peer.deleteEmptyVolume(id)
         }
         release(volume, layout)
-        return "volume \(id) could not be made on \(volume.servers[failed].url): \(error)"
+        return "cannot create volume \(id) on \(volume.servers[failed].url): \(error)"
     }
 
     /// Asks one server, which may never answer.
@@ -235,7 +235,7 @@ extension MasterCore {
             }
             Task {
                 try? await Task.sleep(for: limit)
-                let late = PeerError(.unreachable, "no answer within \(limit)")
+                let late = PeerError(.unreachable, "timed out after \(limit)")
                 if answer.give(late) { work.cancel() }
             }
         }

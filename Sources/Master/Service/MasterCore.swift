@@ -187,7 +187,7 @@ final class MasterCore: Sendable {
                 try await fetchKeys(reign)
             } catch {
                 guard isCurrent(reign) else { return }
-                logger.error("no needle keys could be reserved", metadata: ["error": "\(error)"])
+                logger.error("cannot reserve needle keys", metadata: ["error": "\(error)"])
             }
         }
     }
@@ -215,7 +215,7 @@ final class MasterCore: Sendable {
             shared.withLock { $0.keyCeiling = max($0.keyCeiling, window.upperBound) }
             return window
         case .refused(let refusal): throw .storage("\(refusal)")
-        default: throw .storage("the log answered a reservation of keys with something else")
+        default: throw .storage("unexpected Raft result for a key reservation")
         }
     }
 
@@ -228,7 +228,7 @@ final class MasterCore: Sendable {
             return (shared.layoutsWanting(now: now), isLate)
         }
         if isLate {
-            logger.warning("volume servers known from the last run have not come back in time")
+            logger.warning("timed out waiting for previously known volume servers to reconnect")
             // The next start is not to wait for them again.
             hints?.remember(topology.servers.values.map(\.id))
         }

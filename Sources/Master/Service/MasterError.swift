@@ -18,8 +18,7 @@ public enum MasterError: Error, Sendable, Equatable, CustomStringConvertible {
     public var description: String {
         switch self {
         case .directory(let path, let reason):
-            "mdir \(path) cannot be made: \(reason); "
-                + "name a directory that can be written with -mdir"
+            "cannot create mdir \(path): \(reason); set -mdir to a writable directory"
         case .log(let error): error.description
         case .stop(_, let message): message
         case .whiteList(let entries):

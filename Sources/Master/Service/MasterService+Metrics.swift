@@ -15,11 +15,11 @@ extension MasterService {
 extension MasterCore {
     func write(to text: inout MetricsText) {
         let isLeading = isLeading
-        text.gauge("SeaweedFS_master_is_leader", "1 on the master that leads.") {
+        text.gauge("SeaweedFS_master_is_leader", "1 if this master is the leader, otherwise 0.") {
             $0.add(isLeading ? 1 : 0)
         }
         text.histogram(
-            "weed_raft_commit_seconds", "Time until the masters agreed on a change."
+            "weed_raft_commit_seconds", "Time to commit a Raft proposal."
         ) { $0.add(consensus.commitTimes) }
         MasterCore.write(consensus.standing.timing, to: &text)
         guard isLeading else { return }
@@ -29,7 +29,7 @@ extension MasterCore {
                 shared.topology.facts(now: .now)
             )
         }
-        text.gauge("SeaweedFS_master_admin_lock", "1 while a shell holds the lock.") {
+        text.gauge("SeaweedFS_master_admin_lock", "1 while a client holds the admin lock.") {
             for client in clients { $0.add(["client": client], 1) }
         }
         MasterCore.write(facts, to: &text)
@@ -54,9 +54,12 @@ extension MasterCore {
 
     private static func write(_ facts: TopologyFacts, to text: inout MetricsText) {
         let layouts = [
-            ("volume_layout_writable", "Volumes that take new files.", \TopologyFacts.Row.writable),
-            ("volume_layout_crowded", "Those of them that are nearly full.", \.crowded),
-            ("under_replicated_volumes", "Volumes that lack copies.", \.short),
+            ("volume_layout_writable", "Number of writable volumes.", \TopologyFacts.Row.writable),
+            (
+                "volume_layout_crowded", "Number of writable volumes that are nearly full.",
+                \.crowded
+            ),
+            ("under_replicated_volumes", "Number of under-replicated volumes.", \.short),
         ]
         for (name, help, field) in layouts {
             text.gauge("SeaweedFS_master_" + name, help) {
@@ -71,15 +74,16 @@ extension MasterCore {
                 }
             }
         }
-        text.gauge("weed_volume_servers", "Volume servers that are connected.") {
+        text.gauge("weed_volume_servers", "Number of connected volume servers.") {
             $0.add(facts.servers)
         }
         text.gauge(
             "weed_files_have_all_copies",
-            "1 when every volume that was seen has all its copies, else 0."
+            "1 if all known volumes are fully replicated, otherwise 0."
         ) { $0.add(facts.shortSeconds == nil ? 1 : 0) }
         text.gauge(
-            "weed_copies_missing_seconds", "For how long the first of those has lacked one."
+            "weed_copies_missing_seconds",
+            "Seconds for which the longest-affected volume has been under-replicated."
         ) { $0.add(facts.shortSeconds ?? 0) }
     }
 }

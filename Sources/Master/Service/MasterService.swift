@@ -160,9 +160,9 @@ public final class MasterService: Sendable {
                 "\(standing.topologyID), \(count == 1 ? "1 master" : "\(count) masters")")
         }
         if view.isOwn {
-            lines.append("this master leads")
+            lines.append("this master is the leader")
         } else if let leader = view.shownLeader {
-            lines.append("\(leader.http) leads")
+            lines.append("the leader is \(leader.http)")
         } else if standing.waiting.isEmpty {
             lines.append(standing.whyNoLeader)
         } else {

@@ -14,7 +14,8 @@ extension MasterCore {
             guard error.kind == .notFound else {
                 throw PeerError(
                     error.kind,
-                    "it goes on on \(job.target.location.url), but its old copy is left: \(error)")
+                    "the volume is now on \(job.target.location.url), but its source replica was "
+                        + "not deleted: \(error)")
             }
         }
         change { shared in
@@ -26,7 +27,7 @@ extension MasterCore {
             try await agree(on: .setHolders(job.volume, []), job.reign)
             change { if $0.reign == job.reign { $0.topology.known.set([], of: job.volume) } }
         } catch {
-            logger.debug("the holders of volume \(job.volume) stay written down: \(error)")
+            logger.debug("cannot clear the committed replica set of volume \(job.volume): \(error)")
         }
     }
 
@@ -94,8 +95,8 @@ extension MasterCore {
                     shared.moves.failures[copy.volume] = (failure, text)
                 }
                 logger.warning(
-                    "volume \(copy.volume) on \(copy.server.location.url): a move was broken off, and is not "
-                        + "cleared up yet: \(text)")
+                    "volume \(copy.volume) on \(copy.server.location.url): cleanup of an "
+                        + "interrupted move is still pending: \(text)")
             }
         }
         shared.withLock { $0.moves.settling = [] }
@@ -108,18 +109,19 @@ extension MasterCore {
         case .goesOn:
             try await server.peer.hold(id, .resume, term: copy.reign.term)
             logger.notice(
-                "volume \(id) goes on on \(server.location.url): a move was broken off")
+                "volume \(id) resumed on \(server.location.url) after an interrupted move")
         case .isExtra(let doubtful):
             guard let doubtful, try await peers.countLoneFiles(doubtful) == 0 else {
-                throw PeerError(.refused, "the copy has files that are nowhere else: it is kept")
+                throw PeerError(
+                    .refused, "the replica has files that exist nowhere else and is kept")
             }
             guard isCurrent(copy.reign) else {
-                throw PeerError(.failed, "this master leads no more")
+                throw PeerError(.failed, "this master lost leadership")
             }
             try await server.peer.deleteVolume(id)
             change { $0.topology.deleted(id, on: server.key) }
             logger.notice(
-                "volume \(id): the copy that a broken move left on \(server.location.url) is deleted"
+                "volume \(id): deleted the replica left on \(server.location.url) by an interrupted move"
             )
         }
     }

@@ -70,7 +70,7 @@ extension MasterCore {
         change { [job] in $0.finish(job, text, now: .now) }
         moveNews.tell()
         guard !text.isEmpty, isCurrent(job.reign), !Task.isCancelled else { return }
-        logger.warning("not moved: \(job.text): \(text)")
+        logger.warning("move failed: \(job.text): \(text)")
     }
 
     // MARK: The copy
@@ -119,7 +119,7 @@ extension MasterCore {
     private func checkWanted(_ job: MoveJob) throws(PeerError) {
         if job.control.isStopped.load(ordering: .relaxed) { throw PeerError(.refused, "stopped") }
         guard isCurrent(job.reign), !Task.isCancelled else {
-            throw PeerError(.failed, "this master leads no more")
+            throw PeerError(.failed, "this master lost leadership")
         }
     }
 
@@ -146,7 +146,7 @@ extension MasterCore {
                 }
             }
             defer { group.cancelAll() }
-            return await group.next() ?? .failure(PeerError(.failed, "given up"))
+            return await group.next() ?? .failure(PeerError(.failed, "cancelled"))
         }
         return try result.get()
     }
@@ -180,7 +180,7 @@ extension MasterCore {
                 guard error.kind == .failed, attempt < MasterCore.switchTries, isCurrent(job.reign),
                     !job.control.isDecided.load(ordering: .relaxed)
                 else { throw error }
-                logger.debug("volume \(job.volume) does not switch yet: \(error)")
+                logger.debug("volume \(job.volume) cannot switch over yet: \(error)")
             }
             try? await Task.sleep(for: pause)
             pause = min(pause * 2, MasterCore.longestSwitchPause)
@@ -241,7 +241,7 @@ extension MasterCore {
                     of: job.volume, from: job.source.key, to: job.target.key) : nil
         }
         guard let marks else {
-            throw PeerError(.refused, "a server that has part in it was lost meanwhile")
+            throw PeerError(.refused, "a server involved in the move disconnected")
         }
         job.control.isDecided.store(true, ordering: .relaxed)
         do throws(ProposalError) {
@@ -252,7 +252,7 @@ extension MasterCore {
                 job.control.isDecided.store(false, ordering: .relaxed)
             case .leadershipLost, .storage: break
             }
-            throw PeerError(.failed, "the masters could not agree on its holders: \(error)")
+            throw PeerError(.failed, "cannot commit the replica set: \(error)")
         }
         change { shared in
             guard shared.reign == job.reign else { return }

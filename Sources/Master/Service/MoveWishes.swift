@@ -16,10 +16,12 @@ extension MasterShared {
             if let found = topology.server(named: name) { return found }
             throw MoveRefusal(
                 status: 400,
-                text: "no volume server \"\(name)\" is connected: name it as /dir/status does")
+                text:
+                    "volume server \"\(name)\" is not connected: use the address shown in /dir/status"
+            )
         }
         guard let entry = topology.volumes[id] else {
-            throw MoveRefusal(text: "volume \(id) is on no server that is connected")
+            throw MoveRefusal(text: "volume \(id) is not on any connected server")
         }
         let holders = topology.current(entry).holders
         let target = try server(targetName)
@@ -29,17 +31,19 @@ extension MasterShared {
             throw MoveRefusal(
                 status: 400,
                 text:
-                    "volume \(id) is on \(urls): say which copy with source= (-from of weed volume move)"
+                    "volume \(id) is on \(urls): choose a replica with source= (-from in weed "
+                    + "volume move)"
             )
         }
         let isKnown = moves.running[id] != nil || moves.waiting.contains { $0.volume == id }
-        guard !isKnown else { throw MoveRefusal(text: "volume \(id) is being moved already") }
+        guard !isKnown else { throw MoveRefusal(text: "volume \(id) is already being moved") }
         guard moves.waiting.count < Moves.waitingLimit else {
             throw MoveRefusal(
-                status: 503, text: "\(Moves.waitingLimit) moves wait already: ask again later")
+                status: 503, text: "\(Moves.waitingLimit) moves are already queued: try again later"
+            )
         }
         if case .failure(let why) = plan(id, from: source, to: target?.key, now), !why.isBusy {
-            throw MoveRefusal(text: "volume \(id) is not moved: \(why.text)")
+            throw MoveRefusal(text: "cannot move volume \(id): \(why.text)")
         }
         var move = VolumeMove(id: moves.newID(), volume: id, reason: .asked)
         let info = topology.servers[source]?.volumes[id]?.info
@@ -60,10 +64,11 @@ extension MasterShared {
         guard let move = moves.running.values.first(where: { $0.id == id }) else {
             let isOver = moves.ended.contains { $0.id == id }
             throw MoveRefusal(
-                text: isOver ? "move \(id) is over" : "there is no move \(id): see /vol/moves")
+                text: isOver
+                    ? "move \(id) has already ended" : "there is no move \(id): see /vol/moves")
         }
         guard move.state == .copying else {
-            throw MoveRefusal(text: "volume \(move.volume) is just switching, which takes moments")
+            throw MoveRefusal(text: "volume \(move.volume) is switching over: try again shortly")
         }
         move.control.isStopped.store(true, ordering: .relaxed)
         return move

@@ -168,7 +168,7 @@ extension MasterShared {
         guard reign != nil, warmUp.secondsLeft(now: now) == nil else { return nil }
         // whoever has locked the cluster may be moving volumes
         if let client = adminLocks.clients(now: AdminLocks.now).first {
-            let why = "\(client) holds the lock of the shell"
+            let why = "\(client) holds the admin lock"
             for index in moves.waiting.indices { moves.waiting[index].error = why }
             for mark in moves.drains.keys { moves.drains[mark]?.error = why }
             return nil
@@ -232,20 +232,21 @@ extension MasterShared {
         }
         let idle = fitting.filter { isIdle($0.key) }
         guard isIdle(source), !idle.isEmpty else {
-            return .failure(Hindrance(text: "its servers are busy with others", isBusy: true))
+            return .failure(
+                Hindrance(text: "its servers are busy with other volumes", isBusy: true))
         }
         let type = topology.diskType(of: id, on: source)
         let fills = idle.map { (server: $0.key, fill: fill($0.key, type)) }
         // of two that are alike any
         guard let best = fills.min(by: { ($0.fill, $0.server) < ($1.fill, $1.server) }) else {
-            return .failure(Hindrance(text: "no server fits"))
+            return .failure(Hindrance(text: "no eligible server"))
         }
         return .success(best.server)
     }
 
     private func whyUnable(_ server: ServerKey) -> String {
-        "\(topology.servers[server]?.url ?? "a server") takes no part in moves, as it is a server of the "
-            + "original or of an earlier release: use volume.move in the original's weed shell"
+        "\(topology.servers[server]?.url ?? "a server") does not support moves (it runs SeaweedFS "
+            + "or an earlier release): use volume.move in the SeaweedFS shell"
     }
 
     private func isIdle(_ server: ServerKey) -> Bool {
@@ -261,11 +262,13 @@ extension MasterShared {
         let replication = entry.map { "\(topology.layouts[$0.layout].key.replication)" } ?? ""
         if let wanted, moves.unable.contains(wanted) { return whyUnable(wanted) }
         if let wanted, let server = topology.servers[wanted] {
-            if entry?.holders.contains(wanted) == true { return "\(server.url) has a copy of it" }
-            return "it does not fit on \(server.url): replication \(replication), data center "
-                + "\(server.dataCenter), rack \(server.rack); \(server.whyFull(type))"
+            if entry?.holders.contains(wanted) == true {
+                return "\(server.url) already has a replica"
+            }
+            return "\(server.url) is not an eligible target: replication \(replication), data "
+                + "center \(server.dataCenter), rack \(server.rack); \(server.whyFull(type))"
         }
-        return "no server fits: replication \(replication), \(whyFull(type))"
+        return "no eligible server: replication \(replication), \(whyFull(type))"
     }
 
     /// Notes that a move begins.

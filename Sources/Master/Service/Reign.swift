@@ -167,12 +167,12 @@ extension MasterCore {
             look(standing, isOwn: shared.reign != nil)
             return (begun, ended, waiters, begun != nil && shared.keys.startRefill())
         }
-        for waiter in waiters { waiter.resume(returning: .failed("this master leads no more")) }
+        for waiter in waiters { waiter.resume(returning: .failed("this master lost leadership")) }
         if let ended {
-            logger.warning("leads no more", metadata: ["term": "\(ended.term)"])
+            logger.warning("lost leadership", metadata: ["term": "\(ended.term)"])
         }
         if let begun {
-            logger.info("leads", metadata: ["term": "\(begun.term)"])
+            logger.info("became leader", metadata: ["term": "\(begun.term)"])
             if needsKeys { refillKeys(begun) }
         }
         standingNews.tell()
@@ -225,9 +225,9 @@ extension MasterCore {
             !hasWarnedOfPort.exchange(true, ordering: .relaxed)
         {
             logger.error(
-                "other masters look for this one's gRPC elsewhere: name it in -peers of all as "
-                    + "\(own.long), or start it without -port.grpc",
-                metadata: ["there": "\(expected)", "here": "\(own.grpcPort)"])
+                "other masters expect this master's gRPC on a different port: list it as "
+                    + "\(own.long) in -peers on all masters, or start it without -port.grpc",
+                metadata: ["expected": "\(expected)", "actual": "\(own.grpcPort)"])
         }
     }
 
@@ -296,7 +296,7 @@ extension MasterCore {
     /// Who leads instead of this master, or why nobody.
     var whyNotLeader: String {
         masters.withLock { view in
-            if let leader = view.shownLeader, !view.isOwn { return "\(leader.http) leads" }
+            if let leader = view.shownLeader, !view.isOwn { return "the leader is \(leader.http)" }
             return view.standing.whyNoLeader
         }
     }

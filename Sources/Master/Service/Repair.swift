@@ -60,9 +60,10 @@ extension MasterShared {
             guard !targets.isEmpty else {
                 if repairs.unplaced.insert(id).inserted {
                     refused(
-                        "volume \(id) lacks a copy, and no server fits for another one: replication "
-                            + "\(topology.layouts[entry.layout].key.replication), "
-                            + "one is on \(source.url); start more servers"
+                        "volume \(id) is under-replicated and no server is eligible for a new "
+                            + "replica: replication "
+                            + "\(topology.layouts[entry.layout].key.replication), one replica is "
+                            + "on \(source.url); add servers"
                             + topology.oldPlaces(entry) + ": \(whyFull(type))")
                 }
                 continue
@@ -135,7 +136,7 @@ extension MasterCore {
     private func run(
         _ job: RepairJob, _ peers: PeerSource, _ now: () -> ContinuousClock.Instant
     ) async {
-        logger.info("copying \(job.text): it lacks a copy")
+        logger.info("copying \(job.text): under-replicated")
         do throws(PeerError) {
             try await agree(on: .expectCopy(job.volume, job.marks), job.reign)
             let origin = await peers.origin(
@@ -149,8 +150,8 @@ extension MasterCore {
             guard isLeading, !Task.isCancelled else { return }
             logger.warning(
                 """
-                not copied: \(job.text); if it still lacks a copy, it is tried again after \
-                \(pause.components.seconds) s: \(error)
+                copy failed: \(job.text); retrying in \(pause.components.seconds) s if still \
+                under-replicated: \(error)
                 """)
         }
     }
@@ -170,7 +171,7 @@ extension MasterCore {
             guard left > .zero, !Task.isCancelled else {
                 let url = shared.withLock { $0.topology.servers[server]?.url }
                 throw PeerError(
-                    .failed, "\(url ?? "the server, which is gone,") does not report the copy")
+                    .failed, "\(url ?? "the disconnected server") has not reported the new replica")
             }
             await reportNews.wait(within: left, unless: isReported)
         }
@@ -193,11 +194,12 @@ extension MasterCore {
         if let admission { return try await count(admission, job.reign) }
         guard let peer else {
             throw PeerError(
-                .failed, "the copy is there, but others are lost, or another master leads")
+                .failed,
+                "the replica was copied, but other replicas were lost or the leader changed")
         }
         // Others have all that it has, and it counted for nothing yet.
         try await peer.deleteVolume(job.volume)
-        throw PeerError(.failed, "another copy came back meanwhile, so the new one was deleted")
+        throw PeerError(.failed, "another replica reconnected, so the new one was deleted")
     }
 
     /// Has an old copy count because no newer one is left, as somebody says who knows.
@@ -206,11 +208,12 @@ extension MasterCore {
         guard let admission else {
             throw PeerError(
                 .refused,
-                "only an old copy can be accepted, and only when no newer one is connected: "
-                    + "/dir/status says why volume \(id) is not written to, and where it is")
+                "only a stale replica can be accepted, and only if no current replica is "
+                    + "connected: see /dir/status for the state and locations of volume \(id)")
         }
         try await count(admission, reign)
-        logger.warning("accepted: the copy of volume \(id) on \(url) counts, and no other")
+        logger.warning(
+            "accepted: the replica of volume \(id) on \(url) is now the only current one")
     }
 
     /// Has a copy count that the masters agree on.
@@ -222,12 +225,12 @@ extension MasterCore {
     /// Has every master know whose copies of a volume count, whoever leads then.
     func agree(on command: MasterCommand, _ reign: Reign?) async throws(PeerError) {
         guard let reign, isCurrent(reign) else {
-            throw PeerError(.failed, "this master leads no more")
+            throw PeerError(.failed, "this master lost leadership")
         }
         do throws(ProposalError) {
             _ = try await consensus.propose(command)
         } catch {
-            throw PeerError(.failed, "the masters could not agree on its holders: \(error)")
+            throw PeerError(.failed, "cannot commit the replica set: \(error)")
         }
     }
 
@@ -257,7 +260,8 @@ extension MasterCore {
                 guard isLeading else { return }
                 // it is left out, and looked at again after a while
                 logger.warning(
-                    "the new copy of volume \(admission.copy.volume) does not count yet: \(error)")
+                    "cannot add the new replica of volume \(admission.copy.volume) to the replica "
+                        + "set yet: \(error)")
             }
         }
     }

@@ -114,7 +114,7 @@ extension MasterCore {
                     try await link.peer.deleteEmptyVolume(id)
                 } catch {
                     logger.warning(
-                        "volume \(id) was made too late and could not be deleted",
+                        "volume \(id) was created after its timeout and could not be deleted",
                         metadata: ["server": "\(beat.server.url)", "error": "\(error)"])
                 }
             }
@@ -144,7 +144,7 @@ extension MasterCore {
                 }
             }
             logger.info(
-                "volume \(id) deleted: its collection was while the server was away",
+                "volume \(id) deleted: its collection was deleted while the server was disconnected",
                 metadata: ["server": "\(server.url)"])
         }
     }

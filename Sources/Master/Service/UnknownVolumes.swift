@@ -58,7 +58,7 @@ extension MasterCore {
                 let isNews = shared.withLock { $0.oddVolumes.insert(id, upTo: 10_000) }
                 if isNews {
                     logger.error(
-                        "a reported volume takes no new files",
+                        "a reported volume is not writable",
                         metadata: [
                             "server": "\(beat.server.url)",
                             "reason": "\(MasterRefusal.volumeIDJump(reported: id, max: largest))",
@@ -93,21 +93,21 @@ extension MasterCore {
             shared.warmUp = WarmUp(
                 seconds: configuration.warmUpSeconds, awaited: nil, now: .now)
         }
-        let next = "new volumes begin above \(first), so that none gets the id of one that is away"
+        let next = "new volume ids start above \(first) to avoid those of disconnected volumes"
         for problem in original?.problems ?? [] {
-            logger.error("the state of a master of the original cannot be read: \(problem)")
+            logger.error("cannot read the SeaweedFS master state: \(problem)")
         }
         if let original, let told = original.largest {
             logger.notice(
-                "a master of the original was here and gave out volume ids up to \(told); \(next)",
+                "found SeaweedFS master state with volume ids up to \(told); \(next)",
                 metadata: ["directory": "\(original.directory)"])
         } else if let original {
             logger.warning(
-                "a master of the original was here, and nothing tells which volume ids it gave out; \(next)",
+                "found SeaweedFS master state without a maximum volume id; \(next)",
                 metadata: ["directory": "\(original.directory)"])
         } else {
             logger.notice(
-                "there are volumes that this cluster did not make, up to id \(largest); \(next)",
+                "found volumes that this cluster did not create, up to id \(largest); \(next)",
                 metadata: ["server": "\(beat.server.url)"])
         }
     }
@@ -128,7 +128,7 @@ extension MasterCore {
         let result = try await consensus.propose(.succeed(beat.topologyID))
         guard result == .predecessor(beat.topologyID) else { return false }
         logger.notice(
-            "this master takes the place of those that cluster \(beat.topologyID) has lost",
+            "this master replaces the lost masters of cluster \(beat.topologyID)",
             metadata: ["server": "\(beat.server.url)"])
         return true
     }

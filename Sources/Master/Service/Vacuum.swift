@@ -46,7 +46,7 @@ struct VacuumReport: Sendable, Hashable {
         if busy.isEmpty { return nil }
         let shown = busy.prefix(20).map { "\($0)" }.joined(separator: ", ")
         return "not vacuumed: \(busy.count) of the volumes (\(shown)), because their servers are "
-            + "busy with another vacuum; ask again when it is over"
+            + "running another vacuum; try again when it ends"
     }
 }
 
@@ -207,7 +207,7 @@ extension MasterCore {
             guard copies.contains(where: { $0.garbage > threshold }) else { return false }
             let wanting = copies.filter { $0.garbage > 0 }
             guard isReady(job) else {
-                throw PeerError(.failed, "a copy has gone or another one has come")
+                throw PeerError(.failed, "the replica set changed")
             }
             for copy in wanting {
                 begun.append(copy)
@@ -217,7 +217,7 @@ extension MasterCore {
             }
             // Whoever lost its server meanwhile keeps the copies that are left as they are.
             guard isReady(job) else {
-                throw PeerError(.failed, "a copy has gone while it was compacted")
+                throw PeerError(.failed, "a replica was lost during compaction")
             }
             for copy in wanting {
                 try await commit(job.volume, copy)
@@ -226,13 +226,13 @@ extension MasterCore {
             shared.withLock { $0.vacuumFailures[job.volume] = nil }
             logger.info(
                 "volume vacuumed",
-                metadata: ["volume": "\(job.volume)", "copies": "\(wanting.count)"])
+                metadata: ["volume": "\(job.volume)", "replicas": "\(wanting.count)"])
             return true
         } catch {
             for copy in begun { try? await copy.peer.vacuumCleanup(job.volume) }
             backOff(job.volume)
             logger.warning(
-                "volume not vacuumed",
+                "vacuum failed",
                 metadata: ["volume": "\(job.volume)", "error": "\(error)"])
             return false
         }
@@ -269,7 +269,7 @@ extension MasterCore {
             shared.topology.withCopy(of: volume, on: copy.key) {
                 $0.size = after.size
                 $0.deletedByteCount = 0
-                $0.readOnlyReason = after.isReadOnly ? "read-only since it was vacuumed" : nil
+                $0.readOnlyReason = after.isReadOnly ? "read-only after vacuum" : nil
             }
         }
     }

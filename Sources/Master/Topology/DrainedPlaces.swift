@@ -71,8 +71,8 @@ extension Topology {
                     rest.volumes.append((id, held.info.size))
                 } else if !entry.isMoving {
                     rest.problems.append(
-                        "volume \(id): an old copy, which may have files that are nowhere else: the "
-                            + "master's log says so when it has compared them")
+                        "volume \(id): stale replica that may have unique files; the master logs "
+                            + "the result of comparing it")
                 }
             }
         }
@@ -82,8 +82,8 @@ extension Topology {
         }
         if place.directory == nil, !server.shards.volumes.isEmpty {
             rest.problems.append(
-                "shards of \(server.shards.volumes.count) erasure-coded volumes: move them with the "
-                    + "original's weed shell")
+                "shards of \(server.shards.volumes.count) erasure-coded volumes: move them with "
+                    + "the SeaweedFS shell")
         }
         let names = place.directory.map(server.path).map { [$0, ProblemPlace.volumes(in: $0)] }
         for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })

@@ -146,25 +146,26 @@ enum HeartbeatRefusal: Error, Sendable, Hashable, CustomStringConvertible {
 
     var description: String {
         switch self {
-        case .nameless: "a volume server's report must name its id and address"
+        case .nameless: "a heartbeat must include the volume server's id and address"
         case .tooLong(let field, let server, let bytes):
-            "\(server): its \(field) has \(bytes) bytes, at most \(Topology.nameBytes) are taken"
+            "\(server): its \(field) has \(bytes) bytes, the limit is \(Topology.nameBytes)"
         case .unprintable(let field, let server):
             "\(server): its \(field) has a control character"
         case .tooMany(let what, let server, let found, let limit):
-            "\(server) reports \(found) \(what), at most \(limit) are taken"
+            "\(server) reports \(found) \(what), the limit is \(limit)"
         case .foreignTopology(let server, let theirs, let ours, let adoption):
-            "\(server) belongs to cluster \(theirs), this master to another cluster, \(ours). Was the "
-                + "directory of this master lost? Copy cluster.json from a -dir of that server to here, stop "
-                + "this master, then: \(adoption). If not, check -mserver there"
+            "\(server) belongs to cluster \(theirs), but this master to another cluster, \(ours). "
+                + "If this master's directory was lost, copy cluster.json here from a -dir of "
+                + "that server, stop this master, then run: \(adoption). Otherwise check -mserver "
+                + "on that server"
         case .duplicateServer(let id, let url, let other):
-            "volume server id \(id) is reported by \(url), but \(other) is connected with it: "
-                + "give one of them another -id"
+            "volume server id \(id) of \(url) is already in use by \(other): give one of them a "
+                + "different -id"
         case .duplicateDirectories(let ids, let url, let other):
-            "\(url) serves directories that \(other) serves too (\(ids.joined(separator: ", "))): "
-                + "stop one of them; a copied directory needs an id of its own"
+            "\(url) and \(other) serve the same directories (\(ids.joined(separator: ", "))): "
+                + "stop one of them; a copied directory needs its own id"
         case .replaced(let server):
-            "\(server) has opened a later stream: this one is over"
+            "\(server) opened a newer heartbeat stream, which replaces this one"
         case .notLeader: "raft.Server: Not current leader"
         }
     }
@@ -201,9 +202,9 @@ extension Topology {
             ("volumes", beat.volumes?.count ?? 0, Topology.serverVolumeLimit),
             ("changed volumes", beat.added.count + beat.removed.count, Topology.serverVolumeLimit),
             ("directories", server.directories.count, Topology.directoryLimit),
-            ("sizes of directories", beat.directorySlots.count, Topology.directoryLimit),
+            ("directory sizes", beat.directorySlots.count, Topology.directoryLimit),
             ("disk types", beat.maxVolumes.count, Topology.directoryLimit),
-            ("sizes of disks", beat.diskSpace.count, Topology.directoryLimit),
+            ("disk sizes", beat.diskSpace.count, Topology.directoryLimit),
         ]
         for (what, found, limit) in most where found > limit {
             throw .tooMany(what: what, server: server.url, found: found, limit: limit)
@@ -235,7 +236,7 @@ extension Topology {
             let fresh = Set(beat.added.lazy.map(\.id).filter { known?[$0] == nil })
             guard held + fresh.count <= Topology.serverVolumeLimit else {
                 throw .tooMany(
-                    what: "volumes with those before", server: server.url,
+                    what: "volumes including those already reported", server: server.url,
                     found: held + fresh.count, limit: Topology.serverVolumeLimit)
             }
         }
@@ -244,7 +245,8 @@ extension Topology {
         // a server that has no more than before may go on
         if wanted > max(Topology.volumeLimit, copyCount) {
             throw .tooMany(
-                what: "volumes with all others", server: server.url, found: wanted,
+                what: "volumes including the rest of the cluster", server: server.url,
+                found: wanted,
                 limit: Topology.volumeLimit)
         }
     }
@@ -299,7 +301,7 @@ extension Topology {
             replaced.formUnion(servers.values.filter { $0.url == server.url }.map(\.key))
             guard servers.count - replaced.count < Topology.serverLimit else {
                 throw .tooMany(
-                    what: "servers with itself", server: server.url, found: servers.count + 1,
+                    what: "servers including itself", server: server.url, found: servers.count + 1,
                     limit: Topology.serverLimit)
             }
         }

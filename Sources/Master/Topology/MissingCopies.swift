@@ -63,7 +63,7 @@ extension Topology {
     func oldPlaces(_ entry: VolumeEntry) -> String {
         let urls = entry.holders.filter { isOld($0, in: entry) }.compactMap { servers[$0]?.url }
         return urls.isEmpty
-            ? "" : "; an old copy takes the place on \(urls.joined(separator: " and "))"
+            ? "" : "; a stale replica blocks placement on \(urls.joined(separator: " and "))"
     }
 
     /// A copy is about to be made: it does not count before ``finish(_:)``, whichever master leads then.

@@ -30,23 +30,23 @@ extension Topology {
 
     /// Why a copy of a volume cannot be moved away now; `nil` when it can.
     func moveObstacle(_ id: VolumeID, from source: ServerKey) -> String? {
-        guard let entry = volumes[id] else { return "the volume is on no server that is connected" }
+        guard let entry = volumes[id] else { return "the volume is not on any connected server" }
         let url = servers[source]?.url ?? "that server"
         let current = current(entry)
         if id > acceptedVolumeID { return "\(UnwritableReason.idNotAccepted)" }
         if entry.isVacuuming || entry.isRetiring { return entry.reason?.description }
         if isOld(entry) { return entry.reason?.description }
         guard current.holders.contains(source) else {
-            return "\(url) has no copy of it that counts"
+            return "\(url) has no current replica of it"
         }
         let want = wantedCopies(entry, current.holders)
         guard current.holders.count >= want else {
             return
-                "\(current.holders.count) of \(want) copies are connected: what is lost is made anew "
+                "\(current.holders.count) of \(want) replicas are connected: it must be repaired "
                 + "first"
         }
         guard current.holders.count == want else {
-            return "it has more copies than its replication says: see /dir/status"
+            return "it is over-replicated: see /dir/status"
         }
         if let places = servers[source]?.doubles[id] {
             return UnwritableReason.twiceOnServer(server: url, directories: places).description

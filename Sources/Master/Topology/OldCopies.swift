@@ -33,9 +33,9 @@ struct OldCopies: Sendable {
         stride(from: 0, to: ids.count, by: OldCopies.lineVolumes).map { start in
             let names = ids[start...].prefix(OldCopies.lineVolumes).map { "\($0)" }
             return
-                "\(url) has copies of volumes that got others while it was away: look-ups and "
-                + "writes leave them out; the others have all their files, so delete "
-                + "them: weed volume delete -node=\(url) \(names.joined(separator: " "))"
+                "\(url) has stale replicas, excluded from lookups and writes; the current "
+                + "replicas have all their files, so delete them: weed volume delete -node=\(url) "
+                + "\(names.joined(separator: " "))"
         }
     }
 }

@@ -207,13 +207,13 @@ struct ServerNode {
             return "\(url) has no \(shown) disk"
         }
         var text = "\(url) has \(used[diskType] ?? 0) of \(most) \(shown) volumes"
-        if let making = pending[diskType], making > 0 { text += " and \(making) being made" }
+        if let making = pending[diskType], making > 0 { text += " and \(making) being created" }
         if most > 0, used[diskType] ?? 0 >= most, problems.isEmpty, !isDrained {
             text += " (the limit of its -max)"
         }
         if isInMaintenance { text += ", it is in maintenance" }
         if isDrained { text += ", it is being drained" }
-        if avoidedUntil != nil { text += ", it failed just now: \(avoidedFor)" }
+        if avoidedUntil != nil { text += ", it failed recently: \(avoidedFor)" }
         for (directory, problem) in problems.sorted(by: { $0.key < $1.key }) {
             text += ", \(directory): \(problem)"
         }

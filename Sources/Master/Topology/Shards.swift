@@ -141,7 +141,10 @@ extension Topology {
         let others = servers.values.reduce(0) { $0 + $1.shards.entries } - own
         let limits = [
             ("erasure-coded volumes", wanted, Topology.serverVolumeLimit),
-            ("erasure-coded volumes with all others", others + wanted, Topology.volumeLimit),
+            (
+                "erasure-coded volumes including the rest of the cluster", others + wanted,
+                Topology.volumeLimit
+            ),
         ]
         for (what, found, limit) in limits where found > limit {
             throw .tooMany(what: what, server: beat.server.url, found: found, limit: limit)

@@ -57,9 +57,9 @@ extension Topology {
             let url = server.url
             let others = known.compactMap { servers[$0]?.url }.joined(separator: ", ")
             strangers.append(
-                "volume \(id) on \(url) has \(files(key)) files, but on \(others), where it was "
-                    + "before, \(files(known[0])): look-ups leave out \(url); keep both until the log "
-                    + "says that one has every file of the other")
+                "volume \(id) has conflicting replicas: \(files(key)) files on \(url), but "
+                    + "\(files(known[0])) on \(others), where it was before; lookups exclude "
+                    + "\(url); keep both until the log says that one has every file of the other")
         }
     }
 }

@@ -20,23 +20,26 @@ enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
         case .readOnly(let server, let why): "read-only on \(server): \(why)"
         case .full(let size, let limit): "full: \(size) bytes, the limit is \(limit)"
         case .missingCopies(let have, let want):
-            "\(have.count) of \(want) copies connected: on \(have.joined(separator: ", "))"
+            "\(have.count) of \(want) replicas connected: on \(have.joined(separator: ", "))"
         case .oldCopies(let id, let urls):
-            "only old copies are connected, on \(urls.joined(separator: ", ")): start a server that has a "
-                + "newer one; if none is left, choose one with /vol/accept?volumeId=\(id)&node=\(urls[0])"
+            "only stale replicas are connected, on \(urls.joined(separator: ", ")): start a "
+                + "server that has a current replica; if none is left, promote a stale one with "
+                + "/vol/accept?volumeId=\(id)&node=\(urls[0])"
         case .extraCopies(let have, let want, let leftOut):
-            "\(have.count) copies instead of \(want): on \(have.joined(separator: ", ")); "
-                + leftOut.map { "\($0) came later with other files and is left out of look-ups; " }
-                .joined() + "keep all until the master's log says which has no file of its own"
+            "\(have.count) replicas instead of \(want): on \(have.joined(separator: ", ")); "
+                + leftOut.map {
+                    "\($0) connected later with different files and is excluded from lookups; "
+                }
+                .joined() + "keep all until the master logs which one has no unique files"
         case .twiceOnServer(let server, let directories):
             "\(server) has it in directories "
                 + directories.map { "\($0)" }.joined(separator: " and ")
-                + ": move one of the two away, and keep it, as it may have files that the other lacks"
+                + ": move one out of its directory but keep it, as it may have files that the other lacks"
         case .vacuuming: "being vacuumed"
-        case .copiesDiffer(let one, let other): "its copies disagree: \(one), but \(other)"
+        case .copiesDiffer(let one, let other): "replicas differ: \(one), but \(other)"
         case .idNotAccepted: "its id is too far above the cluster's largest volume id"
-        case .moving: "about to go on on another server"
-        case .retiring: "empty for longer than its time to live: about to be deleted"
+        case .moving: "switching over to another server"
+        case .retiring: "empty for longer than its TTL: pending deletion"
         }
     }
 }

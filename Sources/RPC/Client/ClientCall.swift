@@ -36,7 +36,7 @@ final class ClientCall {
     func start() {
         guard let timeout else { return }
         deadline = loop.after(timeout) { [weak self] in
-            self?.end(RPCError(code: .deadlineExceeded, message: "no answer in time"))
+            self?.end(RPCError(code: .deadlineExceeded, message: "deadline exceeded"))
         }
     }
 
@@ -51,7 +51,8 @@ final class ClientCall {
         if let timeout { head.add("grpc-timeout", Framing.timeout(timeout)) }
         if isPassedOn { head.add(PassedOn.key, "1") }
         guard let id = connection.request(head) else {
-            return end(RPCError(code: .unavailable, message: "the connection takes no more calls"))
+            return end(
+                RPCError(code: .unavailable, message: "the connection accepts no more calls"))
         }
         let stream = ClientStream(id: id, connection: connection, call: self)
         self.stream = stream
@@ -92,7 +93,7 @@ final class ClientCall {
         deadline?.cancel()
         inbox?.finish(error)
         outbox?.end(
-            error as? RPCError ?? RPCError(code: .unavailable, message: "the call is over"))
+            error as? RPCError ?? RPCError(code: .unavailable, message: "the call has ended"))
         // those hold this call
         (inbox, outbox) = (nil, nil)
         if let stream, let session = stream.session {
@@ -109,7 +110,8 @@ final class ClientCall {
 /// The stream of a call that was sent.
 final class ClientStream: HTTP2Stream {
     /// The server has not looked at the call: it may be sent again.
-    static let refused = RPCError(code: .unavailable, message: "the server has too many calls")
+    static let refused = RPCError(
+        code: .unavailable, message: "the server has too many concurrent calls")
 
     private var call: ClientCall?
     private var httpStatus = ""
@@ -146,7 +148,7 @@ final class ClientStream: HTTP2Stream {
     override func inputEnded() {
         guard let status else {
             let text =
-                "the other side answers HTTP \(httpStatus) without a gRPC status: is it the gRPC port?"
+                "the peer returned HTTP \(httpStatus) without a gRPC status: is this the gRPC port?"
             call?.end(RPCError(code: httpStatus == "200" ? .unknown : .unavailable, message: text))
             return
         }
@@ -164,7 +166,7 @@ final class ClientStream: HTTP2Stream {
         default:
             call?.end(
                 RPCError(
-                    code: .unavailable, message: "the other side ended the call: \(code.rawValue)"))
+                    code: .unavailable, message: "the peer reset the stream: \(code.rawValue)"))
         }
         call = nil
     }

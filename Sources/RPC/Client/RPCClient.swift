@@ -39,7 +39,7 @@ public struct RPCClient: Sendable {
                 answer = message
             }
             guard let answer else {
-                throw RPCError(code: .unknown, message: "\(path) was answered without a message")
+                throw RPCError(code: .unknown, message: "\(path) returned no response message")
             }
             return answer
         }

@@ -5,8 +5,8 @@ internal import Sockets
 class HTTP2Connection: HTTP2Session, ConnectionEvents {
     /// What a browser or `curl` hears.
     private static let otherProtocol =
-        "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n"
-        + "this port speaks gRPC alone: HTTP has another, 10000 below it unless one was chosen\n"
+        "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nthis port "
+        + "serves only gRPC: by default the HTTP port is 10000 lower\n"
 
     let connection: Connection
     private let silence: Silence

@@ -17,7 +17,7 @@ class HTTP2Session {
     /// What ends a call with more.
     private static let tooLargeHead = RPCError(
         code: .resourceExhausted,
-        message: "the head of a call has more than \(headBytes) bytes: send less metadata")
+        message: "request headers exceed \(headBytes) bytes: send less metadata")
     /// Bytes that wait for the socket before no more frames are made.
     static let outputBytes = 512 << 10
     /// Frames without use that the other side may send in a second, and ten times as many now and then:
@@ -119,7 +119,7 @@ class HTTP2Session {
         )
         takeNoMore(
             NGHTTP2_ENHANCE_YOUR_CALM,
-            "too many frames without use: ping at most \(frames) times a second, and give up at most "
+            "too many control frames: send at most \(frames) pings a second, and cancel at most "
                 + "\(calls) calls")
         return false
     }

@@ -129,8 +129,7 @@ struct IncomingMessage {
                 guard byte == 0 else {
                     throw RPCError(
                         code: .unimplemented,
-                        message: "a compressed message: this server takes only messages without "
-                            + "compression")
+                        message: "compressed messages are not supported")
                 }
             } else {
                 length = length << 8 | Int(byte)
@@ -141,8 +140,8 @@ struct IncomingMessage {
                 throw RPCError(
                     code: .resourceExhausted,
                     message:
-                        "a message of \(length) bytes to \(path.prefix(RPCSettings.pathBytes)): at "
-                        + "most \(limit) bytes are taken, send less at once")
+                        "a message of \(length) bytes to \(path.prefix(RPCSettings.pathBytes)) "
+                        + "exceeds the limit of \(limit) bytes: send a smaller message")
             }
             bytes.reserveCapacity(min(length, IncomingMessage.firstBytes))
         }

@@ -177,8 +177,8 @@ extension HeartbeatClient {
         guard isOrphaned else { return false }
         logger.notice(
             """
-            the masters of cluster \(id) are lost: this server belongs to \(found.cluster) from now on, whose \
-            masters took their place
+            the masters of cluster \(id) are lost: this server now belongs to \(found.cluster), \
+            which replaced it
             """)
         state.withLock { $0.memory = ClusterMemory() }
         remember(

@@ -157,7 +157,7 @@ extension HeartbeatClient {
             if let second { return .found(second) }
             let text = problems.map(\.description).sorted().joined(separator: "; ")
             return .none(
-                why: text.isEmpty ? "no master is named" : text,
+                why: text.isEmpty ? "no master is configured" : text,
                 isAnswered: problems.contains { $0.kind == .failed })
         }
     }
@@ -211,7 +211,7 @@ extension HeartbeatClient {
             remember(learn(masters: answer.masters, topologyID: "", isLeading: false))
         }
         guard let leader = PeerAddress(answer.leader) else {
-            throw PeerError(.failed, "\(master) knows no leader")
+            throw PeerError(.failed, "\(master) has no leader")
         }
         return FoundLeader(
             address: leader, topologyID: topologyID, epoch: answer.topologyEpoch)
@@ -249,7 +249,8 @@ extension HeartbeatClient {
         guard epoch < known.epoch else { return nil }
         return PeerError(
             .refused,
-            "master \(master) is in epoch \(epoch) of its cluster, which was recovered without it and is "
-                + "in epoch \(known.epoch): stop it, weed raft reset there, and let it join anew")
+            "master \(master) is in stale epoch \(epoch); its cluster was recovered without it and "
+                + "is in epoch \(known.epoch): stop it, run weed raft reset there, and let it rejoin"
+        )
     }
 }

@@ -26,7 +26,7 @@ extension HeartbeatClient {
                 let other = await self.findSuccessor(of: leader.address) { answered.isSet }
                 return other.map {
                     HeartbeatEnd(
-                        problem: "\(leader.address) does not answer, \($0) leads",
+                        problem: "\(leader.address) is not responding, the leader is \($0)",
                         wasMember: answered.isSet, redirection: $0)
                 }
             }
@@ -104,7 +104,8 @@ extension HeartbeatClient {
                 return try await writer.write(composer.farewell(report))
             }
             if !answered.isSet, clock.now - begun > HeartbeatClient.answerTime {
-                throw PeerError(.unreachable, "\(leader.address) did not answer the first report")
+                throw PeerError(
+                    .unreachable, "\(leader.address) did not respond to the first heartbeat")
             }
             let isDue = clock.now - lastFull >= configuration.pulse * 0.9
             if isDue || composer.needsFull(report) {
@@ -139,7 +140,7 @@ extension HeartbeatClient {
                 remember(
                     learn(masters: message.masters, topologyID: "", isLeading: answered.isSet))
                 return HeartbeatEnd(
-                    problem: "\(master) no longer leads, \(leader) does",
+                    problem: "\(master) is no longer the leader, the new leader is \(leader)",
                     wasMember: answered.isSet, redirection: leader)
             }
             answered.set()
@@ -155,6 +156,6 @@ extension HeartbeatClient {
             remember(news)
         }
         return HeartbeatEnd(
-            problem: "\(master) ended the stream", wasMember: answered.isSet)
+            problem: "\(master) closed the stream", wasMember: answered.isSet)
     }
 }

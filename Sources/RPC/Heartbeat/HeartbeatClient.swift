@@ -87,7 +87,7 @@ public final class HeartbeatClient: Sendable {
         var isRemembering = false
         var membership: Membership?
         /// Why there is no membership.
-        var problem = "no master was reached yet"
+        var problem = "not connected to a master yet"
         var wake: AsyncStream<Void>.Continuation?
         /// Who is reported to, also before it answered: it may ask for volumes at once.
         var target: PeerAddress?
@@ -243,7 +243,7 @@ public final class HeartbeatClient: Sendable {
             return (isNew, state.waiters.values)
         }
         for waiter in waiters { waiter.resume() }
-        if isNew { logger.info("reports go to the master \(master)") }
+        if isNew { logger.info("sending heartbeats to master \(master)") }
     }
 
     /// Reports are no longer taken.
@@ -254,6 +254,6 @@ public final class HeartbeatClient: Sendable {
             // a stop is no news to whoever asked for it
             return state.membership != nil && !state.isStopping
         }
-        if wasMember { logger.warning("no master takes reports: \(problem)") }
+        if wasMember { logger.warning("heartbeat failed: \(problem)") }
     }
 }

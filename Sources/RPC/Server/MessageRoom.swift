@@ -12,8 +12,8 @@ final class MessageRoom: Sendable {
     static let refusal = RPCError(
         code: .resourceExhausted,
         message:
-            "requests under way hold more than \(limit) bytes here, this connection the most of "
-            + "them: send them one after the other")
+            "in-flight requests exceed \(limit) bytes, and this connection holds the most: send "
+            + "fewer at a time")
 
     private struct Holder {
         var bytes = 0

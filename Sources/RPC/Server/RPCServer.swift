@@ -55,7 +55,7 @@ public final class RPCServer: Sendable {
         do {
             let listener = try await Listener.start(
                 host: host.isEmpty ? "0.0.0.0" : host, port: port, on: loops,
-                refused: { logger.warning("a gRPC connection could not be taken: \($0)") },
+                refused: { logger.warning("cannot accept a gRPC connection: \($0)") },
                 accept: { accept($0, rules, logger) })
             return RPCServer(listener, rules.register)
         } catch {

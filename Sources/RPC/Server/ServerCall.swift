@@ -71,13 +71,14 @@ final class ServerCall: HTTP2Stream {
         }
         guard isCall else { return refuse(with: Framing.unsupported) }
         guard isPost else {
-            return refuse(RPCError(code: .invalidArgument, message: "a call is a POST"))
+            return refuse(
+                RPCError(code: .invalidArgument, message: "gRPC requires the POST method"))
         }
         guard encoding == "identity" else {
             var trailers = Framing.trailers(
                 RPCError(
                     code: .unimplemented,
-                    message: "\(encoding) compression is not supported: send messages without"),
+                    message: "\(encoding) compression is not supported: send uncompressed messages"),
                 isFirst: true)
             trailers.add("grpc-accept-encoding", "identity")
             return refuse(with: trailers)
@@ -89,7 +90,7 @@ final class ServerCall: HTTP2Stream {
                     code: .unimplemented,
                     message: path.hasPrefix("/")
                         ? "\(name.dropFirst()) is not implemented by this server"
-                        : "\"\(name)\" names no method: expected /package.Service/Method"))
+                        : "invalid method name \"\(name)\": expected /package.Service/Method"))
         }
         self.handler = handler
         messageLimit = RPCSettings.requestLimit(path, longest: rules.messageBytes)
@@ -99,7 +100,7 @@ final class ServerCall: HTTP2Stream {
                     RPCError(
                         code: .deadlineExceeded,
                         message:
-                            "the call took longer than its grpc-timeout, \(timeout): allow more"))
+                            "deadline exceeded (grpc-timeout \(timeout)): increase the timeout"))
             }
         }
         if case .stream(let answer) = handler { begin(answer) }
@@ -136,7 +137,7 @@ final class ServerCall: HTTP2Stream {
             request = message
             if message.count > ServerCall.overhead { connection?.unfinished.append(self) }
         } else {
-            refuse(wrongCount("more came"))
+            refuse(wrongCount("received more"))
         }
     }
 
@@ -180,11 +181,11 @@ final class ServerCall: HTTP2Stream {
             RPCError(
                 code: .deadlineExceeded,
                 message: incoming.hasBegun
-                    ? "\(incoming.count) of \(incoming.length) bytes of a message came in \(time): "
-                        + "send it again, whole"
+                    ? "timed out: received \(incoming.count) of \(incoming.length) bytes of a "
+                        + "message in \(time)"
                     : hasMessage
                         ? "the request did not end within \(time): close the stream after its message"
-                        : "no message came in \(time)"))
+                        : "timed out: no message received in \(time)"))
     }
 
     /// Nothing is missing any more.
@@ -206,11 +207,11 @@ final class ServerCall: HTTP2Stream {
         guard !incoming.hasBegun else {
             return refuse(
                 RPCError(
-                    code: .invalidArgument, message: "the request ends within a message"))
+                    code: .invalidArgument, message: "the request ends in a truncated message"))
         }
         if let inbox { return inbox.finish() }
         guard let request else {
-            return refuse(wrongCount("none came"))
+            return refuse(wrongCount("received none"))
         }
         switch handler {
         case .unary(let answer):
@@ -346,7 +347,7 @@ final class ServerCall: HTTP2Stream {
         letGo()
         deadline?.cancel()
         task?.cancel()
-        let error = RPCError(code: .unavailable, message: "the caller has gone")
+        let error = RPCError(code: .unavailable, message: "the client disconnected")
         inbox?.finish(error)
         outbox?.end(error)
         // those hold this call

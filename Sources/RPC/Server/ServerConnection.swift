@@ -83,8 +83,9 @@ final class ServerRules: Sendable {
         guard await !admitsAfterLook(address) else { return }
         throw RPCError(
             code: .permissionDenied,
-            message: "calls from \(address) are not taken: it is no master's, and a filer or "
-                + "tool there needs a -whiteList of this server that names it, or -insecure")
+            message:
+                "calls from \(address) are not allowed: it is not a master; to allow a filer or "
+                + "tool there, add it to this server's -whiteList, or use -insecure")
     }
 }
 

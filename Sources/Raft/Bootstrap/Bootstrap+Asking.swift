@@ -93,7 +93,7 @@ extension Bootstrap {
                 asking.fail(
                     Texts.recordedAsMe(leader, next), at: now, pause: settings.lineInterval)
             } else if asking.hops > settings.redirectLimit || next.isEmpty {
-                let reason = "\(settings.redirectLimit) masters in a row named another as leader"
+                let reason = "too many leader redirects (\(settings.redirectLimit))"
                 asking.fail(reason, at: now, pause: settings.requestTimeout / 2)
             } else {
                 asking.redirect = next
@@ -104,7 +104,8 @@ extension Bootstrap {
             asking.obstacle = "\(address): \(reason)"
             asking.nextAt = now + settings.retryPause
         case .refused(let reason):
-            asking.fail("\(address) refuses: \(reason)", at: now, pause: settings.lineInterval)
+            asking.fail(
+                "\(address) rejected the request: \(reason)", at: now, pause: settings.lineInterval)
         case .duplicate(let other):
             stop(Texts.copied(me, other))
         }

@@ -84,9 +84,9 @@ extension Bootstrap {
             let isOther = theirs.cluster != identity.cluster
             let text =
                 isOther
-                ? "\(address) is in cluster \(theirs.cluster), I am in \(identity.cluster)"
-                : "\(address) was left behind in epoch \(theirs.epoch) of this cluster, "
-                    + "which is in epoch \(identity.epoch); there: weed raft reset"
+                ? "\(address) is in cluster \(theirs.cluster), this master is in \(identity.cluster)"
+                : "\(address) is in stale epoch \(theirs.epoch) of this cluster, which is in epoch "
+                    + "\(identity.epoch); run weed raft reset there"
             lines.append(
                 StandingLine(
                     subject: "foreign \(address)", text: text, issue: isOther ? .otherCluster : nil)

@@ -1,6 +1,6 @@
 extension Bootstrap {
     /// What the reason of a failure begins with when the other side gave one.
-    public static let saying = "it says: "
+    public static let saying = "remote error: "
     /// What the reason of a failure begins with when a name could not be resolved.
     public static let lookupFailure = "name lookup: "
     /// The reason of a failure when nothing listens at the address.
@@ -30,13 +30,14 @@ extension Bootstrap {
         let listed = contacts.filter { $0.isListed && !expanded.contains($0.address) }
         let missing = missingPeers.filter { !expanded.contains($0.address) }
         if !missing.isEmpty {
-            let names = missing.map { "\($0.address) (\($0.failure ?? "no answer yet"))" }
+            let names = missing.map { "\($0.address) (\($0.failure ?? "no response yet"))" }
             return [
                 StandingLine(
                     subject: "forming",
-                    text: "waiting to form a new cluster: \(listed.count - missing.count)/"
-                        + "\(listed.count) answered; missing \(names.joined(separator: ", ")). "
-                        + "Gone for good? restart without it in -peers")
+                    text: "waiting to form a new cluster: "
+                        + "\(listed.count - missing.count)/\(listed.count) responded; missing "
+                        + "\(names.joined(separator: ", ")). If permanently lost, remove it from "
+                        + "-peers and restart")
             ]
         }
         let others = answeringListed.compactMap { otherwiseEngaged($0.hello, $0.contact.address) }
@@ -45,7 +46,7 @@ extension Bootstrap {
         let met = met
         if met.count > Membership.limit {
             let text =
-                "-peers names \(met.count) masters, a cluster has at most \(Membership.limit)"
+                "-peers lists \(met.count) masters, the maximum is \(Membership.limit)"
             return [StandingLine(subject: "forming", text: text, severity: .error)]
         }
         let mine = settings.peers.addresses.joined(separator: ", ")
@@ -53,14 +54,14 @@ extension Bootstrap {
             let theirs = hello.peers.joined(separator: ", ")
             let text =
                 theirs == mine
-                ? "waiting to form a new cluster: \(contact.address) has met only "
+                ? "waiting to form a new cluster: \(contact.address) has reached only "
                     + "\(hello.met.count) of \(met.count)"
-                : "-peers differ: I have \(mine), \(contact.address) has \(theirs)"
+                : "-peers differ: this master has \(mine), \(contact.address) has \(theirs)"
             return [StandingLine(subject: "forming", text: text)]
         }
         let text =
-            "waiting to form a new cluster: \(listed.count)/\(listed.count) answered; "
-            + "\(Texts.id(met.first ?? me)) makes it"
+            "waiting to form a new cluster: \(listed.count)/\(listed.count) responded; "
+            + "\(Texts.id(met.first ?? me)) will bootstrap it"
         return [StandingLine(subject: "forming", text: text)]
     }
 
@@ -73,11 +74,11 @@ extension Bootstrap {
             reason = "looking up \(unresolvedNames.joined(separator: ", "))"
         } else if isUnsureAlone, answeringListed.isEmpty {
             reason =
-                "\(settings.peers.addresses.joined(separator: ", ")) has led only to this master so "
-                + "far, but may stand for others. For a single master, or the first one behind a "
-                + "load balancer: -peers=none"
+                "\(settings.peers.addresses.joined(separator: ", ")) has resolved only to this "
+                + "master so far, but may resolve to others. For a single master, or the first one "
+                + "behind a load balancer: -peers=none"
         } else if isPairUnsettled(now) {
-            reason = "2 masters answered; waiting \(settings.pairDelay / 1000) s for more"
+            reason = "2 masters responded; waiting \(settings.pairDelay / 1000) s for more"
         } else {
             return nil
         }
@@ -96,17 +97,18 @@ extension Bootstrap {
                 } else if hello.phase == .blank {
                     let text =
                         "\(contact.address) is also waiting. Start exactly one master without "
-                        + "-peers, or give all the full list"
+                        + "-peers, or give every master the full list"
                     lines.append(StandingLine(subject: subject, text: text))
                 }
             } else {
-                let reason = contact.failure ?? "no answer yet"
+                let reason = contact.failure ?? "no response yet"
                 // Whoever refuses this master is there: a new cluster would be a second one.
                 let isRefusal = reason.hasPrefix(Bootstrap.saying)
-                let advice = "For a NEW cluster omit -peers or include my address \(advertise)"
+                let advice =
+                    "For a NEW cluster omit -peers or include this master's address \(advertise)"
                 let text =
                     isRefusal
-                    ? "\(contact.address) refuses this master; retrying; \(reason)"
+                    ? "\(contact.address) rejects this master; retrying; \(reason)"
                     : "cannot reach \(contact.address) (\(reason)); retrying. \(advice)"
                 lines.append(StandingLine(subject: subject, text: text))
             }
@@ -121,8 +123,8 @@ extension Bootstrap {
             "\($0.contact.address) in \($0.hello.identity?.cluster.description ?? "")"
         }
         let text =
-            "-peers are members of different clusters: \(names.joined(separator: ", ")). Not "
-            + "joining any; name those of one in -peers"
+            "-peers are members of different clusters: \(names.joined(separator: ", ")). Not joining "
+            + "any; list the masters of one cluster only"
         return StandingLine(subject: "clusters", text: text, severity: .error)
     }
 
@@ -132,7 +134,8 @@ extension Bootstrap {
         let text: String
         switch hello.phase {
         case .pledged:
-            text = "\(address) forms cluster \(cluster) without me; waiting to join it"
+            text =
+                "\(address) is forming cluster \(cluster) without this master; waiting to join it"
         case .joining: text = "\(address) is joining cluster \(cluster); waiting for it"
         case .removed: text = "\(address) was removed from cluster \(cluster)"
         case .blank, .member: return nil
@@ -148,7 +151,7 @@ extension Bootstrap {
         let text =
             isEnough
             ? "waiting for cluster \(name) to elect a leader"
-            : "waiting for \(Texts.ids(missing)); if those disks are gone: weed raft reset here"
+            : "waiting for \(Texts.ids(missing)); if their data is lost, run weed raft reset here"
         return [StandingLine(subject: "pledged", text: text)]
     }
 
@@ -160,12 +163,12 @@ extension Bootstrap {
             return [StandingLine(subject: "joining", text: text)]
         }
         let places = contacts.filter { !$0.isSelf && $0.hello == nil }.map {
-            "\($0.address) (\($0.failure ?? "no answer yet"))"
+            "\($0.address) (\($0.failure ?? "no response yet"))"
         }
         let whom =
-            places.isEmpty ? "an address, give one with -peers" : places.joined(separator: ", ")
+            places.isEmpty ? "an address (set -peers)" : places.joined(separator: ", ")
         let text =
-            "waiting for \(whom) of cluster \(name); if those disks are gone: weed raft reset here"
+            "waiting for \(whom) of cluster \(name); if their data is lost, run weed raft reset here"
         return [StandingLine(subject: "joining", text: text)]
     }
 }

@@ -17,7 +17,7 @@ extension Bootstrap {
             lines.append(
                 StandingLine(
                     subject: "no member \(contact.address)",
-                    text: "\(contact.address) is no member; use weed raft add"))
+                    text: "\(contact.address) is not a member; use weed raft add"))
         }
         if let stranger, now < stranger.until, membership.members == [membership[me]], !hasAllocated
         {
@@ -47,7 +47,8 @@ extension Bootstrap {
             let address = addresses(of: node).first ?? membership[node]?.address ?? ""
             let contact = contacts.first { $0.address == address }
             let isOther = contact?.hello != nil
-            let reason = isOther ? "another node answers" : contact?.failure ?? "no answer yet"
+            let reason =
+                isOther ? "a different node responded" : contact?.failure ?? "no response yet"
             return "\(address): \(reason)"
         }
         // Whether they run cannot be told while their names do not resolve.
@@ -79,8 +80,8 @@ extension Bootstrap {
                     + "\(member.address) (\(failure))"
             } else if !visitors.contains(where: { $0.hello.node == member.id }) {
                 text =
-                    "\(member.address) answers, but has not connected to this master: "
-                    + "\(advertise) may be unreachable from there"
+                    "\(member.address) responds, but has not connected to this master: \(advertise) "
+                    + "may be unreachable from there"
             } else {
                 return nil
             }

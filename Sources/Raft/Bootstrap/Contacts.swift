@@ -47,7 +47,7 @@ struct Asking: Sendable, Hashable {
     mutating func isDue(_ now: Milliseconds, timeout: Milliseconds) -> Bool {
         if asked != nil {
             guard now >= askedAt + timeout else { return false }
-            fail("no answer from \(asked ?? "")", at: now)
+            fail("no response from \(asked ?? "")", at: now)
         }
         return now >= nextAt
     }

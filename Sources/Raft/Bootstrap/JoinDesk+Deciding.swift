@@ -13,7 +13,7 @@ extension JoinDesk {
     mutating func work(_ now: Milliseconds) {
         guard let status = current else {
             // nobody can be told whom to ask before the core runs
-            expire(now, reason: "this master has no cluster yet")
+            expire(now, reason: "this master has not joined a cluster yet")
             return
         }
         settlePending(status, now)
@@ -121,11 +121,11 @@ extension JoinDesk {
             for position in learners.indices
             where learners[position].id == id && now >= learners[position].reportAt {
                 learners[position].reportAt = now + JoinDesk.learnerInterval
-                let heard = progress?.lastHeard.map { "heard \(silence($0)) ms ago" }
+                let heard = progress?.lastHeard.map { "last contact \(silence($0)) ms ago" }
                 let text =
                     "learner \(Texts.id(id)) (\(status.membership[id]?.address ?? "")) has not "
                     + "caught up: \(progress?.match ?? 0) of \(status.commit), "
-                    + "\(heard ?? "never heard"); it has no vote"
+                    + "\(heard ?? "no contact"); it has no vote"
                 actions.append(.say(BootstrapLine(text, .warning)))
             }
         }

@@ -35,7 +35,7 @@ extension JoinDesk {
             return replace(holder, &job, status)
         }
         if status.membership.members.count >= Membership.limit {
-            let reason = "the cluster has \(Membership.limit) members, the most there can be; "
+            let reason = "the cluster has the maximum of \(Membership.limit) members; "
             return .done(.refused(reason: reason + "remove one: weed raft remove"))
         }
         return .change(.addLearner(id: job.node, address: job.address))
@@ -61,8 +61,8 @@ extension JoinDesk {
         guard holder.role == .learner || hasQuorum(without: holder.id, status) else {
             return .done(
                 .retry(
-                    reason: "member \(id) had \(job.address) and is gone, but without it too few "
-                        + "masters answer to remove it"))
+                    reason: "member \(id) at \(job.address) is unreachable, but cannot be removed: "
+                        + "the remaining masters have no quorum"))
         }
         return .change(.replace(holder.id, with: job.node, address: job.address))
     }
@@ -82,20 +82,20 @@ extension JoinDesk {
             }
             guard hello.node == job.node else {
                 return .refused(
-                    reason: "at \(job.address) answers node \(Texts.id(hello.node)), not "
+                    reason: "the node at \(job.address) is \(Texts.id(hello.node)), not "
                         + "\(Texts.id(job.node)); start it with -ip=<its address>")
             }
             if job.kind == .join, hello.boot != job.boot {
                 return .duplicate(address: job.address)
             }
             let removed = JoinAnswer.refused(
-                reason: "node \(Texts.id(job.node)) was removed; there: weed raft reset")
+                reason: "node \(Texts.id(job.node)) was removed; run weed raft reset there")
             if hello.phase == .removed { return removed }
             if let theirs = hello.identity, let mine = status.identity, theirs != mine {
                 return .refused(
-                    reason: "\(job.address) is in cluster \(theirs.cluster) (epoch "
-                        + "\(theirs.epoch)), not \(mine.cluster) (epoch \(mine.epoch)); there: "
-                        + "weed raft reset")
+                    reason:
+                        "\(job.address) is in cluster \(theirs.cluster) (epoch \(theirs.epoch)), "
+                        + "not \(mine.cluster) (epoch \(mine.epoch)); run weed raft reset there")
             }
             // it asked before it became a member, and is none any more
             let wasMember = job.kind == .join && hello.phase == .member
@@ -107,7 +107,7 @@ extension JoinDesk {
         _ job: inout DeskJob, _ version: UInt64, _ status: RaftStatus, _ now: Milliseconds
     ) -> Step {
         guard let known = status.membership[job.node] else {
-            return .done(.refused(reason: "node \(Texts.id(job.node)) is no member"))
+            return .done(.refused(reason: "node \(Texts.id(job.node)) is not a member"))
         }
         if known.address == job.address {
             return status.commit >= status.membershipIndex ? .done(.accepted) : .wait
@@ -118,8 +118,8 @@ extension JoinDesk {
         guard version - known.addressVersion < JoinDesk.versionLeap else {
             return .done(
                 .refused(
-                    reason: "announcement \(version) of its address cannot follow "
-                        + "\(known.addressVersion)"))
+                    reason:
+                        "address version \(version) cannot follow version \(known.addressVersion)"))
         }
         guard let result = ask(&job.probe, job.address, now) else { return .wait }
         switch result {
@@ -130,7 +130,7 @@ extension JoinDesk {
             guard hello.node == job.node, hello.identity == status.identity else {
                 return .done(
                     .refused(
-                        reason: "at \(job.address) answers node \(Texts.id(hello.node)), not "
+                        reason: "the node at \(job.address) is \(Texts.id(hello.node)), not "
                             + "\(Texts.id(job.node)) of this cluster"))
             }
             if hello.boot != job.boot { return .done(.duplicate(address: job.address)) }
@@ -153,7 +153,7 @@ extension JoinDesk {
         guard let known = status.membership[job.node] else {
             guard isSettled else { return .wait }
             if job.obstacle != nil { return .done(.accepted) }
-            return .done(.refused(reason: "node \(Texts.id(job.node)) is no member"))
+            return .done(.refused(reason: "node \(Texts.id(job.node)) is not a member"))
         }
         if known.role == .voter {
             if status.membership.voters.count == 1 {
@@ -161,7 +161,7 @@ extension JoinDesk {
             }
             guard knowsTheLiving else { return .wait }
             guard hasQuorum(without: job.node, status) else {
-                let reason = "too few masters answer: without it there would be no quorum"
+                let reason = "too few masters are reachable: removing it would lose quorum"
                 return .done(.refused(reason: reason))
             }
         }
@@ -184,10 +184,10 @@ extension JoinDesk {
         if job.node == me { return .done(.accepted) }
         if job.node != 0 {
             guard status.membership.isVoter(job.node) else {
-                return .done(.refused(reason: "node \(Texts.id(job.node)) is no voter"))
+                return .done(.refused(reason: "node \(Texts.id(job.node)) is not a voter"))
             }
             guard isAlive(job.node, status) else {
-                return .done(.refused(reason: "node \(Texts.id(job.node)) does not answer"))
+                return .done(.refused(reason: "node \(Texts.id(job.node)) is unreachable"))
             }
         } else if status.membership.voters.count < 2 {
             return .done(.refused(reason: "there is no other voter"))
@@ -199,7 +199,7 @@ extension JoinDesk {
                 job.node == 0 ? status.membership.isVoter($0.id) : $0.id == job.node
             }
             guard successors.contains(where: \.isCaughtUp) else {
-                job.obstacle = "the master that is to lead has not caught up"
+                job.obstacle = "the target master has not caught up"
                 return .wait
             }
             job.transferAt = now
@@ -208,7 +208,8 @@ extension JoinDesk {
             return .wait
         }
         guard now < asked + transferTimeout else {
-            return .done(.refused(reason: "nobody took over; this master leads on"))
+            return .done(
+                .refused(reason: "leadership transfer failed; this master is still the leader"))
         }
         return .wait
     }

@@ -175,19 +175,21 @@ public struct JoinDesk: Sendable {
         if let mine = current?.identity, mine != identity {
             let reason =
                 mine.cluster == identity.cluster
-                ? "this cluster is in epoch \(mine.epoch), the request is of \(identity.epoch)"
+                ? "this cluster is in epoch \(mine.epoch), the request is for epoch \(identity.epoch)"
                 : "this is cluster \(mine.cluster), the request is for \(identity.cluster)"
             finish(job, .refused(reason: reason))
         } else if let objection = connection.objection(to: job.address) {
             finish(job, .refused(reason: objection))
         } else if job.kind == .join, !connection.isLocal, let hidden = hiddenMember {
             let reason =
-                "member \(Texts.id(hidden.id)) is known as \(hidden.address), which means every machine "
-                + "itself; restart that master with -ip=<its address>"
+                "member \(Texts.id(hidden.id)) is recorded as \(hidden.address), a loopback or "
+                + "wildcard address; restart that master with -ip=<its address>"
             finish(job, .retry(reason: reason))
         } else {
             // the newest request of a node counts; whoever waits for an older one asks again
-            for old in jobs where old.isLike(job) { finish(old, .retry(reason: "asked again")) }
+            for old in jobs where old.isLike(job) {
+                finish(old, .retry(reason: "superseded by a newer request"))
+            }
             jobs.removeAll { $0.isLike(job) }
             enqueue(job, now)
         }
@@ -200,7 +202,7 @@ public struct JoinDesk: Sendable {
 
     private mutating func enqueue(_ job: DeskJob, _ now: Milliseconds) {
         if jobs.count >= JoinDesk.requestLimit {
-            finish(job, .retry(reason: "\(jobs.count) requests wait already"))
+            finish(job, .retry(reason: "too many pending requests (\(jobs.count))"))
             return
         }
         jobs.append(job)
@@ -208,7 +210,9 @@ public struct JoinDesk: Sendable {
     }
 
     private func listed(_ now: Milliseconds) -> AdminAnswer {
-        guard let current else { return .refused(reason: "this master has no cluster yet") }
+        guard let current else {
+            return .refused(reason: "this master has not joined a cluster yet")
+        }
         let isLeader = current.role == .leader
         if !isLeader, let leader = current.leader, !leaderAddress.isEmpty {
             return .redirect(leader: leader, address: leaderAddress)
@@ -240,7 +244,7 @@ public struct JoinDesk: Sendable {
             case .redirect(let leader, let address): .redirect(leader: leader, address: address)
             case .retry(let reason): .refused(reason: "\(reason); try again")
             case .refused(let reason): .refused(reason: reason)
-            case .duplicate(let address): .refused(reason: "it already runs at \(address)")
+            case .duplicate(let address): .refused(reason: "it is already running at \(address)")
             }
         actions.append(.answerAdmin(job.id, admin))
     }

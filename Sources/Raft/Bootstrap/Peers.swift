@@ -99,7 +99,7 @@ public struct Advertise: Sendable, Hashable {
         case .recorded(let date):
             "advertise \(address) (recorded in mdir\(date.isEmpty ? "" : " " + date), "
                 + "not from flags)"
-        case .guessed, .guessedAnew: "advertise \(address) (guessed; set it with -ip)"
+        case .guessed, .guessedAnew: "advertise \(address) (autodetected; set it with -ip)"
         }
     }
 }
@@ -138,11 +138,13 @@ public struct ConnectionEnds: Sendable, Hashable {
     public func objection(to address: String) -> String? {
         guard let parts = HostPort(address) else { return "\(address) is not host:port" }
         if HostPort.isUnspecified(parts.host) {
-            return "\(address) is no address that others can dial; start it with -ip=<its address>"
+            return
+                "\(address) is not an address that other masters can connect to; start it with -ip=<its address>"
         }
         if HostPort.isLoopback(parts.host), !isLocal {
-            return "\(address) means every machine itself, but the request came from "
-                + "\(remoteHost); start it with -ip=\(remoteHost)"
+            return
+                "\(address) is a loopback address, but the request came from \(remoteHost); start "
+                + "it with -ip=\(remoteHost)"
         }
         return nil
     }

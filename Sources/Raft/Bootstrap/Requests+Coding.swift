@@ -77,7 +77,7 @@ extension JoinAnswer {
 
     /// Reads such bytes.
     public init(decoding bytes: [UInt8]) throws(RaftCodingError) {
-        var input = RaftDecoder(bytes, of: "an answer to a join")
+        var input = RaftDecoder(bytes, of: "a join response")
         try input.version(version)
         let kind = try input.integer(UInt8.self)
         switch kind {
@@ -115,7 +115,7 @@ extension AdminRequest {
 
     /// Reads such bytes.
     public init(decoding bytes: [UInt8]) throws(RaftCodingError) {
-        var input = RaftDecoder(bytes, of: "a request about members")
+        var input = RaftDecoder(bytes, of: "a membership request")
         try input.version(version)
         let kind = try input.integer(UInt8.self)
         switch kind {
@@ -157,7 +157,7 @@ extension AdminAnswer {
 
     /// Reads such bytes.
     public init(decoding bytes: [UInt8]) throws(RaftCodingError) {
-        var input = RaftDecoder(bytes, of: "an answer about members")
+        var input = RaftDecoder(bytes, of: "a membership response")
         try input.version(version)
         let kind = try input.integer(UInt8.self)
         switch kind {

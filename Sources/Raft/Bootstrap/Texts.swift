@@ -32,26 +32,26 @@ enum Texts {
     }
 
     static func noPeersButMembers(_ cluster: String, _ membership: Membership) -> String {
-        "-peers=none, but cluster \(cluster) has \(membership.members.count) members: going on "
-            + "with them. To be alone, remove them with weed raft remove" + lastResort
+        "ignoring -peers=none: cluster \(cluster) has \(membership.members.count) members. For a "
+            + "single master, remove the others with weed raft remove" + lastResort
     }
 
     /// Ends a line whose harmless remedies have been named.
     static let lastResort =
-        ". Only if most of their directories are lost for good: weed raft recover, which can lose "
-        + "recent changes"
+        ". Only if most of their directories are permanently lost, run weed raft recover, which can "
+        + "lose recent changes"
 
     static func removed(_ index: LogIndex) -> String {
-        "removed at index \(index); weed raft reset to reuse mdir"
+        "removed from the cluster at index \(index); run weed raft reset to reuse -mdir"
     }
 
     static func copied(_ me: NodeID, _ address: String) -> String {
-        "node \(id(me)) already runs at \(address): mdir was copied. For another master: an empty "
-            + "-mdir and -peers=\(address)"
+        "node \(id(me)) is already running at \(address): mdir was copied. To add a master, use an "
+            + "empty -mdir and -peers=\(address)"
     }
 
     static func leftBehind(_ epoch: UInt64) -> String {
-        "cluster was recovered without me (epoch \(epoch))"
+        "cluster was recovered without this master (epoch \(epoch))"
     }
 
     static func claimed(
@@ -60,30 +60,31 @@ enum Texts {
         let cluster = hello.identity?.cluster.description ?? ""
         let about =
             "\(hello.advertise) of cluster \(cluster) expects its member \(id(member.id)) at "
-            + "\(member.address), but this is cluster \(mine) of its own"
+            + "\(member.address), but this master is in separate cluster \(mine)"
         let mend =
-            "To join the other: weed raft reset, then -peers=\(hello.advertise)"
+            "To join the other cluster: weed raft reset, then -peers=\(hello.advertise)"
         return isFenced
             ? "\(about) and has allocated nothing: it stops serving. \(mend)"
-            : "\(about) with allocations. Stop one of the two. \(mend)"
+            : "\(about) and has allocated ids. Stop one of the two clusters. \(mend)"
     }
 
     static func turnedAway(_ host: String) -> String {
-        "a master on \(host) looks for a member of its cluster here and is refused: this one is a cluster of "
-            + "its own. Was this directory wiped, or not mounted? Then: weed raft reset, and start it "
+        "rejected a master on \(host) that expects a member of its cluster here: this master is in a "
+            + "separate cluster. If -mdir was wiped or not mounted, run weed raft reset and restart "
             + "with -peers=<the address of that master>"
     }
 
     static func recordedAsMe(_ member: NodeID, _ address: String) -> String {
-        "member \(id(member)) is recorded as \(address), which on this host is me. Fix: restart it "
-            + "with -ip=<real ip>, or: weed raft readdress -node=\(id(member)) -to=host:port"
+        "member \(id(member)) is recorded as \(address), which on this host is this master. Restart "
+            + "that member with -ip=<real ip>, or run weed raft readdress -node=\(id(member)) "
+            + "-to=host:port"
     }
 
     static func regressed(_ member: NodeID, _ address: String) -> String {
-        "member \(id(member)) (\(address)) lacks entries that it had acknowledged: a restored backup, "
-            + "or a disk that lies. What it says it holds counts only where there is no quorum "
-            + "without it. Stop it, weed raft remove \(id(member)), weed raft reset there, and let it "
-            + "join anew"
+        "member \(id(member)) (\(address)) lost entries that it had acknowledged (restored backup, "
+            + "or a disk that ignores fsync). Its acknowledgements count only if there is no quorum "
+            + "without it. Stop it, run weed raft remove \(id(member)), run weed raft reset there, "
+            + "and let it rejoin"
     }
 
     static func voters(_ count: Int) -> String {

@@ -46,7 +46,7 @@ extension RaftCore {
                 entry.term <= self.term
             else {
                 throw .invalid(
-                    what: "an append of node \(leader)", field: "the entry after \(index)",
+                    what: "an append from node \(leader)", field: "the entry after \(index)",
                     value: "entry \(entry.index) of term \(entry.term) after term \(term)")
             }
             _ = try entry.knownType()
@@ -60,15 +60,15 @@ extension RaftCore {
         guard entry.type != EntryType.genesis.rawValue || known == entry else {
             throw .invalid(
                 what: "entry \(entry.index)", field: "the cluster's genesis",
-                value: "another one than in this node's log")
+                value: "different from the one in this node's log")
         }
     }
 
     private mutating func truncate(from entry: Entry, leader: NodeID) throws(RaftCodingError) {
         guard entry.index > commit else {
             throw .invalid(
-                what: "an append of node \(leader)", field: "entry \(entry.index)",
-                value: "of term \(entry.term), another is committed here")
+                what: "an append from node \(leader)", field: "entry \(entry.index)",
+                value: "of term \(entry.term): it conflicts with a committed entry")
         }
         log.truncate(from: entry.index)
         history.truncate(from: entry.index)
@@ -92,12 +92,12 @@ extension RaftCore {
     mutating func install(_ snapshot: Snapshot, from leader: NodeID) throws(RaftCodingError) {
         if let identity = history.latest.identity, identity.cluster != snapshot.identity.cluster {
             throw .invalid(
-                what: "a snapshot of node \(leader)", field: "the cluster",
-                value: "\(snapshot.identity.cluster), this node is of \(identity.cluster)")
+                what: "a snapshot from node \(leader)", field: "the cluster",
+                value: "\(snapshot.identity.cluster), this node is in \(identity.cluster)")
         }
         guard snapshot.term <= term else {
             throw .invalid(
-                what: "a snapshot of node \(leader)", field: "its term",
+                what: "a snapshot from node \(leader)", field: "its term",
                 value: "\(snapshot.term) in a message of term \(term)")
         }
         guard snapshot.index > commit else {

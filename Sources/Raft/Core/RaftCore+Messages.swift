@@ -175,8 +175,8 @@ extension RaftCore {
     private mutating func followLeader(_ message: Message) throws(RaftCodingError) {
         guard role != .leader, leader == nil || leader == message.from else {
             throw .invalid(
-                what: "a message of node \(message.from)", field: "its term",
-                value: "\(term), which node \(leader ?? id) leads")
+                what: "a message from node \(message.from)", field: "its term",
+                value: "\(term), whose leader is node \(leader ?? id)")
         }
         if role != .follower || leader == nil {
             become(.follower, term: term, leader: message.from)

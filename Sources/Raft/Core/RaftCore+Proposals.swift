@@ -54,7 +54,7 @@ extension RaftCore {
             guard id != 0, !address.isEmpty else {
                 throw .invalidChange("a member needs an id and an address")
             }
-            guard old[id] == nil else { throw .invalidChange("node \(id) is a member already") }
+            guard old[id] == nil else { throw .invalidChange("node \(id) is already a member") }
             guard old.members.count < Membership.limit else {
                 throw .invalidChange("a cluster has at most \(Membership.limit) members")
             }
@@ -67,25 +67,25 @@ extension RaftCore {
             return try changed(rest, by: .addLearner(id: id, address: address))
         case .promote(let id):
             guard var member = old[id], member.role == .learner else {
-                throw .invalidChange("node \(id) is no learner")
+                throw .invalidChange("node \(id) is not a learner")
             }
             guard let peer = leadership.peers.first(where: { $0.id == id }), isCaughtUp(peer)
-            else { throw .invalidChange("node \(id) does not have all that is committed yet") }
+            else { throw .invalidChange("node \(id) has not caught up with the commit index") }
             member.role = .voter
             membership.set(member)
         case .remove(let id):
-            guard old[id] != nil else { throw .invalidChange("node \(id) is no member") }
+            guard old[id] != nil else { throw .invalidChange("node \(id) is not a member") }
             guard old.voters != [id] else {
-                throw .invalidChange("node \(id) is the last one with a vote")
+                throw .invalidChange("node \(id) is the last voter")
             }
             membership.remove(id)
         case .readdress(let id, let address, let version):
             guard var member = old[id], !address.isEmpty else {
-                throw .invalidChange("node \(id) is no member, or the address is empty")
+                throw .invalidChange("node \(id) is not a member, or the address is empty")
             }
             guard version > member.addressVersion else {
                 throw .invalidChange(
-                    "announcement \(version) of node \(id)'s address is not newer than "
+                    "address version \(version) of node \(id) is not newer than "
                         + "\(member.addressVersion)")
             }
             member.address = address
@@ -104,13 +104,13 @@ extension RaftCore {
         try requireOffice()
         guard history.latest.index <= commit else { throw .changeUnderWay }
         guard let target = target ?? bestSuccessor() else {
-            throw .invalidChange("no other voter is heard of")
+            throw .invalidChange("no other voter is reachable")
         }
         guard let peer = leadership.peers.first(where: { $0.id == target }),
             history.latest.membership.isVoter(target)
-        else { throw .invalidChange("node \(target) is no other voter") }
+        else { throw .invalidChange("node \(target) is not another voter") }
         guard isCaughtUp(peer) else {
-            throw .invalidChange("node \(target) is silent or lacks entries")
+            throw .invalidChange("node \(target) is unreachable or has not caught up")
         }
         leadership.transfer = .init(
             target: target, deadline: self.now + timing.transferTimeout, isOffered: false)

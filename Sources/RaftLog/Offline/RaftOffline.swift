@@ -20,8 +20,8 @@ public enum RaftOffline {
             let known = members.members.map { "\(Hexadecimal.text($0.id)) (\($0.address))" }
             throw .refused(
                 path: directory,
-                reason: "node \(Hexadecimal.text(node)) is no member; the members are "
-                    + (known.isEmpty ? "not known here" : known.joined(separator: ", ")))
+                reason: "node \(Hexadecimal.text(node)) is not a member; the members are "
+                    + (known.isEmpty ? "unknown" : known.joined(separator: ", ")))
         }
         let now = UInt64(WallClock.seconds)
         if node == log.nodeID {

@@ -98,8 +98,8 @@ extension RaftOffline {
             throw .refused(
                 path: directory,
                 reason:
-                    "a master has its log here, which may be what is needed: see weed raft status "
-                    + "and recover; else take an empty directory")
+                    "this directory already contains a Raft log: see weed raft status and weed raft "
+                    + "recover, or use an empty directory")
         }
         let (contents, node) = (log.contents, log.nodeID)
         let member = Member(id: node, role: .voter, address: address)
@@ -137,19 +137,19 @@ extension RaftOffline {
         let standing = log.standing
         guard standing.phase == .member, let identity = standing.identity else {
             throw refused(
-                "this node is \(standing.phase), only a member has a log to recover; weed raft "
-                    + "reset makes a new node of it")
+                "this node is \(standing.phase), only a member has a log to recover; run weed raft "
+                    + "reset to make it a new node")
         }
         guard keep.contains(log.nodeID) else {
             throw refused(
-                "this is node \(log.nodeName), which is not among those to keep; weed raft reset "
-                    + "makes a new node of it")
+                "this is node \(log.nodeName), which is not among those to keep; run weed raft reset "
+                    + "to make it a new node")
         }
-        guard Set(keep).count == keep.count else { throw refused("a node is named twice") }
+        guard Set(keep).count == keep.count else { throw refused("a node is listed twice") }
         for id in keep where members[id] == nil {
             let known = members.members.map { Hexadecimal.text($0.id) }.joined(separator: ", ")
             throw refused(
-                "node \(Hexadecimal.text(id)) is no member; the members are \(known)")
+                "node \(Hexadecimal.text(id)) is not a member; the members are \(known)")
         }
         var names: [UInt8] = []
         for id in keep { names.append(number: id) }

@@ -46,7 +46,7 @@ extension Driver {
             do throws(ProposalRefusal) {
                 _ = try core?.change(change, now: time)
             } catch {
-                logger.debug("change not proposed", metadata: ["reason": "\(error)"])
+                logger.debug("membership change not proposed", metadata: ["reason": "\(error)"])
             }
         case .dialNow(let address): transport.dialNow(address)
         case .say(let line): say(line)
@@ -64,7 +64,7 @@ extension Driver {
                 .call { driver in
                     switch result {
                     case .success: then(driver)
-                    case .failure(let error): driver.halt("its log cannot be written: \(error)")
+                    case .failure(let error): driver.halt("cannot write the Raft log: \(error)")
                     }
                 })
         }
@@ -101,7 +101,7 @@ extension Driver {
             } catch {
                 // Asked again by itself, after a while.
                 logger.debug(
-                    "no answer", metadata: ["master": "\(address)", "error": "\(error)"])
+                    "no response", metadata: ["master": "\(address)", "error": "\(error)"])
             }
         }
     }
@@ -128,7 +128,7 @@ extension Driver {
                 seed: UInt64.random(in: 0 ... .max), now: now)
             toldStatus = nil
         } catch {
-            halt("its log cannot be read: \(error)")
+            halt("cannot read the Raft log: \(error)")
         }
     }
 

@@ -28,7 +28,7 @@ extension Driver {
             if let snapshot = ready.install { try install(snapshot) }
             try apply(ready.apply)
         } catch {
-            halt("the replicated state cannot go on: \(error)")
+            halt("cannot apply the Raft log: \(error)")
             return true
         }
         ready.apply = []
@@ -59,7 +59,7 @@ extension Driver {
     }
 
     private func persisted(_ number: UInt64, _ result: Result<Void, RaftLogError>) {
-        if case .failure(let error) = result { return halt("its log cannot be written: \(error)") }
+        if case .failure(let error) = result { return halt("cannot write the Raft log: \(error)") }
         guard stopped == nil else { return }
         while let first = outstanding.first, first <= number {
             _ = outstanding.popFirst()
@@ -85,7 +85,7 @@ extension Driver {
                         if first > 1 { driver.core?.compacted(to: first - 1) }
                         driver.watchSize()
                     case .failure(let error):
-                        driver.halt("its log cannot be written: \(error)")
+                        driver.halt("cannot write the Raft log: \(error)")
                     }
                 })
         }
@@ -96,7 +96,7 @@ extension Driver {
         storage.run({ (log) throws(RaftLogError) in try log.sizes() }) { [logger] result in
             guard case .success(let sizes) = result, sizes.isAlarming else { return }
             logger.warning(
-                "the log is compacted and still large: is there room on the disk for twice as much?",
+                "the Raft log is still large after compaction: make sure the disk has room for twice its size",
                 metadata: [
                     "bytes": "\(sizes.usedBytes)", "limit": "\(sizes.mapBytes)",
                     "entries": "\(sizes.entries)",
@@ -192,7 +192,7 @@ extension Driver {
             if leader == nil, time < holdUntil { return nil }
             return .notLeader(leader: leader.flatMap(member))
         case .overloaded: return .overloaded
-        case .changeUnderWay: return .refused("another change of the members is under way; retry")
+        case .changeUnderWay: return .refused("another membership change is in progress; retry")
         case .invalidChange(let reason): return .refused(reason)
         }
     }

@@ -28,9 +28,11 @@ extension Driver {
         _ request: AdminRequest, mayForward: Bool,
         _ answer: @escaping @Sendable (AdminAnswer) -> Void
     ) {
-        if let stopped { return answer(.refused(reason: "this master serves no more: \(stopped)")) }
+        if let stopped {
+            return answer(.refused(reason: "this master has stopped serving: \(stopped)"))
+        }
         guard deskClients.count < Self.clientLimit else {
-            return answer(.refused(reason: "too many requests at once; retry"))
+            return answer(.refused(reason: "too many concurrent requests; retry"))
         }
         let id = client(.admin(request, mayForward: mayForward, answer))
         desk.admin(request, id: id, now: now)
@@ -45,7 +47,8 @@ extension Driver {
             case .change(let change): self.change(change, time)
             case .transfer(let target):
                 if let refusal = startTransfer(to: target, time) {
-                    logger.info("no transfer of leadership", metadata: ["reason": "\(refusal)"])
+                    logger.info(
+                        "leadership transfer not started", metadata: ["reason": "\(refusal)"])
                 }
             case .answer(let id, let answer): self.answer(id, answer)
             case .answerAdmin(let id, let answer): self.answer(id, answer)
@@ -109,7 +112,7 @@ extension Driver {
             switch result {
             case .success(let finding): reply(AdminAnswer(from: finding))
             case .failure(let error):
-                reply(.refused(reason: "the leader at \(address) did not answer: \(error)"))
+                reply(.refused(reason: "the leader at \(address) did not respond: \(error)"))
             }
         }
     }
@@ -126,12 +129,12 @@ extension AdminAnswer {
     init(from finding: Finding) {
         do throws(RaftCodingError) {
             guard let frame = finding.answer, frame.kind == .adminAnswer else {
-                self = .refused(reason: "no answer to the question")
+                self = .refused(reason: "no response to the request")
                 return
             }
             self = try AdminAnswer(decoding: frame.payload)
         } catch {
-            self = .refused(reason: "an answer that cannot be understood: \(error)")
+            self = .refused(reason: "invalid response: \(error)")
         }
     }
 }

@@ -40,8 +40,8 @@ extension Driver {
             isUntouched?(state) ?? !hasCommands
         else { return }
         let reason =
-            "this master is alone in its cluster and has allocated nothing: it joins cluster "
-            + "\(other.cluster) of \(other.address)"
+            "this master is the only member of its cluster and has allocated nothing: joining "
+            + "cluster \(other.cluster) of \(other.address)"
         logger.warning("\(reason)")
         stop(reason)
         depart(other)

@@ -21,8 +21,8 @@ extension Driver {
         let took = max(timing.sync, timing.pendingWrite)
         if timing.isDiskStalled, !disk.isStalled {
             logger.error(
-                "the disk of the Raft log does not finish a write: this master cannot vote or store "
-                    + "entries; check the disk of -mdir",
+                "a Raft log write is stalled: this master cannot vote or store entries; check the "
+                    + "disk of -mdir",
                 metadata: ["milliseconds": "\(timing.pendingWrite)"])
             disk.isSlow = true
         }
@@ -40,7 +40,7 @@ extension Driver {
         if status.isOutpaced, disk.handoverTerm != status.term {
             disk.handoverTerm = status.term
             logger.warning(
-                "other masters write their logs faster: handing leadership over",
+                "other masters write their logs faster: transferring leadership",
                 metadata: ["milliseconds": "\(took)"])
         }
     }

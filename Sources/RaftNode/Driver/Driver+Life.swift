@@ -27,7 +27,7 @@ extension Driver {
                 fresh: ClusterID(using: &random), now: now)
             record(advertise, recorded)
         } catch {
-            halt("its log cannot be read: \(error)")
+            halt("cannot read the Raft log: \(error)")
         }
     }
 

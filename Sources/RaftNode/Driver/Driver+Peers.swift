@@ -16,8 +16,8 @@ extension Driver {
             post(.call { $0.turnedAway(host) })
             return connection.close(
                 saying:
-                    "\(host) is no master known here; weed raft add on a member's machine makes it "
-                    + "one, or start the members with -whiteList",
+                    "\(host) is not a known master; run weed raft add on a member's host, or start "
+                    + "the members with a -whiteList that includes it",
                 as: .init(node: node, boot: boot))
         }
         connection.begin(firstBytes: firstBytes)
@@ -30,7 +30,8 @@ extension Driver {
         if refusals.count >= Self.connectionLimit { refusals = [:] }
         refusals[host] = now
         logger.warning(
-            "connection refused: not an address masters may have", metadata: ["remote": "\(host)"])
+            "Raft connection rejected: not a known master or in -whiteList",
+            metadata: ["remote": "\(host)"])
     }
 
     /// What a connection brought.
@@ -106,7 +107,7 @@ extension Driver {
         do throws(RaftCodingError) {
             try core?.receive(message, now: time)
         } catch {
-            halt("the log holds what this release cannot read: \(error)")
+            halt("this release cannot read the Raft log: \(error)")
         }
     }
 
@@ -120,7 +121,8 @@ extension Driver {
         guard stopped == nil else { return }
         core?.unreachable(id)
         if status?.leader == id {
-            logger.info("the leader is gone", metadata: ["master": "\(Hexadecimal.text(id))"])
+            logger.info(
+                "lost connection to the leader", metadata: ["master": "\(Hexadecimal.text(id))"])
             core?.leaderGone(id, now: now)
         }
     }
@@ -176,7 +178,7 @@ extension Driver {
             }
         } catch {
             logger.warning(
-                "request not understood",
+                "invalid request",
                 metadata: ["remote": "\(connection.name)", "error": "\(error)"])
             connection.close(saying: "\(error)")
         }

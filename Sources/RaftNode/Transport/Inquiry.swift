@@ -13,7 +13,7 @@ enum InquiryFailure: Error, Sendable, CustomStringConvertible {
     var description: String {
         switch self {
         case .unreachable(let reason), .closed(let reason): reason
-        case .timedOut: "no answer in time"
+        case .timedOut: "timed out"
         }
     }
 }
@@ -74,13 +74,13 @@ final class Inquiry: ConnectionEvents {
 
     func received(_ bytes: ByteBuffer) {
         if hello == nil, bytes.getString(at: bytes.readerIndex, length: 5) == "HTTP/" {
-            return end(.failure(.closed("it answers HTTP, but is no master of this kind")))
+            return end(.failure(.closed("it responds with HTTP and is not a compatible master")))
         }
         reader.append(bytes)
         do {
             while then != nil, let frame = try reader.next() { try take(frame) }
         } catch {
-            end(.failure(.closed("sent what cannot be understood: \(error)")))
+            end(.failure(.closed("sent an invalid message: \(error)")))
         }
     }
 
@@ -99,10 +99,10 @@ final class Inquiry: ConnectionEvents {
         }
     }
 
-    func inputClosed() { end(.failure(.closed("closed by the other end"))) }
+    func inputClosed() { end(.failure(.closed("closed by peer"))) }
 
     func closed(_ error: SocketError?) {
-        end(.failure(.closed(error.map(Dialing.reason) ?? "closed by the other end")))
+        end(.failure(.closed(error.map(Dialing.reason) ?? "closed by peer")))
     }
 
     private func end(_ result: Result<Finding, InquiryFailure>) {

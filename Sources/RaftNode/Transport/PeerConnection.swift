@@ -130,7 +130,7 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         if dialed != nil { write(ByteBuffer(bytes: Array("\r\n\r\n".utf8))) }
         loop.after(dialed == nil ? .zero : PeerConnection.lineTimeout) { [weak self] in
             guard let self, !hasGreeting else { return }
-            fail("said nothing for \(PeerConnection.greetingTimeout.components.seconds) s")
+            fail("handshake timed out after \(PeerConnection.greetingTimeout.components.seconds) s")
         }
     }
 
@@ -142,7 +142,7 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         } catch FrameError.webServer {
             fail("\(FrameError.webServer)")
         } catch {
-            fail("sent what cannot be understood: \(error)")
+            fail("sent an invalid message: \(error)")
         }
     }
 
@@ -153,10 +153,10 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         guard isOpen else { return }
         isOpen = false
         if let error, failure == nil {
-            failure = error.isTimeout ? "cut off: acknowledges nothing" : "\(error)"
+            failure = error.isTimeout ? "disconnected: peer stopped acknowledging data" : "\(error)"
         }
         let said = goodbye.map { Bootstrap.saying + $0 }
-        deliver(self, .closed(reason: failure ?? said ?? "closed by the other end"))
+        deliver(self, .closed(reason: failure ?? said ?? "closed by peer"))
     }
 
     private func take(_ frame: Frame) throws {
@@ -196,5 +196,5 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
 enum ProtocolFault: Error, CustomStringConvertible {
     case notGreeted
 
-    var description: String { "a message before a greeting" }
+    var description: String { "a message before the handshake" }
 }

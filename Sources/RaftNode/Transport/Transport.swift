@@ -324,7 +324,8 @@ final class Transport {
     private func dialFailed(_ address: String, reason: String) {
         guard let index = dials.firstIndex(where: { $0.address == address }) else { return }
         guard case .connecting = dials[index].state else { return }
-        logger.debug("not reached", metadata: ["master": "\(address)", "reason": "\(reason)"])
+        logger.debug(
+            "cannot connect to master", metadata: ["master": "\(address)", "reason": "\(reason)"])
         dials[index].state = .idle
         dials[index].failures += 1
         if reason == Dialing.refused, dials[index].isLost, let node = dials[index].node,

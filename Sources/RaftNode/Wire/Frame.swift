@@ -25,15 +25,15 @@ public enum FrameError: Error, Sendable, Hashable, CustomStringConvertible {
     /// What is wrong, what was expected.
     public var description: String {
         switch self {
-        case .preface: "does not begin with the masters' preface: not a master of this release"
+        case .preface: "invalid Raft protocol preface: not a compatible master"
         case .webServer:
-            "it speaks HTTP alone: a master of the original, which cannot be in one cluster with this one; stop "
-                + "it, and start a master of this release on its directory"
+            "it speaks only HTTP: a SeaweedFS master cannot be in a cluster with this one; stop it, "
+                + "and start a master of this release on its directory"
         case .tooLong(let length, let limit):
             "a frame of \(length) bytes, expected at most \(limit)"
         case .version(let version):
             "a frame of version \(version), expected \(Frame.version): another release"
-        case .kind(let kind): "a frame of kind \(kind), which this release does not know"
+        case .kind(let kind): "a frame of unknown kind \(kind)"
         case .checksum(let stored, let computed):
             "a frame with checksum \(Hex.text(stored)), computed \(Hex.text(computed))"
         }

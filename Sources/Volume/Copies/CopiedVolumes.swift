@@ -110,8 +110,9 @@ extension Copies {
         for address in finding.incomplete {
             logger.error(
                 """
-                volume \(volume): more than \(CopiedVolumes.fileLimit) files changed while \(address) copied \
-                it, and the copy may lack some: delete it there, mark the volume read only and copy it again
+                volume \(volume): more than \(CopiedVolumes.fileLimit) files changed while \
+                \(address) copied it, so the copy may be incomplete: delete it there, mark the \
+                volume read only and copy it again
                 """)
         }
     }

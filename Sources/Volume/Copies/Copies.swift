@@ -46,7 +46,7 @@ final class Copies: Sendable {
                     pool: pool, logger: logger)
             } catch {
                 guard !rest.isEmpty else { throw error }
-                logger.error("\(directory) takes no note of files owed to other servers: \(error)")
+                logger.error("cannot store hints in \(directory): \(error)")
             }
         }
     }

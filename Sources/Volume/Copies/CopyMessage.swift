@@ -243,7 +243,7 @@ struct CopyMessage: Sendable {
             return value == expected
         }
         guard !isSame else { return nil }
-        return "it stored other bytes: expected \(PreparedUpload.eTag(checksum)), found "
+        return "replica checksum mismatch: expected \(PreparedUpload.eTag(checksum)), found "
             + (answer.head.header("etag") ?? "no ETag")
     }
 
@@ -252,6 +252,6 @@ struct CopyMessage: Sendable {
         struct Failure: Decodable { var error: String? }
         let data = Data(answer.body.readableBytesView.prefix(4096))
         let text = (try? JSONDecoder().decode(Failure.self, from: data))?.error ?? ""
-        return text.isEmpty ? "it answered \(answer.status)" : text
+        return text.isEmpty ? "HTTP status \(answer.status)" : text
     }
 }

@@ -24,7 +24,7 @@ enum ChangeError: Error, Sendable, CustomStringConvertible {
         case .local(let error): error.description
         case .holders(let text), .busy(let text): text
         case .outrun: VolumeService.isBusy
-        case .leftOut(let id): "the copy of volume \(id) here is old: look up who has a newer one"
+        case .leftOut(let id): "this replica of volume \(id) is stale: look up the volume again"
         }
     }
 }

@@ -71,7 +71,7 @@ struct FlightError: Error, CustomStringConvertible {
     let code: CInt
 
     var description: String {
-        "\(call) \(path): \(unsafe String(cString: strerror(code))); make room in that directory, or "
-            + "remove the file if it is damaged"
+        "\(call) \(path): \(unsafe String(cString: strerror(code))); free space in that directory, "
+            + "or remove the file if it is damaged"
     }
 }

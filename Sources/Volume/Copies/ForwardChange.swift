@@ -10,8 +10,8 @@ extension VolumeService {
     /// Why a volume that does not serve here cannot be changed.
     func absence(of id: VolumeID) -> ChangeError {
         switch store.lookup(id) {
-        case .open, .opening: .busy("volume \(id) is being opened, try again")
-        case .failed(let reason): .holders("volume \(id) cannot be used on \(url): \(reason)")
+        case .open, .opening: .busy("volume \(id) is loading, try again")
+        case .failed(let reason): .holders("volume \(id) is unavailable on \(url): \(reason)")
         case .outOfReach(let reason): .holders("volume \(id) not found on \(url): \(reason)")
         case .absent: .local(.noVolume(id))
         }
@@ -193,7 +193,7 @@ private final class WriteForward: AnswerReceiver {
 
     func tryNext(after problem: String = "") {
         guard !holders.isEmpty else {
-            return fail("no holder of volume \(volume) takes the write: \(problem)")
+            return fail("no replica of volume \(volume) accepted the write: \(problem)")
         }
         let holder = holders.removeFirst()
         var headers = Passing.headers(of: request)
@@ -244,7 +244,7 @@ private final class WriteForward: AnswerReceiver {
     func receive(_ piece: ByteBuffer) {
         guard answer.readableBytes + piece.readableBytes <= WriteForward.answerLimit else {
             call?.cancel()
-            return fail("a holder of volume \(volume) sent an answer that is too large")
+            return fail("response from a replica of volume \(volume) is too large")
         }
         answer.writeImmutableBuffer(piece)
     }

@@ -84,7 +84,8 @@ extension VolumeService {
         guard newest == term else {
             throw PeerError(
                 .refused,
-                "\(url): the master of term \(newest) moves volume \(id), not that of \(term)")
+                "\(url): volume \(id) is being moved by the leader of term \(newest); term \(term) is stale"
+            )
         }
         copies.holders.forget(id)
         switch step {
@@ -118,7 +119,7 @@ extension VolumeService {
             if count == 0 { return }
             guard ContinuousClock.now < end else {
                 throw PeerError(
-                    .failed, "\(url): \(count) changes of volume \(volume.id) are still under way")
+                    .failed, "\(url): \(count) writes to volume \(volume.id) are still in flight")
             }
             do {
                 try await Task.sleep(for: .milliseconds(3))
@@ -136,7 +137,7 @@ extension VolumeService {
         guard left == 0 else {
             throw PeerError(
                 .failed,
-                "\(url): \(left) files of volume \(volume.id) wait to be made equal on other servers"
+                "\(url): \(left) files of volume \(volume.id) have pending hints"
             )
         }
     }

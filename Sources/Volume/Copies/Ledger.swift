@@ -76,7 +76,7 @@ final class Ledger: Sendable {
         do throws(FlightError) {
             mapped = try FlightFile(in: directory, found: &found)
         } catch {
-            logger.error("changes under way will not be known after a crash: \(error)")
+            logger.error("cannot record in-flight writes for crash recovery: \(error)")
             mapped = nil
         }
         var moved: [Debt: UInt64] = [:]
@@ -85,12 +85,12 @@ final class Ledger: Sendable {
                 try DebtFile.readAll(other, disk, &moved, &found, &damaged)
                 return true
             } catch {
-                logger.error("what \(other) says of files owed to other servers is lost: \(error)")
+                logger.error("cannot read the hints in \(other), they are lost: \(error)")
                 return false
             }
         }
         if damaged > 0 {
-            logger.error("\(directory)/\(DebtFile.name): \(damaged) records do not verify")
+            logger.error("\(directory)/\(DebtFile.name): \(damaged) records are corrupt")
         }
         let now = WallClock.seconds
         for id in found where moved[Debt(id)] == nil { moved[Debt(id)] = now }
@@ -106,7 +106,7 @@ final class Ledger: Sendable {
         self.pool = pool
         self.logger = logger
         if !debts.isEmpty {
-            logger.warning("\(debts.count) files may have copies that differ; comparing them")
+            logger.warning("replaying pending hints for \(debts.count) files")
         }
         var state = State(file: file, flights: mapped)
         state.debts = debts
@@ -135,8 +135,8 @@ final class Ledger: Sendable {
         return state.withLock { state in
             guard state.debts.count < Ledger.debtLimit else {
                 return .refused(
-                    "\(Ledger.debtLimit) files wait to be made equal on other servers: see that "
-                        + "all servers are up")
+                    "too many pending hints (\(Ledger.debtLimit)): check that all volume servers are "
+                        + "up")
             }
             state.copied.change(id, isLeader: true)
             let waiter = Waiter(id: id, start: start)
@@ -145,7 +145,7 @@ final class Ledger: Sendable {
                 return .waiting
             }
             guard let slot = state.freeSlots.popLast() else {
-                return .refused("\(FlightFile.slots) changes of replicated files are under way")
+                return .refused("too many replicated writes in flight (\(FlightFile.slots))")
             }
             guard state.following[ref] == nil else {
                 state.leading[ref] = [waiter]
@@ -383,8 +383,8 @@ final class Ledger: Sendable {
             file.isBehind = true
             logger.error(
                 """
-                \(job.changes.count) changes of \(DebtFile.name) could not be written, they are \
-                remembered in memory until the next one is: \(error)
+                cannot write \(job.changes.count) updates to \(DebtFile.name); keeping them in \
+                memory until the next successful write: \(error)
                 """)
         }
         return file

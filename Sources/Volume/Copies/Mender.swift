@@ -88,7 +88,7 @@ final class Mender: Sendable {
             let paid = service.copies.ledger.debts
             let count = debts.count { paid[$0.key] == nil }
             guard count > 0 else { continue }
-            service.logger.info("volume \(volume): copies of \(count) files are equal again")
+            service.logger.info("volume \(volume): replicas of \(count) files are in sync again")
         }
     }
 
@@ -124,8 +124,7 @@ final class Mender: Sendable {
         guard !problem.isExpected else { return }
         service.logger.warning(
             """
-            volume \(volume): files that may differ from their copies could not be compared, \
-            again within \(seconds) s: \(problem.text)
+            volume \(volume): hint replay failed, retrying within \(seconds) s: \(problem.text)
             """)
     }
 
@@ -149,10 +148,11 @@ final class Mender: Sendable {
             let isOverdue = ContinuousClock.now - since > .seconds(Mender.absentSeconds)
             for (debt, _) in debts where isOverdue {
                 guard case .absent = service.store.lookup(volume) else { break }
-                service.logger.error("\(debt.fileID): not compared, its volume is not here")
+                service.logger.error(
+                    "\(debt.fileID): hint not replayed, its volume is not on this server")
                 ledger.drop(debt)
             }
-            return Problem(text: "the volume does not serve here", isExpected: true)
+            return Problem(text: "the volume is not served here", isExpected: true)
         }
         absentSince.withLock { $0[volume] = nil }
         // After a failure of the disk nobody knows what is on it.
@@ -169,7 +169,7 @@ final class Mender: Sendable {
         }
         // what the others have may be newer than what is here
         guard !service.copies.holders.isLeftOut(volume) else {
-            return Problem(text: "the master leaves out the copy here", isExpected: true)
+            return Problem(text: "the master has excluded this replica", isExpected: true)
         }
         return await withTaskGroup(of: Problem?.self) { group in
             var problem: Problem?

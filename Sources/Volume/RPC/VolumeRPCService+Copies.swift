@@ -199,7 +199,9 @@ extension VolumeRPCService {
     func noServer(_ address: String) -> RPCError {
         RPCError(
             code: .invalidArgument,
-            message: "\"\(address)\" is no volume server: expected host:port or host:port.grpcPort")
+            message:
+                "invalid volume server address \"\(address)\": expected host:port or host:port.grpcPort"
+        )
     }
 
     typealias FileStatus = VolumeServerPb_ReadVolumeFileStatusResponse

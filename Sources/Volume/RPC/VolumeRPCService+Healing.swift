@@ -42,7 +42,7 @@ extension VolumeRPCService {
             try Task.checkCancellation()
             guard left.count < before else { continue }
             service.logger.notice(
-                "volume \(id): \(before - left.count) damaged files were taken from \(replica)")
+                "volume \(id): repaired \(before - left.count) damaged files from \(replica)")
         }
     }
 

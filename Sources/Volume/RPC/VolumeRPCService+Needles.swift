@@ -19,8 +19,8 @@ extension VolumeRPCService {
         guard ids.count <= VolumeRPCService.deletesPerRequest else {
             throw RPCError(
                 code: .resourceExhausted,
-                message: "\(ids.count) ids in one request: at most "
-                    + "\(VolumeRPCService.deletesPerRequest) are taken, send several requests")
+                message: "\(ids.count) ids in one request exceed the limit of "
+                    + "\(VolumeRPCService.deletesPerRequest): send several requests")
         }
         let skipsCookie = request.skipCookieCheck
         var results = [VolumeServerPb_DeleteResult](repeating: .init(), count: ids.count)

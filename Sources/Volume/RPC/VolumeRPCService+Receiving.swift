@@ -51,8 +51,8 @@ extension VolumeRPCService {
             throw RPCError(
                 code: .unimplemented,
                 message:
-                    "volume \(id): shards of erasure-coded volumes are not served here: send them to a "
-                    + "server of the original, and leave erasure coding to such servers")
+                    "volume \(id): erasure-coded shards are not supported: use SeaweedFS volume "
+                    + "servers for erasure coding")
         }
         let directories = service.configuration.store.directories.count
         guard info.diskID < directories else {

@@ -151,9 +151,9 @@ private struct DataCopy {
             if left == 0 || isEnough { return (copied, now) }
         }
         throw refusal(
-            "volume \(first.volumeID) changes all the time: \(now.datFileSize - copied) bytes are new "
-                + "after \(VolumeRPCService.copyRounds) rounds of copying; mark it read only on the "
-                + "source and copy it again")
+            "volume \(first.volumeID) changes faster than it is copied: \(now.datFileSize - copied) "
+                + "bytes remain after \(VolumeRPCService.copyRounds) rounds; mark it read only on "
+                + "the source and copy it again")
     }
 
     /// The source's status now; fails unless the bytes copied so far are still those of its data file.

@@ -44,7 +44,7 @@ extension VolumeRPCService {
             throw RPCError(
                 code: .resourceExhausted,
                 message:
-                    "volumes of this server are being checked already: ask again when that is done")
+                    "a scrub is already running on this server: retry when it has finished")
         }
         defer { service.state.withLock { $0.isScrubbing = false } }
         var answer = VolumeServerPb_ScrubVolumeResponse()
@@ -69,7 +69,7 @@ extension VolumeRPCService {
                             $0.canDelete = true
                         }, context: context)
                 } catch {
-                    answer.details.append("volume \(volume.id) still takes writes: \(error)")
+                    answer.details.append("cannot mark volume \(volume.id) read-only: \(error)")
                 }
             }
         }

@@ -31,7 +31,7 @@ extension VolumeRPCService {
                 try volume.rememberReadOnly(true, canDelete: request.canDelete)
             }
         }
-        volume.setReadOnly("marked read only by a call", canDelete: request.canDelete)
+        volume.setReadOnly("marked read only by an operator", canDelete: request.canDelete)
         // who copies the volume now gets every change that was answered
         try await run { _ in try volume.settle() }
         try await announce?(VolumeMark(volume: volume.info, isReadOnly: true))

@@ -40,7 +40,7 @@ extension VolumeRPCService {
     ) async throws -> VolumeServerPb_VolumeHoldResponse {
         guard let step = HoldStep(rawValue: request.step) else {
             throw RPCError(
-                code: .unimplemented, message: "step \(request.step) of a move is not known here")
+                code: .unimplemented, message: "unknown volume move step \(request.step)")
         }
         try await service.hold(request.volumeID, step, term: request.term)
         return .init()
@@ -52,7 +52,7 @@ extension VolumeRPCService {
     ) async throws -> VolumeServerPb_VolumeServerLeaveResponse {
         service.drain()
         await service.master?.disconnected(service.store.serverID)
-        service.logger.notice("left the cluster, as asked; serving until the next start")
+        service.logger.notice("left the cluster on request; still serving, rejoins after a restart")
         return .init()
     }
 

@@ -117,10 +117,12 @@ extension VolumeRPCService {
         guard request.version == 0 || request.version == 3 else {
             throw RPCError(
                 code: .invalidArgument,
-                message: "volumes of version \(request.version) are read, not made: ask for 3")
+                message:
+                    "cannot create a volume of version \(request.version): only version 3 can be created"
+            )
         }
         guard request.volumeID > 0 else {
-            throw RPCError(code: .invalidArgument, message: "0 is no volume id: they begin at 1")
+            throw RPCError(code: .invalidArgument, message: "invalid volume id 0: ids start at 1")
         }
         try await run { store in
             do {
@@ -150,7 +152,8 @@ extension VolumeRPCService {
                 guard !mustBeEmpty else {
                     throw RPCError(
                         code: .failedPrecondition,
-                        message: "delete volume \(id): nobody knows whether it is empty: \(reason)")
+                        message:
+                            "delete volume \(id): cannot determine whether it is empty: \(reason)")
                 }
                 return try store.delete(id)
             }
@@ -171,7 +174,9 @@ extension VolumeRPCService {
         guard !request.collection.isEmpty else {
             throw RPCError(
                 code: .invalidArgument,
-                message: "no collection is named: volumes without one are deleted one by one")
+                message:
+                    "a collection name is required: delete volumes without a collection individually"
+            )
         }
         try await peer.deleteCollection(request.collection)
         return .init()

@@ -10,7 +10,7 @@ struct AdminFlags: Sendable {
     init(_ flags: FlagReader) {
         masters = flags.value(
             "master", default: .standard,
-            "host:port of the masters, separated by commas; any of them will do.")
+            "Comma-separated host:port of one or more masters.")
         format = OutputFormat(flags)
     }
 }
@@ -42,7 +42,7 @@ struct VolumeNumbers: Sendable {
     /// The words that are left on the command line; ask for them last.
     init(_ flags: FlagReader, isRequired: Bool = true) {
         words = flags.arguments(
-            "volumes", isRequired: isRequired, "Numbers of volumes: 3, or 3-7.")
+            "volumes", isRequired: isRequired, "Volume ids or ranges, such as 3 or 3-7.")
     }
 
     /// The numbers, ascending; throws when a word is none.
@@ -53,9 +53,9 @@ struct VolumeNumbers: Sendable {
                 .map { VolumeID($0) }
             guard ends.count <= 2, let first = ends[0], let last = ends[ends.count - 1],
                 first > 0, first <= last
-            else { throw UsageError("\"\(word)\" is no number of a volume: 3, or 3-7") }
+            else { throw UsageError("\"\(word)\" is not a volume id or range, such as 3 or 3-7") }
             guard Int(last - first) + ids.count < VolumeNumbers.limit else {
-                throw UsageError("at most \(VolumeNumbers.limit) volumes can be named at once")
+                throw UsageError("at most \(VolumeNumbers.limit) volumes can be given at once")
             }
             ids.formUnion(first...last)
         }
@@ -81,16 +81,16 @@ struct VolumeNumbers: Sendable {
 enum Confirmation {
     /// The switch that answers beforehand.
     static func isGiven(_ flags: FlagReader) -> Bool {
-        flags.isOn("yes", "Do it without a question; needed where no terminal is.")
+        flags.isOn("yes", "Do not ask for confirmation. Required without a terminal.")
     }
 
     /// Returns when somebody agreed.
     static func ask(_ fact: String, isGiven: Bool) throws {
         if isGiven { return }
         guard isatty(STDIN_FILENO) == 1, Terminal.errorIsTerminal else {
-            throw CommandFailure("\(fact): say -yes to delete them for good")
+            throw CommandFailure("\(fact): pass -yes to delete them permanently")
         }
-        Terminal.draw("\(fact). Delete them for good? [y/N] ")
+        Terminal.draw("\(fact). Delete them permanently? [y/N] ")
         guard ["y", "yes"].contains(readLine()?.lowercased() ?? "") else {
             throw CommandFailure("nothing was deleted")
         }

@@ -78,7 +78,7 @@ extension Cluster {
         // a shell says nothing of what it does
         let text = refusal.hasSuffix(": ") ? String(refusal.dropLast(2)) : refusal
         return CommandFailure(
-            "\(text); wait until that is over: a shell gives the lock back with unlock, or when it ends"
+            "\(text); try again when the admin lock is released: a shell releases it on unlock or exit"
         )
     }
 

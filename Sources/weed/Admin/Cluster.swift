@@ -43,7 +43,7 @@ struct Cluster: Sendable {
         while true {
             if let leader = try await findLeader(masters, client) { return leader }
             guard ContinuousClock.now < end else {
-                throw CommandFailure("no master leads: `weed cluster status` says what is missing")
+                throw CommandFailure("no leader: run `weed cluster status` for details")
             }
             try? await Task.sleep(for: ClusterClient.pause)
         }
@@ -58,13 +58,14 @@ struct Cluster: Sendable {
             let answer: ClusterClient.Answer
             do throws(ClusterError) {
                 answer = try await client.ask(
-                    "who leads", ClusterRequest(master.http, "/cluster/status"))
+                    "finding the leader", ClusterRequest(master.http, "/cluster/status"))
             } catch {
                 reasons.append(error.why)
                 continue
             }
             guard answer.status == 200, let status = answer.decoded(MasterStatus.self) else {
-                reasons.append("\(master.http) answers \(answer.status): it is no master")
+                reasons.append(
+                    "\(master.http) is not a master: it returned status \(answer.status)")
                 continue
             }
             guard let leader = status.leader.flatMap({ PeerAddress($0) }) else { continue }

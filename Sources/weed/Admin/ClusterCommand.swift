@@ -4,21 +4,20 @@ internal import Model
 /// `weed cluster`: the cluster as a whole.
 enum ClusterCommand {
     static let command = Command(
-        "cluster", "See whether the cluster is all right.",
+        "cluster", "Check cluster health.",
         details: "weed cluster status -master=10.0.0.1:9333",
         commands: [Status.command])
 
     /// `weed cluster status`.
     struct Status: Runnable {
         static let command = Command(
-            "status", "Say whether everything is all right, and what to do if not.",
+            "status", "Show cluster health, with each problem and its remedy.",
             details: """
                 weed cluster status -master=10.0.0.1:9333
                 weed cluster status -o json
 
-                Exit 0: every file has all its copies and nothing needs anybody. Exit 1: something is \
-                missing or needs somebody, and what is said comes with the command that mends it; or no \
-                master answers. Exit 2: wrong usage.
+                Exits with 0 if all files are fully replicated and there are no problems, 1 if \
+                there is a problem or no master responds, and 2 on a usage error.
                 """, Status.init)
 
         let admin: AdminFlags
@@ -38,8 +37,8 @@ enum ClusterCommand {
             }
             guard let report = answer.decoded(ClusterReport.self) else {
                 throw CommandFailure(
-                    "the leading master cannot say (\(answer.status)): it is of another version, or of the "
-                        + "original, which has cluster.check in its weed shell")
+                    "the leader has no health report (status \(answer.status)): it runs another "
+                        + "version, or SeaweedFS, whose shell has cluster.check")
             }
             switch admin.format {
             case .text: Terminal.out(report.text)
@@ -48,7 +47,7 @@ enum ClusterCommand {
             let count = report.troubles.count { !$0.isNote }
             guard count == 0 else {
                 throw CommandFailure(
-                    count == 1 ? "1 thing needs somebody" : "\(count) things need somebody")
+                    count == 1 ? "1 problem found" : "\(count) problems found")
             }
         }
 
@@ -64,7 +63,7 @@ enum ClusterCommand {
                     problem = error
                 }
             }
-            throw CommandFailure(problem.map { "\($0)" } ?? "no master is named")
+            throw CommandFailure(problem.map { "\($0)" } ?? "no master address given")
         }
     }
 }
@@ -111,8 +110,8 @@ struct ClusterReport: Decodable {
         if troubles.allSatisfy(\.isNote) {
             let volumes =
                 volumes == 1
-                ? "1 volume has all its copies" : "\(volumes ?? 0) volumes have all their copies"
-            parts.insert("Everything is all right: \(volumes).", at: 0)
+                ? "1 volume is fully replicated" : "\(volumes ?? 0) volumes are fully replicated"
+            parts.insert("Cluster is healthy: \(volumes).", at: 0)
         }
         var members = TextTable("MASTER", "ROLE", "ENTRIES BEHIND#")
         for master in masters {
@@ -120,7 +119,7 @@ struct ClusterReport: Decodable {
         }
         parts.append(members.text)
         var table = TextTable(
-            "VOLUME SERVER", "DATA CENTER", "RACK", "VOLUMES#", "OF#", "FREE#", "DISKS#")
+            "VOLUME SERVER", "DATA CENTER", "RACK", "VOLUMES#", "MAX#", "FREE#", "CAPACITY#")
         for server in servers ?? [] {
             table.add(
                 server.address, server.dataCenter, server.rack, "\(server.volumes)",

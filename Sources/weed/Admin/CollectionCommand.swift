@@ -6,13 +6,13 @@ internal import WireMessages
 /// `weed collection`: names that group volumes.
 enum CollectionCommand {
     static let command = Command(
-        "collection", "List collections, or delete one with all its files.",
+        "collection", "List or delete collections.",
         commands: [List.command, Delete.command])
 
     /// `weed collection list`.
     struct List: Runnable {
         static let command = Command(
-            "list", "List collections and what is in them.",
+            "list", "List collections with their file counts and sizes.",
             details: "weed collection list -o json", List.init)
 
         let admin: AdminFlags
@@ -25,7 +25,7 @@ enum CollectionCommand {
             }
             guard admin.format == .json else {
                 var table = TextTable(
-                    "COLLECTION", "VOLUMES#", "FILES#", "SIZE#", "GARBAGE#", "ALL COPIES#")
+                    "COLLECTION", "VOLUMES#", "FILES#", "SIZE#", "GARBAGE#", "TOTAL SIZE#")
                 for one in found {
                     table.add(
                         one.collection.isEmpty ? "(none)" : one.collection, "\(one.volumeCount)",
@@ -54,11 +54,12 @@ enum CollectionCommand {
     /// `weed collection delete`.
     struct Delete: Runnable {
         static let command = Command(
-            "delete", "Delete a collection with all its files.",
+            "delete", "Delete a collection and all its files.",
             details: """
                 weed collection delete pics
 
-                Says how many files that are and asks once more; where no terminal is it needs -yes.
+                Shows the number of files and asks for confirmation. Without a terminal, -yes is \
+                required.
                 """, Delete.init)
 
         let admin: AdminFlags
@@ -68,13 +69,13 @@ enum CollectionCommand {
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             isConfirmed = Confirmation.isGiven(flags)
-            name = flags.argument("name", "The collection.")
+            name = flags.argument("name", "Collection name.")
         }
 
         func check() throws {
             guard !name.isEmpty else {
                 throw UsageError(
-                    "files without a collection are deleted by volume: weed volume delete")
+                    "the default collection cannot be deleted: use weed volume delete")
             }
         }
 
@@ -85,7 +86,7 @@ enum CollectionCommand {
             }
             guard !found.isEmpty else {
                 throw CommandFailure(
-                    "there is no collection \(name); `weed collection list` names those there are")
+                    "there is no collection \(name); see `weed collection list`")
             }
             let (files, bytes) = (
                 found.reduce(0) { $0 + $1.files }, found.reduce(0) { $0 + $1.info.size }

@@ -33,15 +33,16 @@ struct DrainPlace: Sendable, Equatable {
 /// `weed drain`: moves everything away from a server or a disk.
 struct DrainCommand: Runnable {
     static let command = Command(
-        "drain", "Empty a volume server or one of its disks, so that it can be removed.",
+        "drain", "Move all volumes off a volume server or disk, so that it can be removed.",
         details: """
             weed drain 10.0.0.1:8080
             weed drain 10.0.0.1:8080:/disk2
             weed drain -stop 10.0.0.1:8080
 
-            Moves its volumes to others while all serve, and ends with "safe to remove" and exit 0. It goes \
-            on when this command is interrupted, also over a change of master; the same command looks on \
-            again, and without an argument all are listed. Exit 1: some volumes can go nowhere, and why.
+            Volumes stay online while they move. On completion the command prints "safe to remove" \
+            and exits with 0. The drain continues if the command is interrupted or the leader \
+            changes; rerun the command to watch progress. Without an argument it lists all drains. \
+            Exits with 1 and the reason if some volumes cannot be moved.
             """, DrainCommand.init)
 
     let admin: AdminFlags
@@ -51,7 +52,7 @@ struct DrainCommand: Runnable {
 
     init(_ flags: FlagReader) {
         admin = AdminFlags(flags)
-        isStop = flags.isOn("stop", "Have it take volumes again; what was moved stays where it is.")
+        isStop = flags.isOn("stop", "Cancel the drain. Volumes already moved are not moved back.")
         patience = MoveReports.patience(flags)
         text = flags.optionalArgument(
             "server", "host:port of a volume server, or host:port:/directory.")
@@ -62,7 +63,7 @@ struct DrainCommand: Runnable {
             throw UsageError("\"\(text)\" is neither host:port nor host:port:/directory")
         }
         guard text != nil || !isStop else {
-            throw UsageError("say which server is to stop draining")
+            throw UsageError("-stop requires a server")
         }
         guard patience >= 0 else { throw UsageError("-patience must not be negative") }
     }
@@ -88,7 +89,7 @@ struct DrainCommand: Runnable {
         if admin.format == .json {
             DrainCommand.list([drain], .json)
         } else if isStop {
-            Terminal.out("\(drain.name) takes volumes again")
+            Terminal.out("\(drain.name): drain cancelled")
         } else if drain.safeToRemove {
             Terminal.out("\(drain.name) is empty: safe to remove")
         }
@@ -109,13 +110,13 @@ struct DrainCommand: Runnable {
             if drain.state == "running" { movedAt = .now }
             guard ContinuousClock.now - movedAt <= patience else { break }
             let share = 1 - Double(drain.bytesLeft) / Double(max(1, drain.bytes))
-            line.show("drain", share, drain.error.map { "waits: \($0)" } ?? drain.progress)
+            line.show("drain", share, drain.error.map { "waiting: \($0)" } ?? drain.progress)
             try? await Task.sleep(for: MoveReports.pause)
             let found = try await client.ask(
                 MoveReports.Drains.self, "GET", "/vol/drains", place.parameters
             ).drains
             guard let next = found.first(where: { $0.directory == place.directory }) else {
-                throw CommandFailure("\(drain.name) is not drained any more: somebody stopped it")
+                throw CommandFailure("the drain of \(drain.name) was cancelled")
             }
             drain = next
         }
@@ -125,15 +126,16 @@ struct DrainCommand: Runnable {
     private static func failure(_ drain: MoveReports.Drain) -> CommandFailure {
         let reasons = (drain.stuck ?? []).map { "\n  volume \($0.volume): \($0.error)" }.joined()
         return CommandFailure(
-            "\(drain.name) is not safe to remove: \(drain.error ?? drain.progress)\(reasons)\n"
-                + "It goes on by itself when that changes; the same command looks on")
+            "\(drain.name) is not safe to remove: \(drain.error ?? drain.progress)\(reasons)\nThe "
+                + "drain resumes automatically once the cause is fixed; rerun this command to "
+                + "watch progress")
     }
 
     private static func list(_ drains: [MoveReports.Drain], _ format: OutputFormat) {
         guard format == .json else {
-            var table = TextTable("DRAINED", "STATE", "PROGRESS")
+            var table = TextTable("SERVER", "STATE", "PROGRESS")
             for drain in drains { table.add(drain.name, drain.state, drain.progress) }
-            return Terminal.out(table.isEmpty ? "nothing is drained" : table.text)
+            return Terminal.out(table.isEmpty ? "no drains" : table.text)
         }
         var json = JSONWriter(pretty: true)
         json.array {

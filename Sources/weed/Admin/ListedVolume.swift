@@ -36,7 +36,7 @@ struct ListedVolume: Sendable {
         if let copy = copies.first(where: { $0.info.isReadOnly }) {
             return "read-only on \(copy.node.http)"
         }
-        if lacksCopies { return "\(copies.count) of \(info.replication.copies) copies connected" }
+        if lacksCopies { return "\(copies.count) of \(info.replication.copies) replicas connected" }
         return isFull ? "full" : nil
     }
 }
@@ -93,8 +93,8 @@ extension Cluster {
         guard missing.isEmpty else {
             let isOne = missing.count == 1
             throw CommandFailure(
-                "volume\(isOne ? "" : "s") \(VolumeNumbers.text(Array(missing))): no connected server has "
-                    + "\(isOne ? "it" : "them"); `weed volume list` names those there are")
+                "volume\(isOne ? "" : "s") \(VolumeNumbers.text(Array(missing))): not on any "
+                    + "connected server; see `weed volume list`")
         }
         return found
     }

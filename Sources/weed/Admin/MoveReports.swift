@@ -50,7 +50,7 @@ enum MoveReports {
             if safeToRemove { return "empty, safe to remove" }
             let time = secondsLeft.map { ", \(Quantity.time($0)) left" } ?? ""
             return "\(volumes - min(volumesLeft, volumes)) of \(volumes) volumes moved, "
-                + "\(Quantity.size(bytesLeft)) to go\(time)"
+                + "\(Quantity.size(bytesLeft)) remaining\(time)"
         }
     }
 
@@ -85,7 +85,7 @@ enum MoveReports {
     static func patience(_ flags: FlagReader) -> Int {
         flags.value(
             "patience", default: 60,
-            "Seconds to wait while nothing can be moved, before it is a failure.")
+            "Timeout in seconds: fail if nothing can be moved for this long.")
     }
 
     /// The pause between two looks.
@@ -107,14 +107,14 @@ extension ClusterClient {
         }
         guard answer.status != 404 else {
             throw CommandFailure(
-                "\(master) moves no volumes: it is of another version, or of the original, whose weed "
+                "\(master) does not support moves: it runs another version, or SeaweedFS, whose "
                     + "shell has volume.move and volumeServer.evacuate")
         }
         guard (200..<300).contains(answer.status) else {
             throw CommandFailure("\(master): \(answer.complaint)")
         }
         guard let found = answer.decoded(type) else {
-            throw CommandFailure("\(master): the answer to \(path) is not the JSON expected")
+            throw CommandFailure("\(master): unexpected JSON in the response to \(path)")
         }
         return found
     }

@@ -6,13 +6,13 @@ extension VolumeAdmin {
     /// `weed volume balance`.
     struct Balance: Runnable {
         static let command = Command(
-            "balance", "See how evenly servers are filled, or even it out now.",
+            "balance", "Show disk usage per server, or start balancing it.",
             details: """
                 weed volume balance
                 weed volume balance -now
 
-                Masters move volumes by themselves when servers differ much; -now has them begin at once. It \
-                goes on behind this command.
+                Masters balance automatically when usage differs widely; -now starts at once. \
+                Balancing continues in the background.
                 """, Balance.init)
 
         let admin: AdminFlags
@@ -20,7 +20,7 @@ extension VolumeAdmin {
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
-            isNow = flags.isOn("now", "Begin, also when servers differ little.")
+            isNow = flags.isOn("now", "Start balancing now, even if the difference is small.")
         }
 
         func run() throws {
@@ -36,15 +36,15 @@ extension VolumeAdmin {
 
 extension MoveReports.Balance {
     fileprivate var text: String {
-        var table = TextTable("VOLUME SERVER", "DISKS", "HAS#", "EVEN WOULD BE#")
+        var table = TextTable("VOLUME SERVER", "DISK TYPE", "USED#", "TARGET#")
         for server in servers {
             table.add(
                 server.node, server.diskType.isEmpty ? "hdd" : server.diskType,
                 Quantity.size(server.bytes), Quantity.size(server.wanted))
         }
-        let moves = state == "running" ? "volumes are being moved" : "nothing is being moved"
+        let moves = state == "running" ? "balancing in progress" : "no moves in progress"
         return "\(table.text)\n\nlargest difference \(Int((spread * 100).rounded())) %, \(moves)"
-            + (state == "off" ? ": the masters do not balance by themselves" : "")
+            + (state == "off" ? ": automatic balancing is disabled" : "")
     }
 
     fileprivate var json: String {

@@ -6,15 +6,15 @@ extension VolumeAdmin {
     /// `weed volume delete`.
     struct Delete: Runnable {
         static let command = Command(
-            "delete", "Delete volumes with all their files, or one copy that others make good.",
+            "delete", "Delete volumes and all their files, or a single replica.",
             details: """
                 weed volume delete -node=10.0.0.1:8080 3
                 weed volume delete 3
 
-                With -node only the replica there goes, and never the last one. Unless -yes is given, no \
-                replica may be absent, and the others are read first: they must be intact and hold every \
-                file in the same version. Without -node the files are gone for good, which is asked for \
-                once more, or needs -yes.
+                With -node, only the replica on that server is deleted, and never the last one. \
+                Unless -yes is given, all replicas must be connected, and the others are verified \
+                first: they must be intact and have the same version of every file. Without -node, \
+                the files are deleted permanently, after confirmation or with -yes.
                 """, Delete.init)
 
         let admin: AdminFlags
@@ -24,7 +24,7 @@ extension VolumeAdmin {
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
-            node = flags.node("node", "Only the copies on this volume server, host:port.")
+            node = flags.node("node", "Delete only the replicas on this volume server (host:port).")
             isConfirmed = Confirmation.isGiven(flags)
             numbers = VolumeNumbers(flags)
         }
@@ -74,13 +74,14 @@ extension VolumeAdmin {
             let why = set.errors.isEmpty ? "" : " (\(set.errors.joined(separator: "; ")))"
             guard set.replicas.contains(where: { $0.node != node }) else {
                 throw CommandFailure(
-                    "not deleted: it is the last copy\(why); without -node the volume goes with its files"
+                    "not deleted: it is the last replica\(why); omit -node to delete the volume "
+                        + "and its files"
                 )
             }
             let own = set.replicas.first { $0.node == node }
             if !isConfirmed {
                 func refusal(_ reason: String) -> CommandFailure {
-                    CommandFailure("not deleted: \(reason); -yes deletes it all the same")
+                    CommandFailure("not deleted: \(reason); pass -yes to delete it anyway")
                 }
                 guard let own else { throw refusal("the replica cannot be read\(why)") }
                 if let absence = set.absence { throw refusal(absence) }

@@ -8,13 +8,13 @@ extension VolumeAdmin {
     /// `weed volume files`.
     struct Files: Runnable {
         static let command = Command(
-            "files", "List the files in volumes, with their ids, while they serve.",
+            "files", "List the files in online volumes.",
             details: """
                 weed volume files 3
                 weed volume files 3 | cut -f1 | xargs weed download -dir=/backup
 
-                One line for each file: id, bytes and name, with tabs between. The server reads the whole volume \
-                for it, from its disk and not over the network.
+                Prints one tab-separated line per file: id, size in bytes and name. The server \
+                reads the whole volume from its disk; file contents are not transferred.
                 """, Files.init)
 
         let admin: AdminFlags
@@ -23,7 +23,7 @@ extension VolumeAdmin {
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
-            node = flags.node("node", "From the copy on this volume server, host:port.")
+            node = flags.node("node", "Read the replica on this volume server (host:port).")
             numbers = VolumeNumbers(flags)
         }
 

@@ -6,11 +6,12 @@ extension VolumeAdmin {
     /// `weed volume grow`.
     struct Grow: Runnable {
         static let command = Command(
-            "grow", "Make empty volumes before files need them.",
+            "grow", "Create empty volumes in advance.",
             details: """
                 weed volume grow -count=4 -collection=pics -replication=001
 
-                Volumes are made by themselves when files come; more of them take more files at once.
+                Volumes are also created on demand. More writable volumes allow more concurrent \
+                uploads.
                 """, Grow.init)
 
         let admin: AdminFlags
@@ -25,16 +26,18 @@ extension VolumeAdmin {
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
-            count = flags.value("count", default: 1, "How many volumes, each with all its copies.")
-            collection = flags.value("collection", default: "", "Their collection.")
+            count = flags.value(
+                "count", default: 1, "Number of volumes to create, each with all its replicas.")
+            collection = flags.value("collection", default: "", "Collection of the new volumes.")
             replication = flags.value(
                 "replication", default: "",
-                "Their copies, such as 001. Default: as the master says.")
-            ttl = flags.value("ttl", default: "", "How long their files live, such as 3d.")
-            disk = flags.value("disk", default: "", "Type of disk: hdd, ssd or another name.")
-            dataCenter = flags.value("dataCenter", default: "", "Only there.")
-            rack = flags.value("rack", default: "", "Only there.")
-            node = flags.value("node", default: "", "With a copy on this volume server, host:port.")
+                "Replication setting, such as 001. Default: the master's -defaultReplication.")
+            ttl = flags.value("ttl", default: "", "Time to live (TTL) of their files, such as 3d.")
+            disk = flags.value("disk", default: "", "Disk type: hdd, ssd or a custom tag.")
+            dataCenter = flags.value("dataCenter", default: "", "Target data center.")
+            rack = flags.value("rack", default: "", "Target rack.")
+            node = flags.value(
+                "node", default: "", "Place one replica on this volume server (host:port).")
         }
 
         /// Most volumes at once.
@@ -58,7 +61,7 @@ extension VolumeAdmin {
                     for volume in try await cluster.volumes(collection: collection)
                     where !before.contains(volume.id) {
                         let places = volume.copies.map(\.node.http).joined(separator: ", ")
-                        outcomes.done(volume.id, "made on \(places)")
+                        outcomes.done(volume.id, "created on \(places)")
                     }
                 }
             }
@@ -82,12 +85,12 @@ extension VolumeAdmin {
     /// `weed volume vacuum`.
     struct Vacuum: Runnable {
         static let command = Command(
-            "vacuum", "Give back the space of deleted files; volumes serve meanwhile.",
+            "vacuum", "Reclaim the space of deleted files while volumes stay online.",
             details: """
                 weed volume vacuum
                 weed volume vacuum -garbage=0 3
 
-                Masters do it by themselves; this is for somebody who needs the space now.
+                Masters vacuum automatically. Use this command to reclaim space immediately.
                 """, Vacuum.init)
 
         let admin: AdminFlags
@@ -98,7 +101,7 @@ extension VolumeAdmin {
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             garbage = flags.value(
-                "garbage", default: 0.3, "The share of deleted files from which on it is worth it.")
+                "garbage", default: 0.3, "Garbage ratio, 0 to 1, above which a volume is vacuumed.")
             collection = flags.value("collection", default: "", "Only this collection.")
             numbers = VolumeNumbers(flags, isRequired: false)
         }
@@ -133,7 +136,7 @@ extension VolumeAdmin {
                 Vacuum.tell(before, after, garbage, outcomes)
             }
             if outcomes.isEmpty, admin.format == .text {
-                Terminal.out("no volume has more than \(Int(garbage * 100)) % of deleted files")
+                Terminal.out("no volume has more than \(Int(garbage * 100)) % garbage")
             }
             try outcomes.finish()
         }
@@ -148,13 +151,13 @@ extension VolumeAdmin {
                 if let old = sizes[volume.id], size < old {
                     outcomes.done(
                         volume.id,
-                        "\(Quantity.size(old - size)) given back, \(Quantity.size(size)) left")
+                        "\(Quantity.size(old - size)) reclaimed, size now \(Quantity.size(size))")
                 } else if volume.info.garbageRatio > garbage {
                     outcomes.failed(
                         volume.id,
                         CommandFailure(
-                            "\(Quantity.size(volume.info.deletedByteCount)) of deleted files stay: "
-                                + (volume.reason ?? "the master's log says why")))
+                            "\(Quantity.size(volume.info.deletedByteCount)) of garbage not reclaimed: "
+                                + (volume.reason ?? "see the master's log")))
                 }
             }
         }

@@ -28,7 +28,7 @@ enum VolumeAdmin {
     /// `weed volume list`.
     struct List: Runnable {
         static let command = Command(
-            "list", "List volumes: what is in them, where they are, whether they take files.",
+            "list", "List volumes with their sizes, locations and states.",
             details: """
                 weed volume list -collection=pics
                 weed volume list -state=missing -o json
@@ -44,10 +44,11 @@ enum VolumeAdmin {
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             collection = flags.optional(
-                "collection", "Only this collection; empty for files without one.")
-            node = flags.node("node", "Only volumes on this volume server, host:port.")
+                "collection", "Only this collection; empty for the default collection.")
+            node = flags.node("node", "Only volumes on this volume server (host:port).")
             state = flags.value(
-                "state", default: .all, "Only volumes of which this is true; missing: lacks copies."
+                "state", default: .all,
+                "Only volumes in this state; missing means under-replicated."
             )
             numbers = VolumeNumbers(flags, isRequired: false)
         }
@@ -69,7 +70,7 @@ enum VolumeAdmin {
         private static func table(_ volumes: [ListedVolume]) -> String {
             var table = TextTable(
                 "VOLUME#", "COLLECTION", "REPLICATION", "TTL", "FILES#", "SIZE#", "GARBAGE#",
-                "COPIES ON", "STATE")
+                "REPLICAS", "STATE")
             for volume in volumes {
                 let info = volume.info
                 table.add(
@@ -77,7 +78,7 @@ enum VolumeAdmin {
                     "\(volume.files)", Quantity.size(info.size),
                     Quantity.size(info.deletedByteCount),
                     volume.copies.map(\.node.http).joined(separator: ", "),
-                    volume.reason ?? "takes files")
+                    volume.reason ?? "writable")
             }
             return table.text
         }

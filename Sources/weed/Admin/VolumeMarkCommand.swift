@@ -8,12 +8,12 @@ extension VolumeAdmin {
     /// `weed volume mark`.
     struct Mark: Runnable {
         static let command = Command(
-            "mark", "Take volumes out of writing, or back; remembered over restarts.",
+            "mark", "Mark volumes read-only or writable. The mark persists across restarts.",
             details: """
                 weed volume mark -readonly 3 5-7
                 weed volume mark -writable 3
 
-                A read-only volume takes neither files nor deletes; its files can be read.
+                A read-only volume serves reads and rejects uploads and deletes.
                 """, Mark.init)
 
         let admin: AdminFlags
@@ -24,15 +24,15 @@ extension VolumeAdmin {
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
-            isReadOnly = flags.isOn("readonly", "They take no files any more.")
-            isWritable = flags.isOn("writable", "They take files again.")
-            node = flags.node("node", "Only the copies on this volume server, host:port.")
+            isReadOnly = flags.isOn("readonly", "Mark the volumes read-only.")
+            isWritable = flags.isOn("writable", "Mark the volumes writable.")
+            node = flags.node("node", "Only the replicas on this volume server (host:port).")
             numbers = VolumeNumbers(flags)
         }
 
         func check() throws {
             guard isReadOnly != isWritable else {
-                throw UsageError("say either -readonly or -writable")
+                throw UsageError("specify either -readonly or -writable")
             }
             _ = try numbers.ids()
         }
@@ -63,7 +63,7 @@ extension VolumeAdmin {
             guard isReadOnly else {
                 _ = try await cluster.ask(
                     node, Server.volumeMarkWritable, .with { $0.volumeID = id })
-                return "takes files"
+                return "writable"
             }
             _ = try await cluster.ask(
                 node, Server.volumeMarkReadonly,

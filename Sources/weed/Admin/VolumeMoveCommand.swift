@@ -5,13 +5,13 @@ extension VolumeAdmin {
     /// `weed volume move`.
     struct Move: Runnable {
         static let command = Command(
-            "move", "Move volumes to another server while they serve.",
+            "move", "Move online volumes to another server.",
             details: """
                 weed volume move -to=10.0.0.2:8080 3
                 weed volume move -from=10.0.0.1:8080 3-7
 
-                Without -to the master chooses. Moves go on when this command is interrupted. To empty a \
-                whole server: weed drain.
+                Without -to, the master chooses the target. Moves continue if this command is \
+                interrupted. To empty a whole server, use `weed drain`.
                 """, Move.init)
 
         let admin: AdminFlags
@@ -23,8 +23,8 @@ extension VolumeAdmin {
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             source = flags.node(
-                "from", "The server to move from; needed when there are several copies.")
-            target = flags.node("to", "The server to move to, host:port.")
+                "from", "Source server (host:port). Required if a volume has several replicas.")
+            target = flags.node("to", "Target server (host:port).")
             patience = MoveReports.patience(flags)
             numbers = VolumeNumbers(flags)
         }
@@ -105,7 +105,7 @@ extension VolumeAdmin {
         private static func text(_ all: Int, _ open: Int, _ waits: [MoveReports.Move]) -> String {
             let done = "\(all - open) of \(Quantity.count(all, "volume"))"
             guard waits.count == open, let why = waits.first?.error else { return done }
-            return "\(done), waits: \(why)"
+            return "\(done), waiting: \(why)"
         }
 
         /// What cannot begin is not to begin when nobody looks on any more.
@@ -116,7 +116,7 @@ extension VolumeAdmin {
                 do throws(CommandFailure) {
                     _ = try await client.ask(
                         MoveReports.One.self, "POST", "/vol/move/stop", [("id", "\(move.id)")])
-                    let why = move.error ?? "others are moved first"
+                    let why = move.error ?? "queued behind other moves"
                     outcomes.failed(move.volume, CommandFailure("not moved: \(why)"))
                 } catch {
                     outcomes.failed(move.volume, error)
@@ -133,7 +133,8 @@ extension Outcomes {
             return failed(
                 volume,
                 CommandFailure(
-                    "another master leads since: `weed volume list \(volume)` says where it is; move it again"
+                    "the leader changed: check the location with `weed volume list \(volume)`, "
+                        + "and move it again if needed"
                 ))
         }
         guard move.state == .done else {

@@ -8,18 +8,19 @@ extension VolumeAdmin {
         private typealias Replica = ReplicaSet.Replica
 
         static let command = Command(
-            "replication", "Have more or fewer copies of volumes that are there.",
+            "replication", "Change the replication setting of existing volumes.",
             details: """
                 weed volume replication 001 3 5-7
                 weed volume replication 010 -collection=pics
 
-                The three digits count copies in other data centers, in other racks, on other servers of \
-                the same rack, beside the first one. Copies that are too many are deleted; those that are \
-                missing the masters make, and until then the volume takes no changes. New volumes have the \
-                copies that their files are uploaded with.
+                The three digits count additional replicas in other data centers, in other racks, \
+                and on other servers of the same rack. Surplus replicas are deleted. The masters \
+                create missing replicas; until then the volume rejects writes. New volumes use the \
+                setting given at upload.
 
-                Nothing changes while a replica is absent. Before any is deleted, all are read, and those \
-                that remain must be intact and hold every file in the same version.
+                Nothing changes while a replica is absent. Before a replica is deleted, all are \
+                verified: those that remain must be intact and have the same version of every \
+                file.
                 """, Replication.init)
 
         /// Most sets of replicas to keep that are considered.
@@ -34,20 +35,23 @@ extension VolumeAdmin {
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             collection = flags.optional(
-                "collection", "All volumes of this collection; empty for files without one.")
+                "collection", "All volumes of this collection; empty for the default collection.")
             isConfirmed = flags.isOn(
-                "yes", "Go on even if a replica is absent or files may be lost.")
-            replication = flags.argument("replication", "Three digits, such as 001.")
+                "yes", "Proceed even if a replica is absent or files may be lost.")
+            replication = flags.argument(
+                "replication", "Replication setting: three digits, such as 001.")
             numbers = VolumeNumbers(flags, isRequired: false)
         }
 
         func check() throws {
             guard replication.count == 3, (try? ReplicaPlacement(parsing: replication)) != nil
             else {
-                throw UsageError("\"\(replication)\" is no replication: three digits, such as 001")
+                throw UsageError(
+                    "\"\(replication)\" is not a replication setting: use three digits, such as 001"
+                )
             }
             guard try numbers.ids().isEmpty == (collection != nil) else {
-                throw UsageError("name either volumes or a -collection")
+                throw UsageError("specify either volumes or -collection")
             }
         }
 
@@ -87,7 +91,8 @@ extension VolumeAdmin {
                 guard !set.current.isEmpty else { throw CommandFailure("not changed: \(absence)") }
                 guard isConfirmed || isRepeated else {
                     throw CommandFailure(
-                        "not changed: \(absence); wait for the others, or say -yes to go on without them"
+                        "not changed: \(absence); wait for the others, or pass -yes to proceed "
+                            + "without them"
                     )
                 }
             }
@@ -113,7 +118,7 @@ extension VolumeAdmin {
             var text = "replication \(replication)"
             if !deleted.isEmpty { text += ", deleted on \(names(deleted))" }
             let missing = replication.copies - kept.count
-            if missing > 0 { text += ", \(Quantity.count(missing, "copy", "copies")) to be made" }
+            if missing > 0 { text += ", \(Quantity.count(missing, "replica")) to be created" }
             let stale = set.replicas.filter(\.isStale)
             if !stale.isEmpty { text += ", stale and left alone on \(names(stale))" }
             return text
@@ -156,8 +161,8 @@ extension VolumeAdmin {
             }
             guard let best, isConfirmed else {
                 throw CommandFailure(
-                    "not changed: \(best?.objections.first ?? ""); -yes keeps only "
-                        + "\(names(best?.kept ?? [])) all the same")
+                    "not changed: \(best?.objections.first ?? ""); pass -yes to keep only "
+                        + "\(names(best?.kept ?? [])) anyway")
             }
             try await set.checkUnchanged(cluster)
             return best.kept

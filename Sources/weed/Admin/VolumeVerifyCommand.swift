@@ -8,15 +8,15 @@ extension VolumeAdmin {
     /// `weed volume verify`.
     struct Verify: Runnable {
         static let command = Command(
-            "verify", "Read every file and compare it with its checksum, on every copy.",
+            "verify", "Verify the checksum of every file on every replica.",
             details: """
                 weed volume verify 3 5-7
                 weed volume verify -all
 
-                Names each damaged file with its volume and server, and exits with 1 then. Volumes serve \
-                meanwhile. What is damaged on one server is read from another copy; \
-                weed volume delete -node=<server> <volume> drops the damaged copy, and the masters \
-                make a new one.
+                Lists each damaged file with its volume and server, and exits with 1 if there is \
+                any. Volumes stay online. A damaged file is read from another replica. `weed \
+                volume delete -node=<server> <volume>` deletes the damaged replica, and the \
+                masters create a new one.
                 """, Verify.init)
 
         let admin: AdminFlags
@@ -26,14 +26,14 @@ extension VolumeAdmin {
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
-            isAll = flags.isOn("all", "Every volume there is.")
-            node = flags.node("node", "Only the copies on this volume server, host:port.")
+            isAll = flags.isOn("all", "Verify all volumes.")
+            node = flags.node("node", "Only the replicas on this volume server (host:port).")
             numbers = VolumeNumbers(flags, isRequired: false)
         }
 
         func check() throws {
             guard try numbers.ids().isEmpty == isAll else {
-                throw UsageError("name volumes, or say -all")
+                throw UsageError("specify volumes or -all")
             }
         }
 
@@ -110,7 +110,7 @@ extension VolumeAdmin {
                     finding.problems = ["volume \(id) is damaged"]
                 }
             } catch {
-                finding.problems = ["volume \(id) was not read: \(error)"]
+                finding.problems = ["cannot read volume \(id): \(error)"]
             }
             return finding
         }
@@ -135,15 +135,15 @@ extension VolumeAdmin {
             }
             guard broken.isEmpty else {
                 throw CommandFailure(
-                    "\(broken.count) of \(Quantity.count(findings.count, "copy", "copies")) are damaged or "
-                        + "could not be read")
+                    "\(broken.count) of \(Quantity.count(findings.count, "replica")) are damaged "
+                        + "or could not be read")
             }
-            guard !findings.isEmpty else { throw CommandFailure("there are no such volumes") }
+            guard !findings.isEmpty else { throw CommandFailure("no matching volumes") }
             if admin.format == .text {
                 let files = findings.reduce(0) { $0 + $1.files }
                 Terminal.out(
                     "\(Quantity.count(files, "file")) in "
-                        + "\(Quantity.count(findings.count, "copy", "copies")) of volumes: all are right"
+                        + "\(Quantity.count(findings.count, "replica")) verified: no damage found"
                 )
             }
         }

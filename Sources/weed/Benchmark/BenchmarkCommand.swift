@@ -7,13 +7,13 @@ internal import Sockets
 /// `weed benchmark`: writes files, reads them back at random, checks every byte, and measures.
 struct BenchmarkCommand: Runnable {
     static let command = Command(
-        "benchmark", "Write files, then read them at random; check every byte, and measure.",
+        "benchmark", "Benchmark writes and random reads, verifying every byte.",
         details: """
             weed benchmark -n=100000 -c=16 -size=1024
 
-            A write is an assign at the master and an upload to the volume server. What a file holds \
-            follows from its id and -seed, so that a later run can check what an earlier one wrote: \
-            keep the ids with -list and read them with -write=false.
+            A write is an assign on the master plus an upload to a volume server. File contents \
+            are derived from the file id and -seed, so a later run can verify an earlier one: save \
+            the ids with -list and read them with -write=false.
             """, BenchmarkCommand.init)
 
     let master: MasterList
@@ -34,29 +34,30 @@ struct BenchmarkCommand: Runnable {
     init(_ flags: FlagReader) {
         master = MasterList(flags)
         count = flags.value(
-            "n", default: 1_048_576, "How many files to write, and how many reads.")
+            "n", default: 1_048_576, "Number of files to write, and number of reads.")
         concurrency = flags.value(
-            "c", default: 16, "How many connections, each with one request under way.")
-        size = flags.value("size", default: 1024, "Bytes of a file.")
+            "c", default: 16, "Number of concurrent connections, each with one request in flight.")
+        size = flags.value("size", default: 1024, "File size in bytes.")
         writes = flags.isOn("write", default: true, "Write files.")
         reads = flags.isOn("read", default: true, "Read files.")
         deletePercent = flags.value(
             "deletePercent", default: 0,
-            "Percent of the files to delete in the end, and to see gone.")
+            "Percentage of files to delete at the end, verifying that they are gone.")
         collection = flags.value("collection", default: "benchmark", "The collection to write to.")
         replication = flags.value(
-            "replication", default: "", "Copies of a file: xyz. Default: the master's.")
-        forcesSync = flags.isOn("fsync", "Ask for every write to be on disk before its answer.")
+            "replication", default: "",
+            "Replication setting, such as 001. Default: the master's -defaultReplication.")
+        forcesSync = flags.isOn("fsync", "Request an fsync before each write is acknowledged.")
         list = flags.value(
             "list", default: "",
             """
-            A file with one file id a line: read when not writing, and left with the files that \
-            are still there.
+            File with one file id per line. Read if -write=false; afterwards it lists the files \
+            that still exist.
             """)
         seed = flags.value(
-            "seed", default: 1, "What the contents and the order of reads follow from.")
-        threads = flags.optional("threads", "Client threads. Default: one per processor core.")
-        output = flags.value("o", default: .text, "How to print the result.")
+            "seed", default: 1, "Seed for file contents and read order.")
+        threads = flags.optional("threads", "Client threads. Default: one per CPU core.")
+        output = flags.value("o", default: .text, "Output format.")
     }
 
     /// Most connections at once.
@@ -73,7 +74,7 @@ struct BenchmarkCommand: Runnable {
         try check(deletePercent, "deletePercent", 0...100)
         try check(threads ?? 1, "threads", 1...Checked.threadLimit)
         guard writes || !list.isEmpty else {
-            throw UsageError("-write=false needs the ids to read: -list=<file>")
+            throw UsageError("-write=false requires the ids to read: -list=<file>")
         }
         guard writes || reads || deletePercent > 0 else {
             throw UsageError("nothing to do: both -write and -read are false")
@@ -83,7 +84,7 @@ struct BenchmarkCommand: Runnable {
     private func check(_ value: Int, _ name: String, _ range: ClosedRange<Int>) throws {
         guard range.contains(value) else {
             throw UsageError(
-                "-\(name)=\(value) is not from \(range.lowerBound) to \(range.upperBound)")
+                "-\(name)=\(value) must be from \(range.lowerBound) to \(range.upperBound)")
         }
     }
 
@@ -140,7 +141,7 @@ struct BenchmarkCommand: Runnable {
         }
         let failed = results.reduce(0) { $0 + $1.failed }
         guard failed == 0 else {
-            throw CommandFailure("\(failed) requests failed or brought wrong bytes; see above")
+            throw CommandFailure("\(failed) requests failed or returned wrong data; see above")
         }
     }
 }

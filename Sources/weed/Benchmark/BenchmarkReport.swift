@@ -139,7 +139,7 @@ enum FileList {
                 throw CommandFailure("\(path), line \(number): \(error.description)")
             }
         }
-        guard !files.isEmpty else { throw CommandFailure("\(path) has no file ids in it") }
+        guard !files.isEmpty else { throw CommandFailure("\(path) contains no file ids") }
         return files
     }
 

@@ -48,8 +48,8 @@ struct BenchmarkRunner {
         }
         let names = tried.map(\.http).joined(separator: ", ")
         throw CommandFailure(
-            "the master at \(names) does not answer: \(failure.map { "\($0)" } ?? ""); start one with "
-                + "`weed server -ip=127.0.0.1` or name another with -master=<host:port>")
+            "the master at \(names) is not responding: \(failure.map { "\($0)" } ?? ""); start "
+                + "one with `weed server -ip=127.0.0.1` or set -master=<host:port>")
     }
 
     private func ask(_ master: PeerAddress) throws {
@@ -117,13 +117,13 @@ struct BenchmarkRunner {
         guard !progress.wasStopped else {
             if !list.isEmpty { try FileList.write(merged.files, to: list) }
             throw CommandFailure(
-                "\(kind.rawValue) was given up after \(progress.done) of \(progress.total) requests: "
+                "\(kind.rawValue) aborted after \(progress.done) of \(progress.total) requests: "
                     + "\(progress.failed) failed")
         }
         var failed = progress.failed
         if kind == .write {
             let twice = merged.files.count - Set(merged.files).count
-            if twice > 0 { Terminal.error("weed: write: \(twice) file ids were handed out twice") }
+            if twice > 0 { Terminal.error("weed: write: \(twice) file ids were assigned twice") }
             failed += twice
         }
         return PhaseResult(

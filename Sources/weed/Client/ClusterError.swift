@@ -20,17 +20,17 @@ enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
     var description: String {
         switch self {
         case .noMaster(let reasons):
-            "no master answers (\(reasons.joined(separator: "; "))): is one running there? "
-                + "-master=<host:port> names another"
+            "cannot reach any master (\(reasons.joined(separator: "; "))): check that one is "
+                + "running, or set -master=<host:port>"
         case .unreachable(let what, let address, let why):
-            "\(what): \(address) does not answer: \(why); try again when it runs"
+            "\(what): \(address) is not responding: \(why); check that it is running and try again"
         case .refused(let what, let address, let status, let text):
-            "\(what): \(address) answers \(status)" + (text.isEmpty ? "" : ": \(text)")
+            "\(what): \(address) returned status \(status)" + (text.isEmpty ? "" : ": \(text)")
         case .malformed(let what, let address, let why):
-            "\(what): the answer of \(address) cannot be used: \(why); is it a server of this kind?"
+            "\(what): invalid response from \(address): \(why); check the address"
         case .local(let path, let why): "\(path): \(why)"
         case .badFileID(let text):
-            "\"\(text.prefix(64))\" is no file id; one looks like 3,01637037d6"
+            "\"\(text.prefix(64))\" is not a file id, such as 3,01637037d6"
         }
     }
 

@@ -5,11 +5,11 @@ internal import Wire
 /// `weed delete`: deletes files by their ids.
 struct DeleteCommand: Runnable {
     static let command = Command(
-        "delete", "Delete files by their ids, all copies and all chunks.",
+        "delete", "Delete files by id, including all replicas and chunks.",
         details: """
             weed delete -master=localhost:9333 3,01637037d6 4,02deadbeef
 
-            Prints a JSON array: the size of each file as it was stored, or why it is not deleted.
+            Prints a JSON array with the stored size of each deleted file, or the error.
             """, DeleteCommand.init)
 
     let master: MasterList
@@ -18,8 +18,8 @@ struct DeleteCommand: Runnable {
 
     init(_ flags: FlagReader) {
         master = MasterList(flags)
-        isVerbose = flags.isOn("debug", "Tell every request on standard error.")
-        fids = flags.arguments("fids", isRequired: true, "Ids of files.")
+        isVerbose = flags.isOn("debug", "Log every request to standard error.")
+        fids = flags.arguments("fids", isRequired: true, "File ids.")
     }
 
     /// Files under way at once.
@@ -46,7 +46,7 @@ struct DeleteCommand: Runnable {
         Terminal.out(DeleteCommand.json(outcomes))
         let failed = outcomes.count { if case .failure = $0.result { true } else { false } }
         guard failed == 0 else {
-            throw CommandFailure("\(failed) of \(fids.count) files are not deleted; see above")
+            throw CommandFailure("\(failed) of \(fids.count) files were not deleted; see above")
         }
     }
 

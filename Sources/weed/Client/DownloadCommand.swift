@@ -7,12 +7,12 @@ internal import Synchronization
 /// `weed download`: fetches files by their ids.
 struct DownloadCommand: Runnable {
     static let command = Command(
-        "download", "Fetch files by their ids, each under the name it was stored with.",
+        "download", "Download files by id, under their stored names.",
         details: """
             weed download -master=localhost:9333 -dir=./fetched 3,01637037d6 4,02deadbeef
 
-            A file stored without a name is called like its id; so is a second one of the same name. \
-            A file in chunks arrives whole.
+            A file without a stored name, or with the name of an earlier file, is named after its \
+            id. Chunked files are reassembled.
             """, DownloadCommand.init)
 
     let master: MasterList
@@ -22,9 +22,9 @@ struct DownloadCommand: Runnable {
 
     init(_ flags: FlagReader) {
         master = MasterList(flags)
-        dir = flags.local { $0.value("dir", default: ".", "The directory to put the files in.") }
-        isVerbose = flags.isOn("debug", "Tell every request on standard error.")
-        fids = flags.arguments("fids", isRequired: true, "Ids of files.")
+        dir = flags.local { $0.value("dir", default: ".", "Destination directory.") }
+        isVerbose = flags.isOn("debug", "Log every request to standard error.")
+        fids = flags.arguments("fids", isRequired: true, "File ids.")
     }
 
     /// Files under way at once.
@@ -46,7 +46,7 @@ struct DownloadCommand: Runnable {
             return failed
         }
         guard failed == 0 else {
-            throw CommandFailure("\(failed) of \(fids.count) files are not downloaded; see above")
+            throw CommandFailure("\(failed) of \(fids.count) files were not downloaded; see above")
         }
     }
 }

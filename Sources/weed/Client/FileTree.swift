@@ -58,7 +58,7 @@ struct FileTree: Sequence, IteratorProtocol, Sendable {
             }
             guard stack.count < FileTree.depthLimit else {
                 return .unreadable(
-                    path, why: "more than \(FileTree.depthLimit) directories deep; not read")
+                    path, why: "more than \(FileTree.depthLimit) directories deep; skipped")
             }
             do {
                 try stack.append((path, PosixDisk().list(path)[...]))

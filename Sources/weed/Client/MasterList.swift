@@ -57,6 +57,6 @@ extension MasterList {
     init(_ flags: FlagReader, _ more: String = "") {
         self = flags.value(
             "master", or: "server", default: .standard,
-            "host:port of the masters, separated by commas\(more).")
+            "Comma-separated host:port of one or more masters\(more).")
     }
 }

@@ -44,8 +44,8 @@ struct SourceFile: Sendable {
         case S_IFREG: return status
         case S_IFDIR:
             throw .local(
-                path: path, why: "is a directory; -dir=<directory> uploads what is in one")
-        default: throw .local(path: path, why: "is no file that can be read to its end")
+                path: path, why: "is a directory; use -dir=<directory> to upload its files")
+        default: throw .local(path: path, why: "not a regular file")
         }
     }
 
@@ -63,7 +63,7 @@ struct SourceFile: Sendable {
             }
         }
         guard count == wanted else {
-            throw .local(path: path, why: "became shorter while it was uploaded; try it again")
+            throw .local(path: path, why: "was truncated during the upload; try again")
         }
         return buffer
     }

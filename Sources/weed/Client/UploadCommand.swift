@@ -4,13 +4,13 @@ internal import Platform
 /// `weed upload`: stores files and prints where.
 struct UploadCommand: Runnable {
     static let command = Command(
-        "upload", "Store files, or all files below a directory, and print their ids as JSON.",
+        "upload", "Upload files or a directory tree, and print the file ids as JSON.",
         details: """
             weed upload -master=localhost:9333 file1 file2
             weed upload -master=localhost:9333 -dir=./pictures -include='*.jpg'
 
-            Files given one by one get ids of one volume: <fid>, <fid>_1, <fid>_2 and so on. A file \
-            larger than -maxMB is cut into chunks; the id printed names the whole.
+            Files given as arguments get ids in one volume: <fid>, <fid>_1, <fid>_2 and so on. A \
+            file larger than -maxMB is split into chunks; the printed id refers to the whole file.
             """, UploadCommand.init)
 
     let master: MasterList
@@ -24,26 +24,27 @@ struct UploadCommand: Runnable {
 
     init(_ flags: FlagReader) {
         master = MasterList(flags)
-        dir = flags.local { $0.optional("dir", "Store every file below this directory.") }
+        dir = flags.local { $0.optional("dir", "Upload all files in this directory, recursively.") }
         include = flags.value(
             "include", default: "",
-            "With -dir: only files whose names match, as in *.pdf or ab?d.txt.")
+            "With -dir: only files whose names match this pattern, such as *.pdf or ab?d.txt.")
         maxMB = flags.value(
             "maxMB", default: 4,
-            "Cut files larger than this many megabytes into chunks; 0: never.")
+            "Split files larger than this many megabytes into chunks; 0 disables splitting.")
         wish = StorageWish(
             collection: flags.value("collection", default: "", "The collection to store in."),
             replication: flags.value(
-                "replication", default: "", "Copies: xyz. Default: the master's."),
+                "replication", default: "",
+                "Replication setting, such as 001. Default: the master's -defaultReplication."),
             ttl: flags.value(
-                "ttl", default: "", "How long to keep the files, as in 3m, 4h, 5d, 6w, 7M, 8y."),
+                "ttl", default: "", "Time to live (TTL), such as 3m, 4h, 5d, 6w, 7M or 8y."),
             dataCenter: flags.value("dataCenter", default: "", "The data center to store in."),
             disk: flags.value(
                 "disk", default: "", "The disk type to store on: hdd, ssd or a tag."))
         usesPublicURL = flags.isOn(
-            "usePublicUrl", "Send to the address that volume servers have for clients.")
-        isVerbose = flags.isOn("debug", "Tell every request on standard error.")
-        files = flags.arguments("files", isRequired: false, "Files to store.")
+            "usePublicUrl", "Upload to the volume servers' public URLs.")
+        isVerbose = flags.isOn("debug", "Log every request to standard error.")
+        files = flags.arguments("files", isRequired: false, "Files to upload.")
     }
 
     /// Largest `-maxMB`: a chunk lies in one volume.
@@ -55,14 +56,14 @@ struct UploadCommand: Runnable {
 
     func check() throws {
         guard dir == nil || files.isEmpty else {
-            throw UsageError("give files or -dir=<directory>, not both")
+            throw UsageError("specify files or -dir=<directory>, not both")
         }
         guard dir != nil || !files.isEmpty else {
-            throw UsageError("nothing to upload: name files, or a directory with -dir")
+            throw UsageError("nothing to upload: specify files, or a directory with -dir")
         }
         guard maxMB <= UploadCommand.chunkLimitMB else {
             throw UsageError(
-                "-maxMB=\(maxMB) is more than \(UploadCommand.chunkLimitMB): no volume holds it")
+                "-maxMB=\(maxMB) exceeds the limit of \(UploadCommand.chunkLimitMB)")
         }
     }
 
@@ -80,8 +81,8 @@ struct UploadCommand: Runnable {
         guard failed == 0 else {
             throw CommandFailure(
                 failed == 1
-                    ? "one file is not stored; its reason is in the field \"error\""
-                    : "\(failed) files are not stored; the reasons are in the fields \"error\"")
+                    ? "1 file was not uploaded; see its \"error\" field"
+                    : "\(failed) files were not uploaded; see their \"error\" fields")
         }
     }
 

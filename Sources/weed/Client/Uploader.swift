@@ -216,7 +216,7 @@ struct Uploader: Sendable {
             do throws(ClusterError) {
                 _ = try await cluster.delete(chunk.fid)
             } catch {
-                Terminal.error("weed: the chunk \(chunk.fid) is left over: \(error)")
+                Terminal.error("weed: cannot delete the orphaned chunk \(chunk.fid): \(error)")
             }
         }
     }

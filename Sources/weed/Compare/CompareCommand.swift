@@ -7,14 +7,14 @@ internal import Sockets
 /// `weed compare`: whether two servers, or two directories, have the same files.
 struct CompareCommand: Runnable {
     static let command = Command(
-        "compare", "Compare every file of two volume servers or directories by checksum.",
+        "compare", "Compare the files of two volume servers or directories by checksum.",
         details: """
             weed compare 10.0.0.1:8080 10.0.0.2:8080 -common
             weed compare /disk1,/disk2 /mnt/backup -collection=pics
 
-            A side is a volume server, also of the Go original, or the directories of one, in use or not. \
-            Every file that is missing, differs or cannot be read is named on a line of its own; the exit \
-            status is 1 then. A server must let this machine write (-whiteList).
+            Each side is a volume server (weed or SeaweedFS) or its data directories, which may be \
+            in use. Prints one line per file that is missing, different or unreadable, and exits \
+            with 1 if there is any. A server must grant this machine write access (-whiteList).
             """, CompareCommand.init)
 
     let collection: String?
@@ -26,14 +26,16 @@ struct CompareCommand: Runnable {
 
     init(_ flags: FlagReader) {
         collection = flags.optional(
-            "collection", "Only this collection; empty for files without one.")
+            "collection", "Only this collection; empty for the default collection.")
         volumeID = flags.optional("volumeId", "Only this volume.")
         isCommonOnly = flags.isOn(
-            "common", "Only volumes that both have, as servers of one cluster share some.")
+            "common",
+            "Only volumes present on both sides, as when comparing servers of one cluster.")
         indexDirectory = flags.optional(
-            "dir.idx", "Where directories have their indexes, if not beside the data.")
-        left = flags.argument("left", "host:port of a volume server, or directories with commas.")
-        right = flags.argument("right", "What to compare it with.")
+            "dir.idx", "Index directory, if the indexes are not in the data directories.")
+        left = flags.argument(
+            "left", "host:port of a volume server, or comma-separated directories.")
+        right = flags.argument("right", "The other side, in the same form.")
     }
 
     func check() throws {
@@ -73,12 +75,12 @@ struct CompareCommand: Runnable {
         let what = "\(files) files of \(common.count) volumes"
         guard differences + lacks == 0 else {
             let missing = lacks > 0 ? "; \(lacks) volumes are on one side only" : ""
-            throw CommandFailure("\(differences) of \(what) are not the same\(missing)")
+            throw CommandFailure("\(differences) of \(what) differ\(missing)")
         }
         guard !common.isEmpty else {
-            throw CommandFailure("\(left.name) and \(right.name) have no such volume in common")
+            throw CommandFailure("\(left.name) and \(right.name) have no matching volume in common")
         }
-        Terminal.out("\(what) are the same")
+        Terminal.out("\(what) are identical")
     }
 
     private func wanted(_ volumes: [VolumeName: UInt64]) -> [VolumeName: UInt64] {

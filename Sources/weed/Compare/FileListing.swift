@@ -39,7 +39,8 @@ final class FileListing: Sendable {
             file = try PosixDisk().openNameless(in: directory)
         } catch {
             throw CommandFailure(
-                "no file can be made in \(directory): \(error); TMPDIR=<directory> names another")
+                "cannot create a temporary file in \(directory): \(error); set TMPDIR to another "
+                    + "directory")
         }
     }
 
@@ -56,7 +57,7 @@ final class FileListing: Sendable {
             guard progress.buffer.readableBytes >= FileListing.piece else { return nil }
             return flush(&progress)
         }
-        if let problem { throw CommandFailure("the list of files cannot be written: \(problem)") }
+        if let problem { throw CommandFailure("cannot write the file list: \(problem)") }
     }
 
     private func flush(_ progress: inout (buffer: ByteBuffer, written: UInt64)) -> DiskError? {
@@ -80,7 +81,7 @@ final class FileListing: Sendable {
         var found: [NeedleKey: Entry] = [:]
         var offset: UInt64 = 0
         let (problem, length) = progress.withLock { (flush(&$0), $0.written) }
-        if let problem { throw CommandFailure("the list of files cannot be written: \(problem)") }
+        if let problem { throw CommandFailure("cannot write the file list: \(problem)") }
         var buffer = ByteBuffer(capacity: FileListing.piece)
         while offset < length {
             let count = Int(min(UInt64(FileListing.piece), length - offset))
@@ -92,7 +93,7 @@ final class FileListing: Sendable {
                         into: UnsafeMutableRawBufferPointer(rebasing: memory[..<count]), at: offset)
                 }
             } catch {
-                throw CommandFailure("the list of files cannot be read: \(error)")
+                throw CommandFailure("cannot read the file list: \(error)")
             }
             while let (key, cookie, checksum, size, state) = buffer.readMultipleIntegers(
                 as: (UInt64, UInt32, UInt32, UInt32, UInt32).self)

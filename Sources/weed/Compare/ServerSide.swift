@@ -29,7 +29,8 @@ struct ServerSide: ComparedSide {
             }
         }
         guard let status = answer.decoded(Status.self) else {
-            throw CommandFailure("\(name) answers \(answer.status): it is no volume server")
+            throw CommandFailure(
+                "\(name) is not a volume server: it returned status \(answer.status)")
         }
         guard (status.OpeningVolumes ?? []).isEmpty else {
             throw CommandFailure("\(name) is still opening its volumes: try again in a moment")

@@ -65,6 +65,7 @@ struct MasterStatus: Sendable, Decodable {
     {
         var request = ClusterRequest(master, "/cluster/status")
         request.patience = timeout
-        return try? await client.ask("asking for the cluster", request).decoded(MasterStatus.self)
+        return try? await client.ask("querying the cluster status", request).decoded(
+            MasterStatus.self)
     }
 }

@@ -7,14 +7,14 @@ internal import RaftLog
 /// `weed raft`: looks at, and mends, how masters form a cluster.
 enum RaftCommand {
     static let command = Command(
-        "raft", "See and mend how masters form a cluster.",
+        "raft", "Inspect, change and recover the masters' Raft cluster.",
         details: """
             weed raft status -mdir=./master
 
             weed raft list -master=localhost:9333
 
-            list, add, remove and transfer ask a running master. status, readdress, reset, recover and \
-            adopt work on the directory of a master that is stopped; they lock it.
+            list, add, remove and transfer contact a running master. status, readdress, reset, \
+            recover and adopt work on the directory of a stopped master, and lock it.
             """,
         commands: [
             List.command, Add.command, Remove.command, Transfer.command, Status.command,
@@ -28,7 +28,7 @@ enum RaftCommand {
         init(_ flags: FlagReader) {
             directory = flags.value(
                 "mdir", default: ".",
-                "The master's directory, as given to weed master; of weed server its -dir.")
+                "The master's directory: -mdir of weed master, or -dir of weed server.")
         }
 
         /// Where its log lies.
@@ -40,12 +40,13 @@ extension RaftCommand {
     /// `weed raft readdress`.
     struct Readdress: Runnable {
         static let command = Command(
-            "readdress", "Tell a stopped master where a member is reached from now on.",
+            "readdress", "Change a member's address in a stopped master's directory.",
             details: """
                 weed raft readdress -mdir=./master -node=0123456789abcdef -to=10.0.0.1:9333
 
-                For the master's own id it is what it tells the others when it starts without -ip. \
-                Only hints are written, never the log: no cluster can be split by it.
+                For the master's own id, this sets the address it advertises when started without \
+                -ip. Only address hints are written, never the Raft log, so this cannot split a \
+                cluster.
                 """, Readdress.init)
 
         let master: MasterOnDisk
@@ -55,7 +56,7 @@ extension RaftCommand {
         init(_ flags: FlagReader) {
             master = MasterOnDisk(flags)
             node = flags.required("node", "The member's id: 16 hexadecimal digits.")
-            given = flags.required("to", "Its address: host:port.")
+            given = flags.required("to", "The new address: host:port.")
         }
 
         func check() throws {
@@ -70,19 +71,19 @@ extension RaftCommand {
             try CommandFailure.passing { () throws(RaftLogError) in
                 try RaftOffline.readdress(master.raft, node: node.id, to: address)
             }
-            Terminal.out("node \(node) is looked for at \(address) from the next start on")
+            Terminal.out("node \(node) will be contacted at \(address) from the next start")
         }
     }
 
     /// `weed raft reset`.
     struct Reset: Runnable {
         static let command = Command(
-            "reset", "Move a stopped master's log aside: its next start is that of a new node.",
+            "reset", "Move a stopped master's Raft log aside, so that it starts as a new node.",
             details: """
                 weed raft reset -mdir=./master
 
-                Nothing is deleted. Its old id never comes back: if the cluster still lists it, \
-                remove it there.
+                Nothing is deleted. The old node id is never reused: if the cluster still lists \
+                it, use `weed raft remove`.
                 """, Reset.init)
 
         let master: MasterOnDisk
@@ -94,27 +95,27 @@ extension RaftCommand {
                 try RaftOffline.reset(master.raft)
             }
             Terminal.out(
-                "\(master.raft) is now \(name); start the master with -peers=<a live master> to "
-                    + "join it as a new node")
+                "\(master.raft) was renamed to \(name); start the master with -peers=<a live "
+                    + "master> to join as a new node")
         }
     }
 
     /// `weed raft recover`.
     struct Recover: Runnable {
         static let command = Command(
-            "recover", "Go on with some members when the majority is lost for good.",
+            "recover", "Recover from permanent loss of quorum with the surviving masters.",
             details: """
                 weed raft recover -mdir=./master -keep=0123456789abcdef,fedcba9876543210
 
-                First try what loses nothing: start the missing masters, check name resolution, the \
-                network and the disks. Changes that only the lost masters had are gone afterwards.
+                Recovery loses changes that only the lost masters had. First try to start the \
+                missing masters, and check name resolution, the network and the disks.
 
-                Stop every master, compare `weed raft status` of those that are left, and run this \
-                on each of them with the same list. The first id is the one whose log goes on: the \
-                highest term of the last entry, of those the highest index. The others are emptied \
-                and filled by it. Masters that are not in the list stop when they meet the new \
-                epoch; reset them. The epoch printed must be the same on each: another list makes \
-                another one, and the masters of the lower one stop.
+                Stop all masters, compare `weed raft status` on the survivors, and run this \
+                command on each of them with the same list. The log of the first id is kept: \
+                choose the highest last term, then the highest last index. The other logs are \
+                cleared and refilled from it. Masters not in the list stop when they see the new \
+                epoch; reset them. The printed epoch must be the same on every master: a different \
+                list gives a different epoch, and masters with the lower one stop.
                 """, Recover.init)
 
         let master: MasterOnDisk
@@ -122,7 +123,8 @@ extension RaftCommand {
 
         init(_ flags: FlagReader) {
             master = MasterOnDisk(flags)
-            keep = flags.required("keep", "Ids of the members that go on, the best log first.")
+            keep = flags.required(
+                "keep", "Ids of the members to keep, the most up-to-date log first.")
         }
 
         func run() throws {
@@ -161,17 +163,18 @@ extension RaftCommand {
             guard let living else { return }
             throw CommandFailure.state(
                 "\(living.address) is a master of this cluster and has a leader "
-                    + "(\(living.status.leader ?? "")): it works, and a recovery would end it. Start this "
-                    + "master again as it is; if its log is lost: weed raft reset, then "
-                    + "-peers=\(living.address). To go back to what this directory holds, stop the others first"
+                    + "(\(living.status.leader ?? "")): recovery would break a working cluster. "
+                    + "Restart this master unchanged; if its log is lost, run weed raft reset and "
+                    + "start it with -peers=\(living.address). To roll back to the state in this "
+                    + "directory, stop the other masters first"
             )
         }
 
         private static let kept =
-            "this log goes on. Start this master first; run the same command on the others to keep, "
-            + "weed raft reset on the rest"
+            "this log was kept. Start this master first; run the same command on the other "
+            + "masters to keep, and weed raft reset on the rest"
         private static let emptied =
-            "this log was emptied. Start this master after the first one of the list, with "
+            "this log was cleared. Start this master after the first one in the list, with "
             + "-peers=<its address>"
     }
 }
@@ -180,15 +183,15 @@ extension RaftCommand {
     /// `weed raft adopt`.
     struct Adopt: Runnable {
         static let command = Command(
-            "adopt", "Make a first master for volume servers whose masters are all lost.",
+            "adopt", "Create a new first master for volume servers whose masters are all lost.",
             details: """
                 weed raft adopt -mdir=./master -from=./v1/cluster.json -address=10.0.0.1:9333
 
-                The master that is then started on -mdir, which has to be empty or missing, takes the \
-                lost ones' place: volume servers know the cluster, its volume ids and file keys begin \
-                far above what was given out. Has a lost master its directory left, use weed raft recover. No \
-                master of the cluster may run: one that turns up later is of an older epoch, but \
-                volume servers listen to it until they have met the new one.
+                -mdir must be empty or missing. A master started on it replaces the lost ones: \
+                volume servers recognize the cluster, and new volume ids and file keys start far \
+                above those already assigned. If any master's directory survives, use `weed raft \
+                recover` instead. No old master may be running: it has an older epoch, but volume \
+                servers follow it until they have seen the new one.
                 """, Adopt.init)
 
         let master: MasterOnDisk
@@ -199,9 +202,9 @@ extension RaftCommand {
             master = MasterOnDisk(flags)
             file = flags.required(
                 "from",
-                "cluster.json in a directory of the volume server that was connected last.")
+                "Path of cluster.json from the most recently connected volume server.")
             given = flags.required(
-                "address", "host:port at which others will reach the master.")
+                "address", "The host:port that the new master advertises.")
         }
 
         func check() throws {
@@ -222,8 +225,8 @@ extension RaftCommand {
                     .next(mark: .random(in: 0 ... .max))
             else {
                 throw CommandFailure.state(
-                    "\(file) names no cluster of masters of this kind: start a new master, its volume "
-                        + "servers will join it")
+                    "\(file) does not name a cluster of weed masters: start a new master, and the "
+                        + "volume servers will join it")
             }
             try refuseLiving(memory)
             let node = try CommandFailure.passing { () throws(RaftLogError) in
@@ -233,8 +236,8 @@ extension RaftCommand {
             }
             Terminal.out(
                 "node \(NodeName(id: node)) is the only master of cluster \(cluster), epoch "
-                    + "\(identity.epoch). Start it on this -mdir, others with empty ones and "
-                    + "-peers=\(address)")
+                    + "\(identity.epoch). Start it with this -mdir, and other masters with an "
+                    + "empty -mdir and -peers=\(address)")
         }
 
         /// Fails when a master of the cluster answers, at the new address or a remembered one.
@@ -244,11 +247,11 @@ extension RaftCommand {
             }
             guard let living = found?.address else { return }
             throw .state(
-                "\(living) runs and is a master of this cluster; another first one would split "
-                    + "it. To add a master: start it with an empty -mdir and -peers=\(living). If "
-                    + "it has no leader, start the other masters. Only if most of their directories "
-                    + "are lost for good: stop \(living) and use weed raft recover on "
-                    + "its -mdir. To give up what it knows: stop it, then adopt")
+                "\(living) is a master of this cluster and is running; adopting would split the "
+                    + "cluster. To add a master, start it with an empty -mdir and "
+                    + "-peers=\(living). If it has no leader, start the other masters. Only if "
+                    + "most of their directories are permanently lost, stop \(living) and run "
+                    + "weed raft recover on its -mdir. To discard its state, stop it, then adopt")
         }
     }
 }

@@ -7,7 +7,7 @@ extension RaftCommand {
     struct List: Runnable {
         static let command = Command(
             "list",
-            "Show the members of a running cluster: ids, addresses, roles, how far each is.",
+            "List the members of a running cluster: ids, addresses, roles and log positions.",
             List.init)
 
         /// How long an election may last before the cluster is reported to have no leader.
@@ -69,7 +69,7 @@ extension RaftCommand {
             row += found.isLeader ? "leader" : member.role == .voter ? "voter" : "learner"
             if let match = found.match { row += "  entry \(match)" }
             if let silent = found.silentFor, !found.isLeader {
-                row += "  heard of \(silent) ms ago"
+                row += "  last contact \(silent) ms ago"
             }
             return row
         }

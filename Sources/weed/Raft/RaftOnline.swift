@@ -8,7 +8,7 @@ extension RaftCommand {
     struct MasterOnline {
         let masters: MasterList
 
-        init(_ flags: FlagReader) { masters = MasterList(flags, "; any of them will do") }
+        init(_ flags: FlagReader) { masters = MasterList(flags, "; any member works") }
 
         /// How often a request is sent while leadership changes hands, and the pause in between.
         static let attempts = 15
@@ -29,8 +29,8 @@ extension RaftCommand {
                     }
                 }
                 throw CommandFailure(
-                    "no master answers (\(reasons.joined(separator: "; "))): is one running there? "
-                        + "-master=<host:port> names another")
+                    "cannot reach any master (\(reasons.joined(separator: "; "))): check that one "
+                        + "is running, or set -master=<host:port>")
             }
         }
 
@@ -50,7 +50,7 @@ extension RaftCommand {
                 try await Task.sleep(for: pause)
             }
             throw CommandFailure(
-                "masters send this from one to the other: no leader is settled yet; try again")
+                "too many redirects between masters: no leader is elected yet; try again")
         }
 
         /// The members, as the leader sees them.
@@ -82,7 +82,7 @@ extension RaftCommand {
                     "\(Hexadecimal.text($0.member.id)) (\($0.member.address))"
                 }
                 throw CommandFailure(
-                    "\"\(text)\" is no member's id or address; members are "
+                    "\"\(text)\" is not the id or address of a member; members are "
                         + known.joined(separator: ", "))
             }
             return found
@@ -92,12 +92,12 @@ extension RaftCommand {
     /// `weed raft add`.
     struct Add: Runnable {
         static let command = Command(
-            "add", "Make a running master a member.",
+            "add", "Add a running master to the cluster.",
             details: """
                 weed raft add -master=10.0.0.1:9333 10.0.0.4:9333
 
-                It must run with an empty directory and answer at that address. Starting it with \
-                -peers=<a member> does the same.
+                The master must have started with an empty directory and be reachable at that \
+                address. Starting it with -peers=<a member> has the same effect.
                 """, Add.init)
 
         let master: MasterOnline
@@ -125,11 +125,12 @@ extension RaftCommand {
     /// `weed raft remove`.
     struct Remove: Runnable {
         static let command = Command(
-            "remove", "Take a member out of a running cluster, for good.",
+            "remove", "Permanently remove a member from a running cluster.",
             details: """
                 weed raft remove -master=10.0.0.1:9333 0123456789abcdef
 
-                It need not be alive. Its directory can be used again after weed raft reset.
+                The member need not be running. Its directory can be reused after `weed raft \
+                reset`.
                 """, Remove.init)
 
         let master: MasterOnline
@@ -143,14 +144,14 @@ extension RaftCommand {
         func run() throws {
             let found = try master.member(name).member
             _ = try master.ask(.remove(found.id))
-            Terminal.out("\(Hexadecimal.text(found.id)) (\(found.address)) is no member any more")
+            Terminal.out("\(Hexadecimal.text(found.id)) (\(found.address)) was removed")
         }
     }
 
     /// `weed raft transfer`.
     struct Transfer: Runnable {
         static let command = Command(
-            "transfer", "Have another member lead; without a name the one that is furthest.",
+            "transfer", "Transfer leadership to a member, by default the most up-to-date one.",
             Transfer.init)
 
         let master: MasterOnline
@@ -166,12 +167,12 @@ extension RaftCommand {
             if let name {
                 let found = try master.member(name)
                 guard !found.isLeader else {
-                    return Terminal.out("\(found.member.address) leads already")
+                    return Terminal.out("\(found.member.address) is already the leader")
                 }
                 target = found.member.id
             }
             _ = try master.ask(.transfer(target))
-            Terminal.out("leadership is handed over")
+            Terminal.out("leadership transferred")
         }
     }
 }

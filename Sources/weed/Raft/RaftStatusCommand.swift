@@ -8,8 +8,8 @@ extension RaftCommand {
     struct Status: Runnable {
         static let command = Command(
             "status",
-            "Read a stopped master's log to its end; changes nothing. Exit 78 when it "
-                + "cannot be used.", Status.init)
+            "Show and verify a stopped master's Raft log, read-only. Exits with 78 if it is "
+                + "unusable.", Status.init)
 
         let master: MasterOnDisk
 
@@ -40,14 +40,14 @@ enum RaftStatusText {
         var lines = [
             "  epoch     \(log.standing.identity?.epoch ?? 0)",
             "  phase     \(log.standing.phase)\(removal)",
-            "  term      \(log.hardState.term), vote for \(vote == 0 ? "nobody" : Hexadecimal.text(vote))",
+            "  term      \(log.hardState.term), voted for \(vote == 0 ? "none" : Hexadecimal.text(vote))",
             "  last      entry \(log.lastIndex) of term \(log.lastTerm)",
             "  committed \(log.hardState.commit)",
             "  log       \(entries(log)), snapshot of entry \(log.snapshotIndex)",
-            "  checked   \(log.sizes.entries) entries, every checksum right",
+            "  checked   \(log.sizes.entries) entries, all checksums valid",
             "  size      \(log.sizes.fileBytes) bytes, \(log.sizes.usedBytes) of "
                 + "\(log.sizes.mapBytes) in use\(log.sizes.isAlarming ? ": half full" : "")",
-            "  advertise " + (log.advertise.map(text) ?? "nothing recorded"),
+            "  advertise " + (log.advertise.map(text) ?? "not recorded"),
         ]
         lines.append("  members   as of entry \(log.membershipIndex)")
         for member in log.membership.members {

@@ -16,23 +16,23 @@ struct AdvertisedAddress: Sendable, Equatable {
         // every address is none that others could use
         if let flag, !["0.0.0.0", "::"].contains(flag) {
             guard isHost(flag) else {
-                throw UsageError("-ip=\(flag) is no host name or address")
+                throw UsageError("-ip=\(flag) is not a host name or IP address")
             }
-            return AdvertisedAddress(host: flag, reason: "given by -ip")
+            return AdvertisedAddress(host: flag, reason: "set by -ip")
         }
         // Nobody reaches it elsewhere.
         if let bind, isHost(bind), !["0.0.0.0", "::"].contains(bind) {
             return AdvertisedAddress(
-                host: bind, reason: "given by -ip.bind; -ip=<host> chooses another")
+                host: bind, reason: "set by -ip.bind; override with -ip=<host>")
         }
         guard let found = OwnAddresses.all.first else {
             return AdvertisedAddress(
                 host: "127.0.0.1",
-                reason: "this machine has no other address; -ip=<host> chooses another")
+                reason: "this machine has no other address; override with -ip=<host>")
         }
         return AdvertisedAddress(
             host: found.address,
-            reason: "guessed from interface \(found.interface); -ip=<host> chooses another")
+            reason: "detected on interface \(found.interface); override with -ip=<host>")
     }
 
     /// A host without the brackets that an IPv6 address may be written in.

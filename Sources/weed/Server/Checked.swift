@@ -42,7 +42,7 @@ enum Checked {
         guard http != 0 else { return 0 }
         guard http + 10_000 <= 65_535 else {
             throw UsageError(
-                "the HTTP port \(http) leaves no room for a gRPC port 10000 above it: give -\(flag)"
+                "HTTP port \(http) is too high for the default gRPC port (port + 10000): set -\(flag)"
             )
         }
         return http + 10_000
@@ -53,7 +53,7 @@ enum Checked {
         guard !text.isEmpty else { return nil }
         guard PublicURL(text) != nil else {
             throw UsageError(
-                "-\(flag)=\(text) is no address for clients: write files.example.org:8080 or "
+                "-\(flag)=\(text) is not a valid public address: use files.example.org:8080 or "
                     + "https://files.example.org/weed01")
         }
         return String(text.reversed().drop { $0 == "/" }.reversed())
@@ -64,7 +64,8 @@ enum Checked {
         let entries = list(text)
         if let bad = entries.first(where: { !VolumeConfiguration.isWhiteListEntry($0) }) {
             throw UsageError(
-                "-whiteList: \"\(bad)\" is no address: write 10.1.2.3, 10.0.0.0/8 or fd00::/8")
+                "-whiteList: \"\(bad)\" is not an IP address or network, such as 10.1.2.3, "
+                    + "10.0.0.0/8 or fd00::/8")
         }
         return entries
     }
@@ -77,7 +78,8 @@ enum Checked {
             try addresses.map { address in
                 guard let master = PeerAddress(argument: address[...]) else {
                     throw UsageError(
-                        "-\(flag): \"\(address)\" is not host:port; it is a list with commas, or none"
+                        "-\(flag): \"\(address)\" is not host:port; expected a comma-separated "
+                            + "list, or none"
                     )
                 }
                 return master.http
@@ -106,7 +108,8 @@ enum Checked {
     static func count(_ count: Int, _ flag: String, _ directories: Int) throws {
         guard count == 1 || count == directories else {
             throw UsageError(
-                "-\(flag) has \(count) values for \(directories) directories: give one, or one each"
+                "-\(flag) has \(count) values for \(directories) directories: give one value, or "
+                    + "one per directory"
             )
         }
     }
@@ -116,7 +119,7 @@ enum Checked {
         for (index, one) in ports.enumerated() where one.port != 0 {
             if let other = ports[..<index].first(where: { $0.port == one.port }) {
                 throw UsageError(
-                    "-\(other.flag) and -\(one.flag) are the same: \(one.port)")
+                    "-\(other.flag) and -\(one.flag) use the same port: \(one.port)")
             }
         }
     }

@@ -34,10 +34,10 @@ enum SyncChoice: Sendable, Equatable, FlagValue, CustomStringConvertible {
     /// What it means for who uploads a file.
     var meaning: String {
         switch self {
-        case .always: "an answered write is on disk"
+        case .always: "acknowledged writes are on disk"
         case .interval(let milliseconds):
-            "a power cut may take the last \(milliseconds) ms of answered writes"
-        case .none: "a power cut may take answered writes of the last half minute"
+            "a power failure may lose the last \(milliseconds) ms of acknowledged writes"
+        case .none: "a power failure may lose about the last 30 s of acknowledged writes"
         }
     }
 }

@@ -70,7 +70,7 @@ struct ClusterFile: Sendable {
             if error.isNotFound { return nil }
             guard let logger else { throw .state("\(path) cannot be read: \(error)") }
             logger.error(
-                "\(path) cannot be read, the cluster of this directory is not known: \(error)")
+                "\(path) cannot be read, so the cluster of this directory is unknown: \(error)")
             return nil
         }
         guard let content = try? JSONDecoder().decode(Content.self, from: Data(bytes)) else {
@@ -89,11 +89,12 @@ struct ClusterFile: Sendable {
             separator: ",")
         let first = foreign.own.masters.lazy.compactMap { PeerAddress($0)?.http }.first ?? ""
         return """
-            -mserver=\(foreign.master) is a master of another cluster, \(foreign.cluster); the volumes here \
-            belong to cluster \(foreign.own.topologyID). To stay there: -mserver=\(masters). To bring them to \
-            the other, where their numbers must not be taken: rm \(files). If all masters of their own are lost \
-            for good: weed raft adopt -mdir=./adopted -from=\(directories[0])/\(ClusterFile.name) \
-            -address=\(first), and start a master there with -mdir=./adopted
+            -mserver=\(foreign.master) is a master of another cluster, \(foreign.cluster); these \
+            volumes belong to cluster \(foreign.own.topologyID). To stay in their cluster, use \
+            -mserver=\(masters). To move them to the other cluster, where their ids must be \
+            unused: rm \(files). If all their masters are permanently lost: weed raft adopt \
+            -mdir=./adopted -from=\(directories[0])/\(ClusterFile.name) -address=\(first), then \
+            start a master there with -mdir=./adopted
             """
     }
 
@@ -107,7 +108,8 @@ struct ClusterFile: Sendable {
                 try PosixDisk().replaceFile(
                     "\(directory)/\(ClusterFile.name)", in: directory, with: Array(data))
             } catch {
-                logger.warning("the cluster's masters are not remembered in \(directory): \(error)")
+                logger.warning(
+                    "cannot save the cluster's master addresses in \(directory): \(error)")
             }
         }
     }

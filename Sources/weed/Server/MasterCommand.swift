@@ -3,13 +3,14 @@ internal import Flags
 /// `weed master`: a master in a process of its own.
 struct MasterCommand: Runnable, ServesBlobs {
     static let command = Command(
-        "master", "Start a master: it gives out file ids and knows where volumes are.",
+        "master", "Start a master, which assigns file ids and tracks volume locations.",
         details: """
             weed master -ip=10.0.0.1 -mdir=./master
             weed master -ip=10.0.0.2 -mdir=./master -peers=10.0.0.1:9333
 
-            The second joins the first; members are remembered in -mdir. Volume servers join with \
-            weed volume -master=10.0.0.1:9333. The first SIGTERM or SIGINT stops it gracefully, a second one at once.
+            The second master joins the first; membership is stored in -mdir. Volume servers join \
+            with `weed volume -master=10.0.0.1:9333`. The first SIGTERM or SIGINT stops the master \
+            gracefully, a second one immediately.
             """, MasterCommand.init)
 
     let process: ProcessFlags

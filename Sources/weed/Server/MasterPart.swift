@@ -41,7 +41,8 @@ struct MasterPart: Sendable {
             service.onDeparture(context.restart)
             if let path = SecurityFile.find("master.toml") {
                 context.logger.warning(
-                    "\(path) is not read: how volumes grow is fixed here, and scripts of it do not run"
+                    "\(path) is ignored: volume growth is not configurable, and maintenance "
+                        + "scripts are not run"
                 )
             }
             if let kind = NetworkFileSystem.name(at: settings.directory) {

@@ -39,7 +39,8 @@ struct MetricsPort: Sendable {
                     }
                 }
             case (.get, _), (.head, _):
-                exchange.respond(404, body: .bytes(ByteBuffer(string: "there is /metrics\n")))
+                exchange.respond(
+                    404, body: .bytes(ByteBuffer(string: "not found; metrics are at /metrics\n")))
             default:
                 exchange.respond(405, body: .empty) { $0.add("Allow", "GET, HEAD") }
             }

@@ -36,11 +36,11 @@ struct MetricsPush: Sendable {
                     let problem = await send(to: gateway.address)
                     if let problem, !wasFailure {
                         logger.warning(
-                            "the push gateway does not take metrics, trying on: \(problem)",
+                            "cannot push metrics to the push gateway, retrying: \(problem)",
                             metadata: ["gateway": gateway.address])
                     } else if problem == nil, wasFailure {
                         logger.info(
-                            "the push gateway takes metrics again",
+                            "the push gateway accepts metrics again",
                             metadata: ["gateway": gateway.address])
                     }
                     wasFailure = problem != nil
@@ -69,7 +69,7 @@ struct MetricsPush: Sendable {
                 return request
             }
             guard !(200..<300).contains(answer.status) else { return nil }
-            return "it answers \(answer.status): \(String(buffer: answer.body).prefix(200))"
+            return "status \(answer.status): \(String(buffer: answer.body).prefix(200))"
         } catch {
             return "\(error)"
         }

@@ -24,7 +24,10 @@ final class MetricsSources: Sendable {
         var text = MetricsText()
         writeProcess(to: &text)
         for (part, write) in sources.withLock({ $0 }) where only == nil || only == part {
-            text.gauge("SeaweedFS_\(part)_start_time_seconds", "When it started.") {
+            text.gauge(
+                "SeaweedFS_\(part)_start_time_seconds",
+                "Start time in seconds since the Unix epoch."
+            ) {
                 $0.add(startSeconds)
             }
             await write(&text)
@@ -35,21 +38,25 @@ final class MetricsSources: Sendable {
     /// What every process is asked, by the names that others use for it.
     private func writeProcess(to text: inout MetricsText) {
         let platform = Version.platform.split(separator: " ")
-        text.gauge("SeaweedFS_build_info", "The version of this program; always 1.") {
+        text.gauge("SeaweedFS_build_info", "Build information; always 1.") {
             $0.add(
                 [
                     "version": Version.text, "goos": String(platform[0]),
                     "goarch": platform.count > 1 ? String(platform[1]) : "",
                 ], 1)
         }
-        text.counter("process_cpu_seconds_total", "Processor time used.") {
+        text.counter("process_cpu_seconds_total", "Total CPU time in seconds.") {
             $0.add(MetricsSources.clock(CLOCK_PROCESS_CPUTIME_ID))
         }
-        text.gauge("process_resident_memory_bytes", "Memory in use.") { $0.add(MemoryUse().own) }
-        text.gauge("process_open_fds", "Open files and connections.") {
+        text.gauge("process_resident_memory_bytes", "Resident memory in bytes.") {
+            $0.add(MemoryUse().own)
+        }
+        text.gauge("process_open_fds", "Number of open file descriptors.") {
             $0.add(MetricsSources.openDescriptors)
         }
-        text.gauge("process_start_time_seconds", "When it started, in seconds since 1970.") {
+        text.gauge(
+            "process_start_time_seconds", "Process start time in seconds since the Unix epoch."
+        ) {
             $0.add(startSeconds)
         }
     }

@@ -11,11 +11,11 @@ struct RaftFlags {
         self.prefix = prefix
         electionTimeout = flags.optional(
             prefix + "electionTimeout",
-            "Silence after which a leader is replaced; slow disks and networks raise it. Default: 300ms."
+            "Raft election timeout; raised automatically on slow disks and networks. Default: 300ms."
         )
         heartbeatInterval = flags.optional(
             prefix + "heartbeatInterval",
-            "Time between a leader's heartbeats, at most a third of that. Default: 50ms.")
+            "Raft heartbeat interval, at most a third of the election timeout. Default: 50ms.")
     }
 }
 

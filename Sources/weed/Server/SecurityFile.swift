@@ -32,7 +32,7 @@ enum SecurityFile {
             guard let (path, text) = try read(in: places, warn: warn) else { return nil }
             let asked = try protection(asked: text, path)
             guard !asked.isEmpty else { return nil }
-            return unprotected(path, asked: asked, "Take these out of the file, or move it away,")
+            return unprotected(path, asked: asked, "Remove these settings, or move the file away,")
         } catch {
             return error
         }
@@ -42,9 +42,9 @@ enum SecurityFile {
         _ place: String, asked: [String], _ advice: String
     ) -> CommandFailure {
         .state(
-            "\(place) asks for protection that this server does not have: "
-                + asked.joined(separator: ", ") + ". Started anyway, it would let everybody in. "
-                + "\(advice) once something else guards the ports")
+            "\(place) configures security that this server does not support: "
+                + asked.joined(separator: ", ") + ". Starting would leave the server unprotected. "
+                + "\(advice) once its ports are protected by other means")
     }
 
     /// The addresses that may write, `guard.white_list`; the environment overrides the file.
@@ -100,8 +100,8 @@ enum SecurityFile {
         if status.st_mode & S_IFMT == S_IFDIR, !path.hasSuffix(".toml") { return nil }
         guard let text = try? SettingsText.read(path) else {
             throw .state(
-                "\(path) cannot be read, and may ask for protection that is not here: make it readable, or "
-                    + "move it away")
+                "\(path) cannot be read, and may configure unsupported security: make it "
+                    + "readable, or move it away")
         }
         return text
     }
@@ -130,7 +130,7 @@ enum SecurityFile {
                 (entry.name.lowercased().replacing(/\[\d+\]/, with: ""), string(entry.value))
             }.filter { !$0.1.isEmpty }
         } catch {
-            throw .state("\(error.message); it may ask for protection that is not here")
+            throw .state("\(error.message); the file may configure unsupported security")
         }
     }
 

@@ -3,12 +3,13 @@ internal import Flags
 /// `weed server`: a master and a volume server in one process.
 struct ServerCommand: Runnable, ServesBlobs {
     static let command = Command(
-        "server", "Start a blob store on this machine: master and volume server in one process.",
+        "server", "Start a master and a volume server in one process.",
         details: """
             weed server -dir=./data -ip=127.0.0.1
 
-            Volume servers of other machines may join: weed volume -master=<this machine>:9333. \
-            The first SIGTERM or SIGINT stops it gracefully, a second one at once.
+            Volume servers on other machines can join with `weed volume -master=<this \
+            machine>:9333`. The first SIGTERM or SIGINT stops the server gracefully, a second one \
+            immediately.
             """, ServerCommand.init)
 
     let process: ProcessFlags

@@ -16,36 +16,36 @@ struct ProcessFlags {
         ip = flags.optional(
             "ip",
             """
-            The address told to clients. Default: that of -ip.bind, else the first IPv4 address that \
-            is not loopback, else 127.0.0.1.
+            The address advertised to clients and peers. Default: the value of -ip.bind, else the \
+            first non-loopback IPv4 address, else 127.0.0.1.
             """)
         // an empty address would mean every address
         bind = flags.optional(
             "ip.bind", as: String.self,
-            "The address to listen on. Default: the value of -ip, else every address."
+            "The address to listen on. Default: the value of -ip, else all addresses."
         ).flatMap { $0.isEmpty ? nil : $0 }
         whiteList = flags.value(
             "whiteList", default: "",
-            "Addresses and networks (CIDR), separated by commas, that may write. Default: this machine."
+            "Comma-separated IP addresses and networks (CIDR) that may write. Default: this machine."
         )
         isInsecure = flags.isOn(
             "insecure",
-            "Let everybody write when there is no white list. Default: this machine only.")
+            "Allow writes from any address if there is no white list. Default: this machine only.")
         threads = flags.optional(
             "threads",
             """
-            Event loop threads; a master has half as many more for HTTP. Default: one per processor \
-            core.
+            Event loop threads; a master adds half as many for HTTP. Default: one per CPU core.
             """)
-        verbosity = flags.value("v", default: 0, "How much to log: 0, 1 or 2.")
+        verbosity = flags.value("v", default: 0, "Log verbosity: 0, 1 or 2.")
         metricsPort = flags.value(
             "metricsPort", default: 0,
-            "A port that answers /metrics for Prometheus. Default: none.")
+            "Port that serves Prometheus metrics at /metrics. Default: none.")
         metricsIP = flags.optional(
-            "metricsIp", as: String.self, "The address of that port. Default: the one listened on."
+            "metricsIp", as: String.self,
+            "Listen address of the metrics port. Default: the server's listen address."
         ).flatMap { $0.isEmpty ? nil : $0 }
         isLogJSON = flags.isOn(
-            "log_json", "Log a JSON object on each line, with the time in UTC.")
+            "log_json", "Log one JSON object per line, with UTC timestamps.")
         flags.takeForeignServerFlags()
     }
 }
@@ -61,17 +61,17 @@ struct StoreFlags {
     init(_ flags: FlagReader) {
         dir = flags.optional(
             "dir",
-            "Directories for volumes, separated by commas. Default: the temporary directory.")
+            "Comma-separated data directories. Default: the temporary directory.")
         dataCenter = flags.value(
-            "dataCenter", default: "", "The data center this server stands in.")
-        rack = flags.value("rack", default: "", "The rack this server stands in.")
+            "dataCenter", default: "", "This server's data center.")
+        rack = flags.value("rack", default: "", "This server's rack.")
         idleTimeout = flags.value(
-            "idleTimeout", default: 30, "Seconds a connection may stay idle.")
+            "idleTimeout", default: 30, "Idle connection timeout in seconds.")
         sync = flags.value(
             "sync", default: .always,
             """
-            When an answer to a write may leave: "always" (on disk first), "interval:<ms>" \
-            (on disk within that time), "none" (the system decides).
+            fsync policy: "always" (before a write is acknowledged), "interval:<ms>" (within that \
+            time) or "none" (left to the operating system).
             """)
     }
 }
@@ -111,47 +111,48 @@ struct MasterFlags {
                 + (isPart ? "the first -dir." : "the temporary directory."))
         volumeSizeLimitMB = flags.value(
             prefix + "volumeSizeLimitMB", default: 30720,
-            "Megabytes above which a volume takes no new files.")
+            "Volume size limit in megabytes; a larger volume accepts no new files.")
         defaultReplication = flags.value(
             prefix + "defaultReplication", default: "",
-            "Copies of a file when the request does not say: xyz, 000 is one copy.")
+            "Replication setting (xyz) for requests that specify none; 000 is one replica.")
         garbageThreshold = flags.value(
             prefix + "garbageThreshold", or: isPart ? "garbageThreshold" : nil, default: 0.3,
-            "The share of deleted bytes, 0 to 1, from which a volume is compacted.")
+            "Garbage ratio, 0 to 1, above which a volume is vacuumed.")
         peers = flags.value(
             prefix + "peers", default: "",
             """
-            The masters of the cluster, separated by commas; "none" for a single one. A new cluster \
-            is formed when all are named, this one too, and answer; else it joins theirs.
+            Comma-separated masters of the cluster, or "none" for a single master. A new cluster \
+            forms when the list includes this master and all listed masters respond; otherwise \
+            this master joins their cluster.
             """)
         raft = RaftFlags(flags, prefix: prefix)
         vacuumIntervalSeconds = flags.value(
             prefix + "vacuumIntervalSeconds", default: 840,
-            "Seconds between two looks for volumes to compact; 0 is never.")
+            "Interval in seconds between vacuum checks; 0 disables them.")
         repairAfterSeconds = flags.value(
             prefix + "repairAfterSeconds", default: 900,
             """
-            Seconds that a volume may lack a copy before another server gets one, 60 at least; 0 \
-            is never.
+            Seconds a volume may be under-replicated before it is repaired, at least 60; 0 \
+            disables repair.
             """)
         balanceIntervalSeconds = flags.value(
             prefix + "balanceIntervalSeconds", default: 600,
             """
-            Seconds between two looks whether servers use clearly different shares of their disks, whose \
-            volumes are then spread evenly; 0 is never.
+            Interval in seconds between checks that balance disk usage across servers; 0 disables \
+            them.
             """)
         isHTTPDisabled = flags.isOn(
             "disableHttp",
-            "Answer only health and cluster paths\(isPart ? " on the master" : "").")
+            "Serve only health and cluster routes over HTTP\(isPart ? " on the master" : "").")
         fileSizeLimitMB = flags.optional(
             prefix + "fileSizeLimitMB",
-            "Largest file that /submit takes, in megabytes. Default: what volume servers take.")
+            "Maximum file size for /submit, in megabytes. Default: the volume servers' limit.")
         metricsAddress = flags.value(
             prefix + "metrics.address", default: "",
-            "host:port of a Prometheus push gateway that masters and volume servers send metrics to."
+            "host:port of a Prometheus push gateway for master and volume server metrics."
         )
         metricsIntervalSeconds = flags.value(
-            prefix + "metrics.intervalSeconds", default: 15, "Seconds from one time to the next.")
+            prefix + "metrics.intervalSeconds", default: 15, "Metrics push interval in seconds.")
         flags.takeForeignMasterFlags(prefix: prefix)
     }
 }
@@ -191,52 +192,53 @@ struct VolumeFlags {
         grpcPort = flags.optional(
             prefix + "port.grpc", "\(whose) gRPC port. Default: port + 10000.")
         publicPort = flags.value(
-            prefix + "port.public", default: 0, "A second port for reads only. Default: none.")
+            prefix + "port.public", default: 0, "An additional read-only HTTP port. Default: none.")
         publicURL = flags.optional(
             prefix + "publicUrl",
-            "host:port or URL as clients reach it. Default: the address and port.")
+            "Public host:port or URL for clients. Default: the advertised address and port.")
         id = flags.optional(
             prefix + "id",
-            "\(isPart ? whose : "The server's") name in the cluster. Default: a lasting id kept in "
-                + "its directory.")
+            "\(isPart ? whose : "The server's") id. Default: a persistent id in its directory.")
         max = flags.optional(
             prefix + "max",
             """
-            Most volumes per directory, separated by commas; 0 goes by the free space. Default: 8 and \
-            more as they are needed.
+            Maximum number of volumes per directory, comma-separated; 0 derives it from free \
+            space. Default: 8, raised on demand.
             """)
         indexDirectory = flags.optional(
             prefix + "dir.idx",
-            "A separate directory for indexes. Default: beside the data files.")
+            "A separate directory for indexes. Default: the data directories.")
         disk = flags.value(
             prefix + "disk", default: "",
-            "Disk types per directory, separated by commas: hdd, ssd.")
+            "Disk type per directory, comma-separated: hdd, ssd.")
         readMode = flags.value(
             prefix + "readMode", default: .proxy,
-            "What to do with reads of volumes elsewhere: local, proxy or redirect.")
+            "How to serve reads of volumes on other servers: local, proxy or redirect.")
         fileSizeLimitMB = flags.value(
-            prefix + "fileSizeLimitMB", default: 256, "Largest file taken, in megabytes.")
+            prefix + "fileSizeLimitMB", default: 256, "Maximum file size in megabytes.")
         compactionMBps = flags.value(
             prefix + "compactionMBps", default: 0,
-            "Megabytes a second that compaction may copy; 0 is no limit.")
+            "Compaction rate limit in MB/s; 0 is unlimited.")
         maintenanceMBps = flags.value(
             prefix + "maintenanceMBps", default: 0,
             """
-            Megabytes a second for compaction, copies of volumes to and from other servers and checks for \
-            damage together, a quarter of it while clients are served; 0 is no limit.
+            Combined rate limit in MB/s for compaction, volume copies and verification, reduced to \
+            a quarter while serving clients; 0 is unlimited.
             """)
         cachedUploadMBps = flags.value(
             prefix + "cachedUploadMBps", default: 200,
             """
-            Megabytes a second above which uploads of 512 KiB to 8 MiB are written past the page cache, \
-            where they would take the place of what is read; 0 is no limit.
+            Write rate in MB/s above which uploads of 512 KiB to 8 MiB bypass the page cache, so \
+            that they do not evict cached reads; 0 is unlimited.
             """)
         preStopSeconds = flags.value(
             prefix + "preStopSeconds", default: isPart ? 0 : 10,
-            "Seconds to go on serving after leaving the cluster."
-                + (isPart ? " Default: 0, it is one process." : ""))
+            "Seconds to keep serving after leaving the cluster at shutdown."
+                + (isPart ? " Default: 0, as the master stops too." : ""))
         minFreeSpace = flags.optional(prefix + "minFreeSpace", VolumeFlags.minFreeSpaceHelp)
-        minFreeSpacePercent = flags.optional(prefix + "minFreeSpacePercent", "The same in percent.")
+        minFreeSpacePercent = flags.optional(
+            prefix + "minFreeSpacePercent",
+            "Minimum free space as a percentage; see -minFreeSpace.")
         flags.takeForeignVolumeFlags(prefix: prefix)
     }
 }

@@ -92,7 +92,7 @@ struct ServerProcess: Sendable {
             departure = try ending.takeRestart()
         } while departure != nil
         // the event loops end with the process: connections of peers may still have timers on them
-        Terminal.error("weed: stopped; everything answered is on disk")
+        Terminal.error("weed: stopped; all acknowledged writes are on disk")
     }
 
     /// Starts all parts, and stops them when that is asked for.
@@ -112,8 +112,9 @@ struct ServerProcess: Sendable {
         }
         signals.onFirst { received in
             Terminal.error(
-                "weed: \(received == SIGINT ? "interrupted" : "asked to stop"): finishing requests under "
-                    + "way, at most \(ServerProcess.graceSeconds) s; once more ends it at once")
+                "weed: \(received == SIGINT ? "interrupted" : "shutting down"): waiting up to "
+                    + "\(ServerProcess.graceSeconds) s for requests in progress; signal again to "
+                    + "exit immediately")
             ending.stop(failure: nil)
         }
         signals.onReload { Task { await ServerProcess.reload(running) } }
@@ -141,17 +142,17 @@ struct ServerProcess: Sendable {
             else { return }
             let list = try ProcessSettings.whiteList(command.process)
             try running.replaceWhiteList(list)
-            let who = list.isEmpty ? "nobody is on it" : list.joined(separator: ", ")
-            Terminal.error("weed: SIGHUP: the white list was read again: \(who)")
+            let who = list.isEmpty ? "empty" : list.joined(separator: ", ")
+            Terminal.error("weed: SIGHUP: white list reloaded: \(who)")
         } catch {
-            Terminal.error("weed: SIGHUP: the white list stays as it is: \(error)")
+            Terminal.error("weed: SIGHUP: white list not reloaded: \(error)")
         }
         do {
             for line in try await running.loadNewVolumes() {
                 Terminal.error("weed: SIGHUP: \(line)")
             }
         } catch {
-            Terminal.error("weed: SIGHUP: new volumes were not looked for: \(error)")
+            Terminal.error("weed: SIGHUP: cannot scan for new volumes: \(error)")
         }
     }
 }
@@ -179,8 +180,8 @@ enum OpenFiles {
         let left = max(0, limit - 2 * volumes)
         guard left < min(plenty, limit / 2) else { return nil }
         return
-            "\(volumes) volumes take \(2 * volumes) of \(limit), which leaves \(left) to connections: "
-            + "raise the hard limit (ulimit -Hn, LimitNOFILE= of systemd)"
+            "\(volumes) volumes use \(2 * volumes) of \(limit) file descriptors, leaving \(left) "
+            + "for connections: raise the hard limit (ulimit -Hn, or LimitNOFILE= in systemd)"
     }
 
     /// Connections that are enough for a server.

@@ -38,7 +38,7 @@ struct ProcessSettings: Sendable {
         idleSeconds = try Checked.seconds(idleTimeout, "idleTimeout", 1...86_400)
         threads = flags.threads ?? Checked.processors
         guard (1...Checked.threadLimit).contains(threads) else {
-            throw UsageError("-threads=\(threads) is not from 1 to \(Checked.threadLimit)")
+            throw UsageError("-threads=\(threads) must be from 1 to \(Checked.threadLimit)")
         }
     }
 
@@ -96,12 +96,13 @@ struct MasterSettings: Sendable {
             defaultReplication = try ReplicaPlacement(parsing: flags.defaultReplication)
         } catch {
             throw UsageError(
-                "-\(prefix)defaultReplication: \(error.description); it is xyz, as in 001")
+                "-\(prefix)defaultReplication: \(error.description); expected three digits, such as 001"
+            )
         }
         garbageThreshold = flags.garbageThreshold
         guard (0...1).contains(garbageThreshold) else {
             throw UsageError(
-                "-\(prefix)garbageThreshold=\(garbageThreshold) is not a share from 0 to 1")
+                "-\(prefix)garbageThreshold=\(garbageThreshold) must be from 0 to 1")
         }
         vacuumIntervalSeconds = try Checked.seconds(
             flags.vacuumIntervalSeconds, "\(prefix)vacuumIntervalSeconds", 0...31_536_000)
@@ -122,7 +123,8 @@ struct MasterSettings: Sendable {
             metricsGateway = MetricsGateway(address: flags.metricsAddress, intervalSeconds: seconds)
             guard metricsGateway != nil else {
                 throw UsageError(
-                    "-\(prefix)metrics.address=\(flags.metricsAddress) is not host:port of a push gateway"
+                    "-\(prefix)metrics.address=\(flags.metricsAddress) is not the host:port of a "
+                        + "push gateway"
                 )
             }
         }
@@ -230,11 +232,11 @@ struct VolumeSettings: Sendable {
         let paths = store.dir.map(Checked.list) ?? [Checked.temporaryDirectory]
         guard (1...Checked.directoryLimit).contains(paths.count) else {
             throw UsageError(
-                "-dir names \(paths.count) directories; it takes 1 to \(Checked.directoryLimit)")
+                "-dir lists \(paths.count) directories; expected 1 to \(Checked.directoryLimit)")
         }
         guard Set(paths).count == paths.count else {
             throw UsageError(
-                "-dir names a directory twice: \(paths.joined(separator: ","))")
+                "-dir lists a directory twice: \(paths.joined(separator: ","))")
         }
         let asNeeded = [StoreConfiguration.Directory.asNeeded]
         let limits =

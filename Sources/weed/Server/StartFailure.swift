@@ -24,13 +24,13 @@ enum StartFailure {
         case let error as MasterError: return .state(error.description)
         case RPCServerError.cannotListen(let host, let port, let reason):
             return .state(
-                "cannot listen for gRPC on \(host):\(port): \(reason); stop what uses it, or choose "
-                    + "another with -\(flag).grpc")
+                "cannot listen for gRPC on \(host):\(port): \(reason); stop the process using the "
+                    + "port, or choose another with -\(flag).grpc")
         case let error as VolumeServiceError: return .state(error.description)
         case let error as SocketError:
             let hint =
                 switch error.code {
-                case EADDRINUSE: "stop what uses it, or choose another with -\(flag)"
+                case EADDRINUSE: "stop the process using the port, or choose another with -\(flag)"
                 case EACCES: "ports below 1024 need root; choose another with -\(flag)"
                 case ...0: "check the name in -ip or -ip.bind, and this machine's name servers"
                 default: "-ip.bind must be an address of this machine"

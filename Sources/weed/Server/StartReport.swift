@@ -51,7 +51,7 @@ struct StartReport {
         if host != masterHost {
             add(
                 facts.volume == nil ? "address" : "",
-                "\(masterHost): as the master's directory says; -ip=<host> chooses another")
+                "\(masterHost): stored in the master's directory; override with -ip=<host>")
         }
         add("listening on", listening?.text ?? facts.process.bind)
         if facts.master == nil, let volume = facts.volume {
@@ -64,8 +64,8 @@ struct StartReport {
         {
             add("master state", master.settings.directory)
             if master.settings.directory == Checked.temporaryDirectory {
-                add("", "the system may empty this directory, and volume servers refuse a master")
-                add("", "that has forgotten their cluster: -mdir=<directory> chooses another")
+                add("", "the system may clear this directory, and volume servers reject a master")
+                add("", "that has lost its state: set -mdir=<directory>")
             }
         }
         if let volume = facts.volume { addRecovery(volume.settings, facts) }
@@ -97,7 +97,7 @@ struct StartReport {
     private mutating func addData(_ settings: VolumeSettings) {
         add("data", settings.directories.map(\.path).joined(separator: ", "))
         if settings.directoriesAreDefault {
-            add("", "no -dir was given: the system may empty this directory")
+            add("", "no -dir was given: the system may clear this directory")
         }
     }
 

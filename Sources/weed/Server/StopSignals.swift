@@ -52,7 +52,8 @@ final class StopSignals: Sendable {
                 return (state.received, state.onFirst)
             }
             guard count == 1, let first else {
-                let why = count == 1 ? "stopped while starting" : "second signal: ending at once"
+                let why =
+                    count == 1 ? "stopped while starting" : "second signal: exiting immediately"
                 Terminal.error("weed: \(why)")
                 _exit(128 + received)
             }

@@ -4,13 +4,12 @@ internal import Flags
 struct VolumeCommand: Runnable, ServesBlobs {
     static let command = Command(
         "volume",
-        "Start a volume server: it keeps files in volumes and joins a master. Or look after volumes: weed volume "
-            + "list and others.",
+        "Start a volume server, or manage volumes with a subcommand such as `weed volume list`.",
         details: """
             weed volume -dir=/disk1,/disk2 -max=100,0 -master=10.0.0.1:9333 -rack=r1
 
-            The first SIGTERM or SIGINT leaves the cluster, serves -preStopSeconds longer, and stops; \
-            a second one stops at once.
+            On the first SIGTERM or SIGINT the server leaves the cluster, keeps serving for \
+            -preStopSeconds, and stops. A second signal stops it immediately.
             """, commands: VolumeAdmin.commands, VolumeCommand.init)
 
     let process: ProcessFlags
@@ -24,7 +23,7 @@ struct VolumeCommand: Runnable, ServesBlobs {
         store = StoreFlags(flags)
         masters = flags.value(
             "master", or: "mserver", default: .standard,
-            "host:port of the masters, separated by commas.")
+            "Comma-separated host:port of the masters.")
         volume = VolumeFlags(flags, prefix: "")
     }
 

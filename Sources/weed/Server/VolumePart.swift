@@ -118,7 +118,7 @@ struct VolumePart: Sendable {
         let found = service.store.startReport.dropFirst()
         var lines = Array(found.prefix(VolumePart.recoveryLineLimit))
         if found.count > lines.count {
-            lines.append("and \(found.count - lines.count) lines more in the log with -v=1")
+            lines.append("and \(found.count - lines.count) more lines, logged with -v=1")
         }
         return lines
     }
@@ -144,7 +144,8 @@ struct VolumePart: Sendable {
         let wasMember = await leave()
         if wasMember, settings.preStopSeconds > 0 {
             Terminal.error(
-                "weed: left the cluster; serving \(settings.preStopSeconds) s more (-preStopSeconds)"
+                "weed: left the cluster; serving for another \(settings.preStopSeconds) s "
+                    + "(-preStopSeconds)"
             )
             try? await Task.sleep(for: .seconds(settings.preStopSeconds))
         }

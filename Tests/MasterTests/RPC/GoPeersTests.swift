@@ -121,12 +121,12 @@ import Testing
             }
             print(
                 "a killed volume server was out of look-ups after \(ContinuousClock.now - killed)")
-            #expect(try await status(cluster).contains("1 of 2 copies connected"))
+            #expect(try await status(cluster).contains("1 of 2 replicas connected"))
             let again = try cluster.volume(port, rack: "r1")
             defer { again.process.kill() }
             try await wait("coming back") {
                 let text = try await status(cluster)
-                return text.contains("127.0.0.1:\(port)") && !text.contains("copies connected")
+                return text.contains("127.0.0.1:\(port)") && !text.contains("replicas connected")
             }
         }
     }

@@ -30,7 +30,7 @@ extension RPCTests {
                     }
                     Issue.record("a message above the limit was taken")
                 } catch let error as PeerError {
-                    #expect("\(error)".contains("at most \(RPCSettings.heartbeatBytes) bytes"))
+                    #expect("\(error)".contains("limit of \(RPCSettings.heartbeatBytes) bytes"))
                 }
                 #expect(core.topology.servers.count == 1)
                 let given = try await call(channels, address) { client in
@@ -58,7 +58,7 @@ extension RPCTests {
                         answers: { for try await _ in $0 {} })
                 }
             }
-            #expect(error?.description.contains("volumes of one server are taken") == true)
+            #expect(error?.description.contains("volumes per server") == true)
             #expect(core.topology.servers.isEmpty)
         }
     }

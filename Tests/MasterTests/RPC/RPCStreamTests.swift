@@ -65,7 +65,7 @@ import WireMessages
                 }
                 Issue.record("the stream ended without a reason")
             } catch {
-                #expect("\(error)".contains("no report came in 0.3 seconds"))
+                #expect("\(error)".contains("no heartbeat for 0.3 seconds"))
             }
             await settled { core.topology.servers.isEmpty }
         }

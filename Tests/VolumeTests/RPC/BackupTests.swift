@@ -224,11 +224,11 @@ import WireMessages
             let files = remote.fixture.files
             let refused: [([VolumeServerPb_ReceiveFileRequest], String)] = [
                 (pieces, "file info must be sent first"), ([.init()], "unknown message type"),
-                ([info(".ldb")] + pieces, "volume 3 is in use: its .ldb is not overwritten"),
-                ([info("/../x")], "not overwritten"),
+                ([info(".ldb")] + pieces, "volume 3 is in use: cannot overwrite its .ldb"),
+                ([info("/../x")], "cannot overwrite"),
                 ([info(".notes") { $0.volumeID = 9 }], "volume 9"),
                 ([info(".notes") { $0.diskID = 7 }], "invalid disk_id 7"),
-                ([info(".ec00") { $0.isEcVolume = true }], "not served here"),
+                ([info(".ec00") { $0.isEcVolume = true }], "shards are not supported"),
             ]
             for (requests, text) in refused {
                 let answer = try await receive(requests, at: remote)

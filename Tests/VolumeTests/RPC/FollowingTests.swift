@@ -129,7 +129,7 @@ import WireMessages
                         $0.sourceVolumeServer = "nobody"
                     })
             }
-            #expect(nobody?.message.contains("\"nobody\" is no volume server") == true)
+            #expect(nobody?.message.contains("invalid volume server address \"nobody\"") == true)
         }
     }
 }

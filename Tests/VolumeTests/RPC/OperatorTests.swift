@@ -159,7 +159,7 @@ import WireMessages
         #expect(try ServerState(configuration).value == state.value)
         try Data([7, 7]).write(to: file)
         let error = #expect(throws: NeedleError.self) { try ServerState(configuration) }
-        #expect(error?.description.contains("state.pb does not say whether") == true)
+        #expect(error?.description.contains("cannot read the maintenance state") == true)
     }
 
     @Test("Who left goes on serving, is unhealthy, and may leave again")
@@ -228,7 +228,7 @@ import WireMessages
             let second = await remote.status {
                 try await $0.unary(Pb.scrubVolume, .with { $0.mode = 1 })
             }
-            #expect(second?.message.contains("are being checked already") == true)
+            #expect(second?.message.contains("a scrub is already running") == true)
             remote.fixture.service.state.withLock { $0.isScrubbing = false }
             for (mode, ids, refusal) in [
                 (99, [], "unsupported volume scrub mode 99"), (1, [78], "volume id 78 not found"),

@@ -79,7 +79,7 @@ import WireMessages
             for id in [VolumeID(3), 5, 9] {
                 for (ext, bytes) in files {
                     let answer = try await receive(id, ext, bytes, at: remote)
-                    #expect(answer.error.contains("volume \(id) is here already"))
+                    #expect(answer.error.contains("volume \(id) already exists"))
                 }
             }
             #expect(fixture.files == before)
@@ -95,13 +95,13 @@ import WireMessages
             #expect(short.error.contains("expected \(data.count + 1) bytes, found \(data.count)"))
             #expect(await mount(9, at: remote)?.message.contains("not found on disk") == true)
             #expect(try await receive(9, ".dat", data, at: remote).error == "")
-            #expect(store.failedVolumes[9]?.contains("mounted") == true)
+            #expect(store.failedVolumes[9]?.contains("mount it when") == true)
             // a file on its way
             let file = try store.receive(".idx", of: 9, collection: "", diskType: "", length: 0)
             #expect(throws: NeedleError.self) {
                 try store.receive(".idx", of: 9, collection: "", diskType: "", length: 0)
             }
-            #expect(await mount(9, at: remote)?.message.contains("on its way") == true)
+            #expect(await mount(9, at: remote)?.message.contains("still being received") == true)
             file.abandon()
             #expect(store.volume(9) == nil && fixture.files.contains("9.note"))
             try await remote.peer.deleteVolume(9)

@@ -132,7 +132,8 @@ struct VolumeCopyRoundsTests {
             let error = await #expect(throws: PeerError.self) {
                 _ = try await VolumeCopyTests.copy(from: address.long, to: target)
             }
-            #expect(error?.description.contains("volume 3 changes all the time") == true)
+            #expect(
+                error?.description.contains("volume 3 changes faster than it is copied") == true)
             #expect(source.ranges.count == VolumeRPCService.copyRounds)
             #expect(target.fixture.files == files)
             guard case .absent = target.fixture.service.store.lookup(3) else {
