@@ -207,10 +207,7 @@ struct CommitBatch: ~Copyable {
         _ cookie: UInt32, of key: NeedleKey, _ old: (entry: IndexEntry, cookie: UInt32?)
     ) -> Bool {
         guard let stored = old.cookie, stored != cookie else { return true }
-        guard staged[key] == nil else { return false }
-        // an envelope has the cookie of a damaged header
-        return (try? data.sealFault(old.entry))?.cookieChange == stored ^ cookie
-            || (try? data.frame(at: old.entry.offset))?.isEnvelope == true
+        return staged[key] == nil && data.isCookieDamaged(old.entry, by: stored ^ cookie)
     }
 
     /// Asks a condition about the needle that is there.

@@ -18,7 +18,8 @@ extension IndexInspector {
     /// Writes a SeaweedFS index with offsets of `width`, one row for every record in file order.
     ///
     /// Needed to hand a volume with empty files to SeaweedFS. A file that is replaced keeps its owner and
-    /// mode; a new one in the volume's directories gets those of the data file.
+    /// mode; a new one in the volume's directories gets those of the data file. Throws if a record is
+    /// damaged.
     /// - Returns: rows written.
     public func export(to path: String, _ width: OffsetWidth) throws(NeedleError) -> Int {
         let temporary = path + ".tmp"
@@ -58,7 +59,13 @@ extension IndexInspector {
         }
         while true {
             switch try scanner.next() {
-            case .damage: continue
+            case .damage(let damage):
+                guard !damage.isTorn else { continue }
+                // without a row for that record, an older version or a deleted file would come back
+                throw .damaged(
+                    data.volume, offset: damage.offset, expected: "a needle",
+                    found: "\(damage.reason); nothing was exported; stop the server and export "
+                        + "without -volumeId, which takes the rows from the index")
             case .end:
                 try flush()
                 return rows

@@ -21,9 +21,9 @@ extension IndexInspector {
             case .record(let record):
                 result.records += 1
                 if record.offset < mark.watermark { compare(record, &result) }
-            case .damage(let text, _):
+            case .damage(let damage):
                 // the listing has reported damage above the watermark
-                if !result.problems.contains(text) { result.add(text) }
+                if !result.problems.contains(damage.text) { result.add(damage.text) }
             }
         }
     }

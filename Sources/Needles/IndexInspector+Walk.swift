@@ -18,6 +18,8 @@ extension IndexInspector {
     struct Walk {
         var unindexedRecords = 0
         var findings = Verification()
+        /// The last damage above the watermark that may hide a record of the keys.
+        var lastDamage: LiveScanner.Damage?
     }
 
     /// What the records above the watermark did to one key.
@@ -128,8 +130,10 @@ extension IndexInspector {
         while true {
             switch try scanner.next() {
             case .end: return Tail(changes: changes.sorted { $0.key < $1.key }[...], keys: keys)
-            // an incomplete last record was never acknowledged
-            case .damage(let text, let isLast): if !isLast { walk.findings.add(text) }
+            case .damage(let damage):
+                guard !damage.isTorn else { continue }
+                walk.findings.add(damage.text)
+                if damage.key.map({ keys.contains($0) }) ?? true { walk.lastDamage = damage }
             case .record(let record):
                 walk.unindexedRecords += 1
                 let key = record.header.id

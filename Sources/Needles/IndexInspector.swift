@@ -177,12 +177,18 @@ public struct IndexInspector {
 
     /// Where a needle lies; `nil` when it is unknown.
     ///
-    /// Scans what lies above the watermark.
+    /// Scans what lies above the watermark, and throws if damage there may hide a newer record.
     public func location(of key: NeedleKey) throws(NeedleError) -> Location? {
         var found: Item?
-        _ = try walk(keys: key...key) { batch throws(NeedleError) in
+        let walk = try walk(keys: key...key) { batch throws(NeedleError) in
             found = batch.first
             return true
+        }
+        if let damage = walk.lastDamage, damage.offset >= found?.entry?.offset ?? 0 {
+            throw .damaged(
+                data.volume, offset: damage.offset,
+                expected: "a record that may be the newest of needle \(hex(key))",
+                found: damage.reason)
         }
         guard let found else { return nil }
         guard let entry = found.entry else {

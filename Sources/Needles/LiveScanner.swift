@@ -1,4 +1,5 @@
 internal import Glibc
+internal import Model
 internal import Platform
 
 /// Walks a data file that a server may be appending to, and skips damage.
@@ -10,9 +11,21 @@ struct LiveScanner {
     /// What comes next.
     enum Step {
         case record(ScannedRecord)
-        /// A description of the damage, and whether records follow it.
-        case damage(String, isLast: Bool)
+        case damage(Damage)
         case end
+    }
+
+    /// Bytes that are no record.
+    struct Damage {
+        let offset: UInt64
+        /// What was found there.
+        let reason: String
+        /// A sentence about it.
+        let text: String
+        /// The only file that is affected, if that is certain.
+        let key: NeedleKey?
+        /// Whether it may be an incomplete last write, which was never acknowledged.
+        let isTorn: Bool
     }
 
     /// Seconds without a change of the file after which nobody is taken to be writing its last record.
@@ -52,8 +65,20 @@ struct LiveScanner {
         if let step = try lookAgain(at: place, isTail: isTail) { return step }
         // above the watermark times rise; older records there are the contents of a stored file
         let since = isTail ? mark.counts.lastAppend : RecordScanner.earliestTime
+        let damaged = try scanner.identify()
         let next = try scanner.resynchronise(since: since)
-        if next == nil { scanner.skip(to: scanner.end) }
+        var isTorn = false
+        if next == nil {
+            if isTail { isTorn = try scanner.mayBeTorn() }
+            scanner.skip(to: scanner.end)
+        }
+        var key: NeedleKey?
+        if let damaged, damaged.evidence == .seal,
+            next == nil || next?.offset == damaged.end,
+            try data.isZero(from: damaged.end, to: next?.offset ?? scanner.end)
+        {
+            key = damaged.header.id
+        }
         let deadline = ContinuousClock.now + LiveScanner.timeout
         while isTail {
             if let step = try lookAgain(at: place, isTail: true) { return step }
@@ -62,10 +87,10 @@ struct LiveScanner {
             else { break }
             usleep(100_000)
         }
-        return .damage(
+        let text =
             "at offset \(place) of \(data.file.path) expected a needle, found \(reason)"
-                + (next.map { "; the next one is at \($0.offset)" } ?? "; nothing follows"),
-            isLast: next == nil)
+            + (next.map { "; the next one is at \($0.offset)" } ?? "; nothing follows")
+        return .damage(Damage(offset: place, reason: reason, text: text, key: key, isTorn: isTorn))
     }
 
     /// The record that is at `place` by now, or the end if only zeros follow; otherwise `nil`.

@@ -79,7 +79,7 @@ public enum OfflineCompaction {
     }
 
     /// Refuses to compact without an index if a server has used the directory and only its index can tell
-    /// whether a record is a delete or an empty file.
+    /// whether a record is a delete or an empty file, or which file a damaged record belongs to.
     private static func checkIndexIsNotElsewhere(_ paths: VolumePaths) throws(NeedleError) {
         let real = PosixDisk()
         guard paths.indexGenerations().isEmpty, !real.exists(paths.legacyIndex),
@@ -90,16 +90,20 @@ public enum OfflineCompaction {
         let length = try disk { () throws(DiskError) in try file.length() }
         var scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: length)
         while true {
+            let risk: String
             switch try scanner.next() {
             case .end: return
-            case .damage: try scanner.skipDamage()
+            case .damage:
+                if try data.isZero(from: scanner.position, to: length) { return }
+                risk = "the damage at offset \(scanner.position) could bring back older versions"
             case .record(let record):
                 guard record.header.size == 0, record.seal != .own else { continue }
-                throw .invalid(
-                    "volume \(paths.name.id) has no index in \(paths.directory), and without it empty "
-                        + "files written by SeaweedFS would be dropped; pass the server's -dir.idx, "
-                        + "or set -dir.idx to the data directory if the index is lost")
+                risk = "empty files written by SeaweedFS would be dropped"
             }
+            throw .invalid(
+                "volume \(paths.name.id) has no index in \(paths.directory), and without it \(risk); "
+                    + "pass the server's -dir.idx, or set -dir.idx to the data directory if the "
+                    + "index is lost")
         }
     }
 }

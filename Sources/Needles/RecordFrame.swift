@@ -54,6 +54,13 @@ extension DataFile {
         return (0..<room).map { $0 < 4 ? UInt8(truncatingIfNeeded: seal >> (24 - 8 * $0)) : 0 }
     }
 
+    /// Whether damage may have changed these bits of a record's cookie.
+    func isCookieDamaged(_ entry: IndexEntry, by bits: UInt32) -> Bool {
+        // an envelope has the cookie of a damaged header
+        (try? sealFault(entry))?.cookieChange == bits
+            || (try? frame(at: entry.offset))?.isEnvelope == true
+    }
+
     /// The frame of a damaged record, if it proves without an index which file the record belongs to.
     func sealedFrame(of key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> RecordFrame? {
         guard let frame = try frame(at: entry.offset), frame.isSealed, frame.header.id == key,

@@ -180,11 +180,61 @@ extension RecordScanner {
             cuts = [start, start + UInt64(length)]
         }
         var start = offset
+        var hasZerosInData = false
         while start < recordEnd {
             let sectorEnd = (start / Record.sector + 1) * Record.sector
             let stop = min(sectorEnd, recordEnd, cuts.first { $0 > start } ?? .max)
-            if try isZero(start..<stop) { return true }
+            if try isZero(start..<stop) {
+                guard cuts.count == 2, start >= cuts[0], stop <= cuts[1] else { return true }
+                hasZerosInData = true
+            }
             start = stop
+        }
+        guard hasZerosInData else { return false }
+        let footer = offset + UInt64(RecordHeader.length) + UInt64(size)
+        return try !zerosWereWritten(in: cuts[0]..<cuts[1], checksumAt: footer)
+    }
+
+    /// Data up to which a changed bit is looked for: a torn write matches one by chance with a probability
+    /// of its bits in 2^32.
+    private static let longestSearchedData = 4 << 20
+
+    /// Whether the zero sectors in a record's data are its content: the checksum is right with them, or
+    /// would be but for one changed bit or byte elsewhere.
+    private mutating func zerosWereWritten(
+        in range: Range<UInt64>, checksumAt footer: UInt64
+    ) throws(NeedleError) -> Bool {
+        guard range.upperBound <= footer, let index = try load(footer, 4),
+            let stored = buffer.getInteger(at: index, as: UInt32.self)
+        else { return false }
+        let crc = try data.checksum(at: range.lowerBound, length: UInt64(range.count))
+        if Record.isRight(stored: stored, for: crc) { return true }
+        guard range.count <= RecordScanner.longestSearchedData,
+            let fault = SealFault(seal: stored, expected: crc, length: range.count, size: 0),
+            let changed = fault.changedByte
+        else { return false }
+        // a lost sector may have held nothing but that byte
+        let sector = (range.lowerBound + UInt64(changed.index)) / Record.sector * Record.sector
+        return try !isZero((sector..<sector + Record.sector).clamped(to: range))
+    }
+
+    /// Whether a power cut or an unfinished write may have left this record as it is.
+    mutating func mayBeTorn(_ record: DamagedRecord) throws(NeedleError) -> Bool {
+        if try hasLostSector(at: record.offset, size: record.header.size) { return true }
+        guard record.evidence != .seal, try hasZeroEdge(at: record.offset, length: record.length)
+        else { return false }
+        return try data.isZero(from: record.end, to: end)
+    }
+
+    /// Whether a power cut or an unfinished write may have left the damage at the position.
+    ///
+    /// They leave what was written, zeros or the end of the file, but never other bytes.
+    mutating func mayBeTorn() throws(NeedleError) -> Bool {
+        if let record = try identify() { return try mayBeTorn(record) }
+        if try isCutShort() { return true }
+        if case .record = try examine(position) { return true }
+        for word in stride(from: position, to: position + data.length(size: 0), by: 8) {
+            guard try !isZero(word..<word + 8) else { return true }
         }
         return false
     }

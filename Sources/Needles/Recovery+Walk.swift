@@ -18,6 +18,8 @@ extension Recovery {
         var tailReason = ""
         /// Bytes behind the last record that are more than the begin of one.
         var unexplainedTail: UInt64 = 0
+        /// Bytes behind the last record that no crash explains: they may have held acknowledged writes.
+        var lostTail: UInt64 = 0
         /// Zeros at the end of the file: a runway, or what a power cut left of an append.
         var zeros: UInt64 = 0
         /// Damage with whole records behind it.
@@ -157,12 +159,7 @@ extension Recovery {
         }
         var damaged = try scanner.identify()
         if let record = damaged {
-            var mayBeTorn = try scanner.hasLostSector(at: place, size: record.header.size)
-            if !mayBeTorn, record.evidence != .seal,
-                try scanner.hasZeroEdge(at: place, length: record.length)
-            {
-                mayBeTorn = try data.isZero(from: record.end, to: scanner.end)
-            }
+            let mayBeTorn = try scanner.mayBeTorn(record)
             if case .tail(let isOwn) = stretch, mayBeTorn {
                 // it was never synced, so the version before it is the acknowledged one
                 if isOwn { walk.tornData.append(place) }
@@ -182,6 +179,12 @@ extension Recovery {
         guard let next = try scanner.resynchronise(since: since) else {
             walk.tailReason = reason
             if try !scanner.isCutShort() { walk.unexplainedTail = scanner.end - place }
+            if case .tail(isOwn: true) = stretch, try !scanner.mayBeTorn() {
+                walk.lostTail = scanner.end - place
+                walk.damages.append(
+                    "volume \(paths.name.id): at offset \(place) expected a needle, found \(reason); "
+                        + "no needle follows, and an interrupted write does not explain it")
+            }
             walk.torn += scanner.takeTorn(before: scanner.end)
             return false
         }

@@ -46,10 +46,12 @@ struct Recovery {
         // a directory that cannot be listed is not one without indexes
         if generations.isEmpty { generations = try listIndexes() }
         defer { outdated?.index.close() }
+        if data.version != SuperBlock.currentVersion { try data.checkSuperBlock(length: length) }
         var state: Volume.State
         if let found = try stateFromIndex(data, length) {
             state = found
         } else {
+            try data.checkSuperBlock(length: length, index: outdated?.mark)
             state = try rebuilt(data, length, info)
         }
         apply(info, isWritable: isWritable, to: &state)
@@ -161,6 +163,14 @@ struct Recovery {
         let walk = try walk(
             generation.data, .tail(isOwn: isOwn), from: mark.watermark, to: length, hints: hints,
             into: &builder)
+        // not added: every start finds the same tail until a write cuts it off
+        if walk.lostTail > mark.counts.damagedBytes {
+            builder.counts.damagedBytes = walk.lostTail
+            var noted = mark
+            noted.counts.damagedBytes = walk.lostTail
+            // stored before that write; a full or read-only disk must not keep the volume closed
+            try? generation.index.commit([], noted)
+        }
         builder.counts.damagedBytes += walk.gapBytes()
         if mark.watermark < length { try makeDurable(generation.data, walk) }
         report.scannedBytes += length - min(mark.watermark, length) - walk.zeros

@@ -16,8 +16,10 @@ enum IndexCommand {
     static func failure(problems count: Int, _ volume: VolumeOnDisk) -> CommandFailure? {
         guard count > 0 else { return nil }
         return CommandFailure(
-            "\(count) problems; a lost or wrong index is made anew by removing "
-                + "the .lmdb files of volume \(volume.name) while its server is stopped")
+            "\(count) problems in volume \(volume.name); run `weed volume verify` to find the damaged "
+                + "files, and keep the index: only it knows what damaged records held. If the data "
+                + "file is intact, stop the server and remove the volume's .lmdb files to rebuild it"
+        )
     }
 
     /// `weed index stats`.

@@ -112,7 +112,8 @@ import Testing
         let garbage = pattern(1234, count)
         try bench.scratch.edit("1.dat") { $0 += garbage }
         let (volume, report) = try bench.open()
-        #expect(report.damages.isEmpty)
+        // no crash leaves such bytes, and 32 of them may have been a record
+        #expect(report.damages.isEmpty == (count < 32))
         #expect(torn(bench).isEmpty, "opening cuts nothing")
         #expect(throws: NeedleError.notFound(1, 77)) { try volume.drop(77) }
         try volume.put(4, [4])

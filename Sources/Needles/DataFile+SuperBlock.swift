@@ -1,0 +1,54 @@
+internal import Model
+
+/// The superblock has no checksum, so the records and the index have to vouch for it.
+extension DataFile {
+    /// Throws if the version or the extra length is provably not what the file was written with.
+    ///
+    /// A scan that believed them would miss records, and its index would replace a sound one.
+    /// - Parameters:
+    ///   - length: the length of the file.
+    ///   - index: the checkpoint of an index that does not match the file as it reads now.
+    func checkSuperBlock(length: UInt64, index: Checkpoint? = nil) throws(NeedleError) {
+        if let index, index.lastRecord > 0, index.watermark <= length + 8 {
+            var other = superBlock
+            other.version = version == 3 ? 2 : 3
+            let fingerprint = try Volume.fingerprint(reading(as: other), record: index.lastRecord)
+            if fingerprint == index.fingerprint,
+                try fingerprint != Volume.fingerprint(self, record: index.lastRecord)
+            {
+                throw wrongVersion(expected: other.version)
+            }
+        }
+        var usual = superBlock
+        (usual.version, usual.extraLength) = (SuperBlock.currentVersion, 0)
+        guard usual != superBlock, try reading(as: usual).beginsWithRecords(length: length) else {
+            return
+        }
+        guard version == usual.version else { throw wrongVersion(expected: usual.version) }
+        throw .damaged(
+            volume, offset: 6, expected: "extra length 0, as records follow the superblock",
+            found: "\(superBlock.extraLength)")
+    }
+
+    private func wrongVersion(expected: UInt8) -> NeedleError {
+        .damaged(
+            volume, offset: 0, expected: "format version \(expected), which its records have",
+            found: "\(version)")
+    }
+
+    private func reading(as superBlock: SuperBlock) -> DataFile {
+        DataFile(volume: volume, file: file, superBlock: superBlock)
+    }
+
+    /// Whether the first two records verify, or the only one; in another version the second lies elsewhere.
+    private func beginsWithRecords(length: UInt64) throws(NeedleError) -> Bool {
+        var scanner = RecordScanner(self, from: superBlock.firstRecord, to: length)
+        for _ in 0..<2 {
+            guard case .record(let record) = try scanner.next(),
+                record.header.size > 0 || record.seal == .own, scanner.isPossible(record.appendedAt)
+            else { return false }
+            if record.end == length { break }
+        }
+        return true
+    }
+}

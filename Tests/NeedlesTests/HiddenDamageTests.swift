@@ -1,0 +1,141 @@
+import Model
+import Platform
+import Testing
+
+@testable import Needles
+
+/// Damage that resembles a torn write or a valid file is not passed over, by recovery or by the offline tools.
+@Suite struct HiddenDamageTests {
+    private static let old = pattern(1, 42)
+    /// Content with sectors of zeros, as in a tar file; its record has a full seal.
+    private static let sparse =
+        pattern(2, 1000) + [UInt8](repeating: 0, count: 1602) + [1]
+        + [UInt8](repeating: 0, count: 1199)
+
+    /// Needles 1 and 2 below the watermark, then an overwrite of 1 and perhaps needle 3.
+    private func make(
+        isKilled: Bool = true, isLast: Bool = false
+    ) throws -> (bench: Bench, record: Range<Int>, end: Int) {
+        let bench = Bench(clock: { 1_790_000_000_123_456_789 })
+        bench.sync = .none
+        let volume = try bench.create()
+        for key in NeedleKey(1)...2 { try volume.put(key, HiddenDamageTests.old) }
+        try volume.checkpoint()
+        let start = Int(volume.info.size)
+        try volume.put(1, HiddenDamageTests.sparse)
+        let record = start..<Int(volume.info.size)
+        if !isLast { try volume.put(3, HiddenDamageTests.old) }
+        let end = Int(volume.info.size)
+        if isKilled { volume.abandonWithoutClosing() } else { volume.close() }
+        return (bench, record, end)
+    }
+
+    private func zero(_ bench: Bench, _ range: Range<Int>) throws {
+        try bench.scratch.edit("1.dat") { for place in range { $0[place] = 0 } }
+    }
+
+    private func inspector(_ bench: Bench) throws -> IndexInspector {
+        try IndexInspector(directory: bench.scratch.path, name: bench.name)
+    }
+
+    @Test(arguments: [2, 11, 30, 1800], [false, true])
+    func zerosInAFileDoNotMakeAFlippedBitATornWrite(_ place: Int, isLast: Bool) throws {
+        let (bench, record, _) = try make(isLast: isLast)
+        try bench.scratch.edit("1.dat") { $0[record.lowerBound + place] ^= 4 }
+        let (volume, _) = try bench.open()
+        defer { volume.close() }
+        #expect((try? volume.get(1)) != HiddenDamageTests.old)
+        #expect(volume.damagedFiles.count == 1 && volume.lostBytes == 0)
+    }
+
+    /// The sector at 2560 holds a single set bit.
+    @Test(arguments: [0, 512, 2560, 3584])
+    func aLostSectorOfTheLastWriteGivesThePreviousVersion(_ sector: Int) throws {
+        let (bench, record, _) = try make(isLast: true)
+        try zero(bench, (sector..<sector + 512).clamped(to: record))
+        #expect(try inspector(bench).location(of: 1)?.offset == 8)
+        let (volume, _) = try bench.open()
+        defer { volume.close() }
+        #expect(try volume.get(1) == HiddenDamageTests.old)
+        #expect(volume.damagedFiles.isEmpty && volume.lostBytes == 0)
+    }
+
+    @Test func garbageOverTheLastRecordsIsReportedAlsoAfterItWasCutOff() throws {
+        let (bench, record, end) = try make()
+        let lost = record.lowerBound..<end
+        try bench.scratch.edit("1.dat") { $0.replaceSubrange(lost, with: pattern(9, lost.count)) }
+        for round in 0..<3 {
+            let (volume, _) = try bench.open()
+            #expect(volume.lostBytes == UInt64(lost.count))
+            if round == 1 { try volume.put(4, [4]) }
+            volume.abandonWithoutClosing()
+        }
+    }
+
+    @Test func exportRefusesToOmitADamagedRecord() throws {
+        let (bench, record, _) = try make(isKilled: false)
+        try bench.scratch.edit("1.dat") { $0[record.lowerBound + 30] ^= 1 }
+        #expect(throws: NeedleError.self) {
+            try inspector(bench).export(to: bench.scratch.file("out.idx"), .four)
+        }
+        #expect(!bench.scratch.names.contains { $0.hasPrefix("out.idx") })
+    }
+
+    @Test(arguments: [false, true])
+    func aLookupDoesNotShowTheVersionBeforeADamagedOne(isLast: Bool) throws {
+        let (bench, record, _) = try make(isLast: isLast)
+        try bench.scratch.edit("1.dat") { $0[record.lowerBound + 30] ^= 1 }
+        #expect(throws: NeedleError.self) { try inspector(bench).location(of: 1) }
+        #expect(try inspector(bench).location(of: 2)?.isDeleted == false)
+    }
+
+    @Test(arguments: [(0, 2, true), (0, 1, true), (0, 2, false), (7, 64, false)])
+    func aDamagedSuperblockFailsTheVolumeAndKeepsItsIndex(
+        _ place: Int, _ value: Int, hasIndex: Bool
+    ) throws {
+        let (bench, _, _) = try make(isKilled: false)
+        if !hasIndex { bench.removeIndexes() }
+        let (bytes, index) = (try bench.scratch.bytes("1.dat"), bench.indexFile)
+        try bench.scratch.edit("1.dat") {
+            $0[place] = UInt8(value)
+            // then only the index can tell
+            if value == 1 { $0[30] ^= 1 }
+        }
+        #expect(throws: NeedleError.self) { try bench.open() }
+        #expect(bench.indexFile == index)
+        try bench.scratch.write("1.dat", bytes)
+        let (volume, _) = try bench.open()
+        defer { volume.close() }
+        #expect(try volume.get(1) == HiddenDamageTests.sparse)
+    }
+
+    @Test func compactionOfADamagedVolumeAsksForItsIndex() throws {
+        let (bench, record, _) = try make(isKilled: false)
+        bench.removeIndexes()
+        try bench.scratch.write("vol_dir.uuid", [])
+        try zero(bench, record.lowerBound..<record.lowerBound + 16)
+        let (path, bytes) = (bench.scratch.path, try bench.scratch.bytes("1.dat"))
+        let error = #expect(throws: NeedleError.self) {
+            try OfflineCompaction.run(directory: path, name: bench.name, logger: quiet)
+        }
+        #expect(error?.description.contains("-dir.idx") == true)
+        #expect(try bench.scratch.bytes("1.dat") == bytes)
+        let report = try OfflineCompaction.run(
+            in: OfflineDirectory(path), indexDirectory: path, name: bench.name, bytesPerSecond: 0,
+            logger: quiet)
+        #expect(report.revision == 1)
+    }
+
+    @Test(arguments: [false, true])
+    func aFileWithAZeroedHeaderCanBeReplacedAfterCompaction(isDeleted: Bool) throws {
+        let (bench, record, _) = try make(isKilled: false)
+        try zero(bench, record.lowerBound..<record.lowerBound + 16)
+        _ = try OfflineCompaction.run(
+            directory: bench.scratch.path, name: bench.name, logger: quiet)
+        let (volume, _) = try bench.open()
+        defer { volume.close() }
+        #expect(throws: NeedleError.self) { try volume.get(1) }
+        if isDeleted { try volume.drop(1) } else { try volume.put(1, [7]) }
+        #expect(try volume.get(1) == (isDeleted ? nil : [7]))
+    }
+}
