@@ -74,28 +74,46 @@ struct LocalChunkFetcher: ChunkFetcher {
 
     /// Chunks here that are looked up before an answer; each costs a look into the index.
     static let checkLimit = 10_000
+    /// Bytes after which no further chunk is verified before an answer; each delays its first byte.
+    static let verifiedBytes: UInt64 = 16 << 20
 
     func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (ChunkError?) -> Void) {
         let chunks = chunks.prefix(LocalChunkFetcher.checkLimit)
-        let look = { @Sendable [self] () -> (missing: FileID?, elsewhere: [FileID]) in
+        let look = { @Sendable [self] () -> (missing: ChunkError?, elsewhere: [FileID]) in
             var elsewhere: [FileID] = []
             for chunk in chunks {
                 switch isHere(chunk) {
                 case true?: continue
-                case false?: return (chunk, elsewhere)
+                case false?: return (ChunkError(status: 404, fileID: chunk), elsewhere)
                 case nil: elsewhere.append(chunk)
                 }
             }
-            return (nil, elsewhere)
+            return (firstDamaged(of: chunks), elsewhere)
         }
         loop.run(look, on: pool) { [remote] result in
             // a look-up that fails says nothing; the read itself will
             guard case .success((let missing, let elsewhere)) = result else { return then(nil) }
-            if let missing { return then(ChunkError(status: 404, fileID: missing)) }
+            if let missing { return then(missing) }
             guard let first = elsewhere.first else { return then(nil) }
             guard let remote else { return then(ChunkError(status: 404, fileID: first)) }
             remote.firstMissing(of: elsewhere, on: loop, then: then)
         }
+    }
+
+    /// Verifies the first chunks that only this server can serve.
+    private func firstDamaged(of chunks: ArraySlice<FileID>) -> ChunkError? {
+        var bytes: UInt64 = 0
+        for chunk in chunks where bytes < LocalChunkFetcher.verifiedBytes {
+            guard let volume = store.volume(chunk.volume),
+                remote == nil || volume.replication.copies == 1
+            else { continue }
+            do throws(ChunkError) {
+                bytes += try Self.find(chunk, in: volume).body.length
+            } catch {
+                return error
+            }
+        }
+        return nil
     }
 
     /// Whether a chunk is here; `nil` when another server may have it.
