@@ -92,7 +92,7 @@ struct FlagsTests {
         arguments: [
             ("serv", "unknown command \"serv\"; did you mean \"serve\"?"),
             ("mount", "unknown command \"mount\": there is no mount here"),
-            ("frobnicate", "unknown command \"frobnicate\"; there are: serve, look, help"),
+            ("frobnicate", "unknown command \"frobnicate\"; available commands: serve, look, help"),
             ("serve -port=1", "unknown flag -port; did you mean -main.port or -other.port?"),
             ("serve -opne", "unknown flag -opne; did you mean -open?"),
             ("serve -frobnicate x", "unknown flag -frobnicate"),

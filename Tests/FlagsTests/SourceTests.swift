@@ -80,7 +80,7 @@ struct SourceTests {
         #expect(
             message("serve", ["WEED_FILER": "true"])
                 == "WEED_FILER: -filer is not supported: there is no filer")
-        #expect(message("serve -options=other") == "-options=other cannot be read: no such file")
+        #expect(message("serve -options=other") == "cannot read -options=other: no such file")
         let notes = try read("serve -options=flags", file: "index=x\nprot=1\nfiler=false").notes
         #expect(
             notes == [

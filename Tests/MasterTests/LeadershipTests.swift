@@ -36,7 +36,7 @@ import Wire
             #expect(other.assignNow(try wish()) == nil)
             await #expect(
                 throws: AssignRefusal.notLeader(
-                    cause: "127.0.0.1:\(core === one ? 9333 : 9334) leads")
+                    cause: "the leader is 127.0.0.1:\(core === one ? 9333 : 9334)")
             ) {
                 _ = try await other.assign(wish())
             }

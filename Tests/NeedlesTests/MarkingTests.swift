@@ -68,7 +68,10 @@ import Testing
         let made = try bench.create()
         for key in NeedleKey(1)...5 { try made.put(key, pattern(key, 80)) }
         made.close()
-        try bench.scratch.edit("1.dat") { $0[8 + 2 * 120 + 60] ^= 1 }
+        // nothing tells any more whose record it was
+        try bench.scratch.edit("1.dat") { bytes in
+            for place in 8 + 2 * 120..<8 + 3 * 120 { bytes[place] = 0xa5 }
+        }
         bench.removeIndexes()
         let (found, _) = try bench.open()
         #expect(found.isReadOnly)

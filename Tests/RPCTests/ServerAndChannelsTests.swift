@@ -307,13 +307,16 @@ import WireMessages
     @Test("Callers whose address is not admitted are refused with what to do")
     func gate() async throws {
         let seen = Mutex<Set<String>>([])
+        let isClosed = Atomic(false)
         let server = try await RPCServer.start(
             host: "127.0.0.1", port: 0, services: [SmallMaster()], loops: .shared,
             admits: { address in
-                seen.withLock { $0.insert(address).inserted }
+                seen.withLock { _ = $0.insert(address) }
+                return !isClosed.load(ordering: .relaxed)
             }, logger: .silent)
         let channels = PeerChannels(loops: .shared)
         _ = try await assign(channels, Quiet.address(server.port))
+        isClosed.store(true, ordering: .relaxed)
         let error = await #expect(throws: PeerError.self) {
             try await assign(channels, Quiet.address(server.port))
         }

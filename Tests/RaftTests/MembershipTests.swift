@@ -16,7 +16,7 @@ import Testing
             lose appended
             add 1 2
             expect 1 members 1 2?
-            promote 1 2 refused committed
+            promote 1 2 refused commit
             run 200
             expect 1 commit 3          # a learner is not waited for
             lose nothing
@@ -340,7 +340,7 @@ import Testing
             transfer 1 1 refused voter
             isolate 3
             run 320
-            transfer 1 3 refused silent
+            transfer 1 3 refused unreachable
             transfer 2 1 refused notLeader
             """)
     }

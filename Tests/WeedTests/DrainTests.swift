@@ -91,8 +91,8 @@ struct DrainTests {
         #expect(listed.code == 0)
         #expect(
             listed.output == """
-                DRAINED                 STATE  PROGRESS
-                127.0.0.1:8080:/data 2  stuck  2 of 3 volumes moved, 1.0 kB to go
+                SERVER                  STATE  PROGRESS
+                127.0.0.1:8080:/data 2  stuck  2 of 3 volumes moved, 1.0 kB remaining
 
                 """)
         let json = try await run("drain -o json -patience=0 127.0.0.1:8080", answers)
