@@ -18,6 +18,8 @@ struct MasterPart: Sendable {
     private let loops: Loops
     /// Sends metrics to a gateway.
     private let push: Task<Void, Never>?
+    /// Waits for this master's entry in `-peers` to resolve.
+    private let sourceSearch: Task<Void, Never>?
 
     /// Starts it; returns when it answers.
     static func start(
@@ -29,7 +31,7 @@ struct MasterPart: Sendable {
         if let departure = context.departure {
             try leaveOwnCluster(for: departure, &configuration, context.logger)
         }
-        dialFromListedAddress(settings, process)
+        let sourceSearch = dialFromListedAddress(settings, process)
         let loops = Loops(count: max(1, process.threads / 2))
         do {
             let service = try await MasterService.start(
@@ -55,8 +57,10 @@ struct MasterPart: Sendable {
                 MetricsPush(part: "master", instance: "\(own)", context).start { gateway }
             }
             return MasterPart(
-                service: service, settings: settings, process: process, loops: loops, push: push)
+                service: service, settings: settings, process: process, loops: loops, push: push,
+                sourceSearch: sourceSearch)
         } catch {
+            sourceSearch?.cancel()
             await loops.shutdown()
             throw StartFailure.make(error, bind: process.bind, port: settings.ports.http, flag)
         }
@@ -77,15 +81,44 @@ struct MasterPart: Sendable {
         configuration.peers = .list([departure.address] + others.prefix(PeerList.limit - 1))
     }
 
-    /// Without `-ip`, other masters know this one by its entry in `-peers`.
+    /// Other masters admit this one by its entry in `-peers`, so connections must come from there.
+    ///
+    /// Returns the task that waits for names to resolve, unless the source is settled.
     private static func dialFromListedAddress(
         _ settings: MasterSettings, _ process: ProcessSettings
-    ) {
-        guard !process.isAddressGiven, HostPort.isUnspecified(process.bind) else { return }
-        let own = settings.peers.addresses.compactMap { HostPort($0) }.first {
-            $0.port == settings.ports.http && OwnAddresses.contains($0.host)
+    ) -> Task<Void, Never>? {
+        let hosts = settings.peers.addresses.compactMap { HostPort($0) }
+            .filter { $0.port == settings.ports.http }.map(\.host)
+        let given = process.isAddressGiven ? process.address.host : nil
+        guard HostPort.isUnspecified(process.bind), !hosts.contains(where: { $0 == given }),
+            !useOwnEntry(of: hosts, unlessAt: given),
+            hosts.contains(where: { IPAddress($0) == nil })
+        else { return nil }
+        for host in hosts { Resolver.shared.lookUp(host) }
+        return Task {
+            // Bootstrap repeats the lookups; this master's record may appear late.
+            var pause = Duration.milliseconds(5)
+            while (try? await Task.sleep(for: pause)) != nil {
+                if useOwnEntry(of: hosts, unlessAt: given) { return }
+                pause = min(pause * 2, .seconds(2))
+            }
         }
-        if let own { SourceAddress.use(own.host) }
+    }
+
+    /// Dials from a host that has an address of this machine, unless `-ip` is such an address.
+    ///
+    /// Returns whether there is such a host.
+    private static func useOwnEntry(of hosts: [String], unlessAt given: String?) -> Bool {
+        func own(_ host: String) -> [String] {
+            Resolver.shared.known(host).filter {
+                !HostPort.isLoopback($0) && OwnAddresses.contains($0)
+            }
+        }
+        guard let host = hosts.first(where: { !own($0).isEmpty }) else { return false }
+        if Set(hosts.flatMap(own)).isDisjoint(with: given.map(own) ?? []) {
+            SourceAddress.use(host)
+        }
+        return true
     }
 
     /// The ports it listens on.
@@ -112,6 +145,7 @@ struct MasterPart: Sendable {
     /// Stops it: no more file ids are given out.
     func stop() async {
         push?.cancel()
+        sourceSearch?.cancel()
         await service.shutdown(grace: .seconds(ServerProcess.graceSeconds))
         await loops.shutdown()
     }
