@@ -88,8 +88,10 @@ import Testing
             #expect(host.core?.timing.isDiskSlow == false)
         }
         let batches = cluster.net.hosts.map(\.lastBatch)
-        cluster.run(7000)
-        #expect(cluster.net.hosts.map(\.lastBatch) == batches, "a fast disk is not probed")
+        cluster.run(30_000)
+        for (host, before) in zip(cluster.net.hosts, batches) {
+            #expect((2...3).contains(host.lastBatch - before), "a fast disk is probed every 10 s")
+        }
     }
 
     @Test(arguments: [1, 2])

@@ -75,6 +75,8 @@ struct Delays: Sendable {
     static let pause: Milliseconds = 100
     /// An idle disk that was slow is measured again this often.
     static let probeInterval: Milliseconds = 3000
+    /// Any other idle disk is written to this often, so that one that hangs is noticed.
+    static let idleProbeInterval: Milliseconds = 10_000
     /// The wait between elections doubles at most this often.
     static let backoffLimit = 3
 
@@ -120,10 +122,13 @@ extension RaftCore {
     /// Whether the caller was paused and has not said so yet.
     var wasJustPaused: Bool { now - lastTick > Delays.pause + settings.tick }
 
-    /// Whether to write the hard state again, only to see if the disk has recovered.
+    /// Whether to write the hard state again, only to see if the disk has recovered or hangs.
     var isDiskProbeDue: Bool {
-        3 * delays.sync.value > RaftSettings.defaultTimeout && persistence.outstanding.isEmpty
-            && now - persistence.lastWriteAt >= Delays.probeInterval
+        guard persistence.outstanding.isEmpty else { return false }
+        let idle = now - persistence.lastWriteAt
+        let wasSlow = 3 * delays.sync.value > RaftSettings.defaultTimeout
+        return wasSlow
+            ? idle >= Delays.probeInterval : idle >= Delays.idleProbeInterval && log.lastIndex > 0
     }
 
     /// The leader is heard again: a network that delays heartbeats gets a longer timeout.
