@@ -70,7 +70,39 @@ extension Bootstrap {
             else { continue }
             found.append(hello.node)
         }
+        for (_, node) in rejectingPeers where !found.contains(node) { found.append(node) }
         return found.count > 1 ? found.sorted() : found
+    }
+
+    /// Masters in `-peers` that are no members and keep rejecting this member, so their cluster is unknown.
+    private var rejectingPeers: [(address: String, node: NodeID)] {
+        contacts.compactMap { contact in
+            guard let rejection = contact.rejection, contact.isListed, phase == .member,
+                membership[rejection.node] == nil,
+                rejection.lastAt >= rejection.firstAt + Rejection.delay
+            else { return nil }
+            return (contact.address, rejection.node)
+        }
+    }
+
+    /// Drops the rejections and the twin that have not been seen again.
+    mutating func forgetOldFindings(_ now: Milliseconds) {
+        if let twin, now >= twin.until { self.twin = nil }
+        for position in contacts.indices {
+            guard let rejection = contacts[position].rejection else { continue }
+            if now >= rejection.lastAt + Rejection.delay { contacts[position].rejection = nil }
+        }
+    }
+
+    /// Another master has the same `-ip`, and a load balancer passes connections to both.
+    private var twinLines: [StandingLine] {
+        guard let twin, membership[twin.node] == nil else { return [] }
+        let text =
+            "another master, which is not in this cluster, responds at this master's address "
+            + "\(advertise): give each master its own -ip"
+        return [
+            StandingLine(subject: "twin", text: text, severity: .error, issue: .otherCluster)
+        ]
     }
 
     /// Nodes of other clusters, or of this one before a recovery.
@@ -103,7 +135,15 @@ extension Bootstrap {
                     text: Texts.claimed(claim, visitor.hello, mine: name, isFenced: false),
                     severity: .error, interval: 2 * settings.lineInterval, issue: .otherCluster))
         }
-        return lines + reportedForeignLines(besides: named)
+        for (address, node) in rejectingPeers where !named.contains(node) {
+            named.append(node)
+            let text =
+                "\(address) is in -peers, but is not a member of this cluster and rejects this "
+                + "master; to see its cluster, add this master to its -peers or -whiteList"
+            lines.append(
+                StandingLine(subject: "foreign \(address)", text: text, issue: .otherCluster))
+        }
+        return lines + twinLines + reportedForeignLines(besides: named)
     }
 
     /// On the leader: what other members have found at their `-peers`, which may differ from its own.

@@ -23,8 +23,13 @@ extension Bootstrap {
     public mutating func refused(
         by node: NodeID, boot: UInt64, at address: String, now: Milliseconds
     ) {
-        guard ending == nil, node == me else { return }
-        heardMyself(boot, dialedAs: address, address: address)
+        guard ending == nil else { return }
+        if node == me {
+            heardMyself(boot, dialedAs: address, address: address)
+        } else if let position = contacts.firstIndex(where: { $0.address == address }) {
+            let firstAt = contacts[position].rejection?.firstAt ?? now
+            contacts[position].rejection = Rejection(node: node, firstAt: firstAt, lastAt: now)
+        }
         settle(now)
     }
 
@@ -85,6 +90,7 @@ extension Bootstrap {
             contacts[position].isLocal = connection.isLocal
             contacts[position].isSelf = false
             contacts[position].failure = nil
+            contacts[position].rejection = nil
         }
         ownNames.removeAll { $0 == address }
         if hello.identity?.cluster == identity?.cluster { remember(hello.node, at: address) }

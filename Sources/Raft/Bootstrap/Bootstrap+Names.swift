@@ -22,6 +22,10 @@ extension Bootstrap {
     private static let listedLimit = 48
     /// Time between two new connections to an entry that may be a load balancer.
     private static let sampleInterval: Milliseconds = 500
+    /// The same for the address that a lone member advertises.
+    private static let ownSampleInterval: Milliseconds = 2000
+    /// How long another master that responded at this one's address is reported.
+    private static let twinMemory: Milliseconds = 30_000
 
     /// The names to look up now; answer each with ``resolved(_:to:now:)``.
     public mutating func takeDueLookups(now: Milliseconds) -> [String] {
@@ -65,18 +69,54 @@ extension Bootstrap {
         if phase == .blank || phase == .member && membership.members.count == 1, isUnsureAlone {
             return settings.peers.addresses.filter { !isCertainlyMe($0) }
         }
+        if mayShareOwnAddress {
+            sampleAt = now + Bootstrap.ownSampleInterval
+            // Twice, because masters that sample in step could each reach themselves by round robin.
+            return [advertise, advertise]
+        }
         guard phase == .blank, !isListed else { return [] }
         return settings.peers.addresses.filter { contact(at: $0)?.hello != nil }
     }
 
     /// Somebody answered at an entry of ``takeDueSamples(now:)``.
     public mutating func sampled(_ hello: Hello, now: Milliseconds) {
+        if mayShareOwnAddress, hello.advertise == advertise {
+            if hello.node != me { foundTwin(hello.node, now: now) }
+            return
+        }
         guard ending == nil, hello.phase == .member, hello.node != me,
             HostPort(hello.advertise) != nil, !discovered.contains(hello.advertise)
         else { return }
         discovered = (discovered + [hello.advertise]).suffix(Membership.limit)
         relist()
         settle(now)
+    }
+
+    /// A node rejected the connection to an entry of ``takeDueSamples(now:)``.
+    public mutating func sampleRejected(by node: NodeID, at entry: String, now: Milliseconds) {
+        guard mayShareOwnAddress, entry == advertise else { return }
+        guard node == me else { return foundTwin(node, now: now) }
+        // The rejected master was this one, seen through address translation.
+        stranger = nil
+        settle(now)
+    }
+
+    private mutating func foundTwin(_ node: NodeID, now: Milliseconds) {
+        twin = (node, now + Bootstrap.twinMemory)
+        settle(now)
+    }
+
+    /// Whether this is a lone member whose `-ip`, also in `-peers`, may be a load balancer's.
+    private var mayShareOwnAddress: Bool {
+        guard phase == .member, membership.members.count == 1,
+            settings.peers.addresses.contains(advertise),
+            let host = HostPort(advertise.lowercased())?.host
+        else { return false }
+        return !HostPort.isLoopback(host) && !isMachineHost(host)
+    }
+
+    private func isMachineHost(_ host: String) -> Bool {
+        settings.machineHosts.contains { host == $0 || host.hasPrefix($0 + ".") }
     }
 
     /// Marks the contacts that `-peers` stands for, and adds those that are missing.
@@ -107,7 +147,7 @@ extension Bootstrap {
         guard let place = HostPort(entry.lowercased()), place.port == HostPort(own)?.port else {
             return false
         }
-        return settings.machineHosts.contains { place.host == $0 || place.host.hasPrefix($0 + ".") }
+        return isMachineHost(place.host)
     }
 
     /// Every entry of `-peers` has led to this process, but one of them may lead to others too.
@@ -146,11 +186,27 @@ extension Bootstrap {
             let isHostName =
                 name.entry == advertise || contact(at: name.entry)?.hello?.advertise == name.entry
             if entries.count > 1, isHostName { return true }
+            // each entry must still respond itself
             if entries.count > 2, silent.failure == Bootstrap.refusal { return true }
+            if entries.count > 2, silent.failure != nil, masters(at: name).count == 1 {
+                return true
+            }
+            // /etc/hosts maps this machine's name to 127.0.1.1 as well
+            if isCertainlyMe(name.entry), silent.failure == Bootstrap.refusal,
+                HostPort.isOnlyHere(silent.address), !name.addresses.allSatisfy(HostPort.isOnlyHere)
+            {
+                return true
+            }
             let other = name.addresses.filter { $0.hasPrefix("[") != silent.address.hasPrefix("[") }
             return 2 * other.count >= name.addresses.count
                 && other.allSatisfy { contact(at: $0).map { $0.isSelf || $0.hello != nil } == true }
         }
+    }
+
+    /// The masters that respond at a name or its addresses, including this one.
+    private func masters(at name: ListedName) -> Set<NodeID> {
+        let found = ([name.entry] + name.addresses).compactMap { contact(at: $0) }
+        return Set(found.compactMap { $0.isSelf ? me : $0.hello?.node })
     }
 
     /// A name with several addresses that more than one master advertises as its own.

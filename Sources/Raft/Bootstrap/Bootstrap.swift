@@ -51,6 +51,8 @@ public struct Bootstrap: Sendable {
     var stranger: (host: String, until: Milliseconds)?
     /// For how long that is told.
     static let strangerMemory: Milliseconds = 10_000
+    /// Another master that responded at the address this one advertises.
+    var twin: (node: NodeID, until: Milliseconds)?
     var lines = StandingLines()
     var saidVoters: [NodeID] = []
     var votersSince: Milliseconds = 0
@@ -265,6 +267,7 @@ extension Bootstrap {
     /// Everything that may have become due.
     mutating func settle(_ now: Milliseconds) {
         if ending == nil {
+            forgetOldFindings(now)
             recogniseMyself()
             decide(now)
             refreshContacts()

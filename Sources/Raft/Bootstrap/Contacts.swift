@@ -15,6 +15,19 @@ struct Contact: Sendable, Hashable {
     var isLocal = false
     /// Why there is no connection; `nil` before the first attempt ended.
     var failure: String?
+    var rejection: Rejection?
+}
+
+/// A master keeps closing this node's connections because it does not know this machine.
+struct Rejection: Sendable, Hashable {
+    /// It is reported after this time, and forgotten this long after the last attempt.
+    ///
+    /// A master that has just started rejects its peers until it has looked up their names.
+    static let delay: Milliseconds = 5000
+
+    var node: NodeID
+    var firstAt: Milliseconds
+    var lastAt: Milliseconds
 }
 
 /// Somebody who dialed this node.

@@ -19,6 +19,10 @@ extension Driver {
             Inquiry.ask(
                 entry, as: hello(to: nil, dialedAs: entry), on: loop, timeout: .seconds(2)
             ) { [weak self] result in
+                if case .failure(.rejected(_, let node)) = result {
+                    self?.post(
+                        .call { $0.bootstrap?.sampleRejected(by: node, at: entry, now: $0.now) })
+                }
                 guard let found = try? result.get().hello else { return }
                 self?.post(.call { $0.bootstrap?.sampled(found, now: $0.now) })
             }

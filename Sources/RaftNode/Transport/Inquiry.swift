@@ -8,11 +8,13 @@ enum InquiryFailure: Error, Sendable, CustomStringConvertible {
     case unreachable(String)
     /// The other side closed, or is no master.
     case closed(String)
+    /// A master does not admit this machine.
+    case rejected(String, by: NodeID)
     case timedOut
 
     var description: String {
         switch self {
-        case .unreachable(let reason), .closed(let reason): reason
+        case .unreachable(let reason), .closed(let reason), .rejected(let reason, _): reason
         case .timedOut: "timed out"
         }
     }
@@ -91,7 +93,9 @@ final class Inquiry: ConnectionEvents {
             hello = found
             if !awaitsAnswer { end(.success(Finding(hello: found))) }
         case .goodbye:
-            end(.failure(.closed(Goodbye(decoding: frame.payload).reason)))
+            let said = Goodbye(decoding: frame.payload)
+            guard let sender = said.sender else { return end(.failure(.closed(said.reason))) }
+            end(.failure(.rejected(said.reason, by: sender.node)))
         case .joinAnswer, .readdressAnswer, .adminAnswer:
             guard let hello else { throw ProtocolFault.notGreeted }
             end(.success(Finding(hello: hello, answer: frame)))
