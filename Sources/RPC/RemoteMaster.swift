@@ -17,6 +17,7 @@ public struct RemoteMaster: MasterPeer {
     /// Finds the leader and reports to it.
     public let heartbeat: HeartbeatClient
     let channels: PeerChannels
+    private let replicas = ReplicaPrefetch()
 
     /// Reports as the configuration says, from the first report on.
     public init(
@@ -34,6 +35,7 @@ public struct RemoteMaster: MasterPeer {
         guard let membership = await heartbeat.joined(within: RemoteMaster.joinTime) else {
             throw PeerError(.unreachable, heartbeat.problem)
         }
+        replicas.update(report.volumes) { try? await locations(of: $0) }
         let memory = heartbeat.memory
         return ReportReply(
             volumeSizeLimit: membership.volumeSizeLimit, topologyID: memory.topologyID,
@@ -43,6 +45,7 @@ public struct RemoteMaster: MasterPeer {
 
     /// Tells the leader that this server goes, and reports no more.
     public func disconnected(_ serverID: String) async {
+        replicas.stop()
         await heartbeat.stop(within: RemoteMaster.farewellTime)
     }
 

@@ -100,6 +100,7 @@ extension MasterRPC {
                 if case .notLeader = refusal { throw refusal }
                 try await refuse(refusal, response)
             }
+            NamePrefetch.shared.add(address.http, refresh: !isAnswered)
             if !isAnswered {
                 isAnswered = true
                 var greeting = core.news(for: beat.server.id)

@@ -1,4 +1,5 @@
 import Model
+import RPC
 import Synchronization
 
 /// Where volumes were when a leader last told.
@@ -133,6 +134,7 @@ extension MasterCore {
             await withTaskGroup(of: Void.self) { group in
                 group.addTask {
                     try? await peers.watch(leader, self.ownAddress.long) { change in
+                        if let change { NamePrefetch.shared.add(change.server.url, refresh: true) }
                         self.shared.withLock { shared in
                             guard let change else { return shared.topology.last.begin(now: .now) }
                             shared.topology.last.take(change)

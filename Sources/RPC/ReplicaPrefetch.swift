@@ -1,0 +1,89 @@
+internal import Model
+internal import Synchronization
+
+/// Asks the master where the other replicas of a server's volumes are, and resolves those names.
+final class ReplicaPrefetch: Sendable {
+    /// Volumes that are looked up in one pass.
+    private static let batchLimit = 64
+    /// The wait before a pass; the other replicas of a new volume register meanwhile.
+    private static let pause = Duration.milliseconds(500)
+    /// A volume is looked up again after this time, because its other replicas may move.
+    private static let refresh = Duration.seconds(600)
+
+    private struct Entry {
+        var copies: Int
+        var dueAt: ContinuousClock.Instant
+        /// Doubles while the master names too few replicas.
+        var retry = ReplicaPrefetch.pause
+    }
+
+    private struct State {
+        var volumes: [VolumeID: Entry] = [:]
+        var task: Task<Void, Never>?
+        var isStopped = false
+    }
+
+    private let state = Mutex(State())
+
+    /// Notes the volumes of a heartbeat and looks up those that are due, in the background.
+    func update(
+        _ volumes: [VolumeInfo], locations: @escaping @Sendable (VolumeID) async -> [String]?
+    ) {
+        let now = ContinuousClock.now
+        state.withLock { state in
+            var current: [VolumeID: Entry] = [:]
+            for volume in volumes where volume.replication.copies > 1 {
+                current[volume.id] =
+                    state.volumes[volume.id] ?? Entry(copies: volume.replication.copies, dueAt: now)
+            }
+            state.volumes = current
+            guard state.task == nil, !state.isStopped,
+                current.values.contains(where: { $0.dueAt <= now })
+            else { return }
+            state.task = Task { await self.run(locations) }
+        }
+    }
+
+    /// Ends the lookups for good.
+    func stop() {
+        let task = state.withLock { state in
+            state.isStopped = true
+            return state.task
+        }
+        task?.cancel()
+    }
+
+    private func run(_ locations: @Sendable (VolumeID) async -> [String]?) async {
+        while (try? await Task.sleep(for: ReplicaPrefetch.pause)) != nil {
+            let due = takeDue()
+            if due.isEmpty { return }
+            for volume in due where !Task.isCancelled {
+                let found = await locations(volume)
+                for address in found ?? [] { NamePrefetch.shared.add(address, refresh: false) }
+                schedule(volume, found: found?.count ?? 0)
+                if found == nil { break }
+            }
+        }
+    }
+
+    /// The volumes of the next pass; without any the task ends.
+    private func takeDue() -> [VolumeID] {
+        let now = ContinuousClock.now
+        return state.withLock { state in
+            let due = state.volumes.filter { $0.value.dueAt <= now }.keys
+            if due.isEmpty { state.task = nil }
+            return Array(due.prefix(ReplicaPrefetch.batchLimit))
+        }
+    }
+
+    private func schedule(_ volume: VolumeID, found: Int) {
+        state.withLock { state in
+            guard var entry = state.volumes[volume] else { return }
+            let isComplete = found >= entry.copies
+            entry.dueAt = .now + (isComplete ? ReplicaPrefetch.refresh : entry.retry)
+            entry.retry =
+                isComplete ? ReplicaPrefetch.pause : min(entry.retry * 2, ReplicaPrefetch.refresh)
+            state.volumes[volume] = entry
+        }
+    }
+}
