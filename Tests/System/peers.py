@@ -129,6 +129,36 @@ def balanced(lab):
     lab.wait("one cluster", lambda: is_one_cluster(HOSTS))
 
 
+def twins(lab):
+    """Masters that all advertise the load balancer's name are reported; a single one is not."""
+    threading.Thread(target=balance, args=[socket.create_server(("127.0.0.101", 9333))], daemon=True).start()
+    lab.publish(["127.0.0.101"])
+    for host in HOSTS[:2]:
+        assert "its own -ip" not in json.dumps(status(HOSTS[0]))
+        lab.start(host, "master", "-ip=masters.test", f"-ip.bind={host}", "-peers=masters.test:9333")
+        lab.wait("a leader", lambda host=host: status(host).get("IsLeader"))
+    lab.says(HOSTS[0], "give each master its own -ip")
+    report = subprocess.run([WEED, "cluster", "status", f"-master={HOSTS[0]}:9333"], capture_output=True, text=True)
+    assert report.returncode == 1, report
+
+
+def outage(lab):
+    """Names stop resolving before the volume servers have ever connected to each other."""
+    servers = {"one.test": "127.0.0.21", "two.test": "127.0.0.22"}
+    hosts = lab.directory / "hosts"
+    hosts.write_text("".join(f"{address} {name}\n" for name, address in servers.items()))
+    lab.start(HOSTS[0], "master", "-defaultReplication=001")
+    for name in servers:
+        lab.start(name, "volume", f"-master={HOSTS[0]}:9333")
+    lab.wait("a file id", lambda: "fid" in get(HOSTS[0], "/dir/assign"))
+    time.sleep(8)  # no status shows the lookups; this is more than a heartbeat interval
+    hosts.write_text("")
+    for address in servers.values():
+        url = f"http://{address}:8080/{get(HOSTS[0], '/dir/assign')['fid']}"
+        with DIRECT.open(urllib.request.Request(url, b"x", {"Content-Type": "text/plain"}), timeout=30) as answer:
+            assert answer.status == 201
+
+
 def merge(lab):
     """Three servers that began alone are given the full list; the one with a volume keeps its cluster."""
     for host in HOSTS:
@@ -186,7 +216,7 @@ def main():
     if "PEERS_INSIDE" not in os.environ:
         os.execvpe("unshare", ["unshare", "-rnm", sys.executable, *sys.argv], {**os.environ, "PEERS_INSIDE": "1"})
     subprocess.run(["sh", "-ec", "ip link set lo up; mount --bind /dev/null /etc/resolv.conf"], check=True)
-    scenarios = {one.__name__: one for one in (headless, balanced, merge, split, wiped, late)}
+    scenarios = {one.__name__: one for one in (headless, balanced, twins, outage, merge, split, wiped, late)}
     for name in sys.argv[1:] or scenarios:
         with tempfile.TemporaryDirectory(prefix="weed-peers-") as directory:
             lab = Lab(directory)
