@@ -289,6 +289,11 @@ def volume_calls(context):
                 faults.append(f"volume {id_} was made and cannot be deleted")
     bad("AllocateVolume", b"")
     after = context.files()
+    for _ in range(50):
+        # the servers may be replacing their lists of volumes at this moment
+        if after - before:
+            time.sleep(0.1)
+            after = context.files()
     if after - before:
         faults.append(f"left behind: {sorted(after - before)[:5]}")
     bad("BatchDelete", field(1, ["3,01637037d6"] * 1_000_000), RESOURCE_EXHAUSTED)
