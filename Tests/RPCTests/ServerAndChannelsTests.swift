@@ -306,8 +306,7 @@ import WireMessages
 
     @Test("Callers whose address is not admitted are refused with what to do")
     func gate() async throws {
-        let seen = Mutex<Set<String>>([])
-        let isClosed = Atomic(false)
+        let (seen, isClosed) = (Mutex<Set<String>>([]), Atomic(false))
         let server = try await RPCServer.start(
             host: "127.0.0.1", port: 0, services: [SmallMaster()], loops: .shared,
             admits: { address in
