@@ -214,7 +214,7 @@ public final class VolumeStore: Sendable {
         guard case .failure(let error) = found else { return nil }
         return
             "\(DirectoryRecord.unusablePrefix), and its volumes are not served: \(error); "
-                + "restart the server once that is fixed"
+            + "restart the server once that is fixed"
     }
 
     /// Makes a directory and those above it.

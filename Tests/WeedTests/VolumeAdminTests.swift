@@ -131,7 +131,8 @@ extension BlackBox {
                 $0.output == "[]\n"
             }
             #expect(try list(cluster, id).first?.copies.count == 2)
-            #expect(try cluster.run("volume verify \(id)").output.hasPrefix("2 files in 2 replicas"))
+            #expect(
+                try cluster.run("volume verify \(id)").output.hasPrefix("2 files in 2 replicas"))
             let fewer = try cluster.run("volume replication 000 \(id)")
             #expect(fewer.code == 0, "\(fewer)")
             #expect(fewer.output.hasPrefix("volume \(id): replication 000, deleted on 127.0.0.1:"))
