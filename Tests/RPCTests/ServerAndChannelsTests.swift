@@ -306,21 +306,17 @@ import WireMessages
 
     @Test("Callers whose address is not admitted are refused with what to do")
     func gate() async throws {
-        let (seen, isClosed) = (Mutex<Set<String>>([]), Atomic(false))
+        let allowed = Mutex<Set<String>>(["127.0.0.1"])
         let server = try await RPCServer.start(
             host: "127.0.0.1", port: 0, services: [SmallMaster()], loops: .shared,
-            admits: { address in
-                seen.withLock { _ = $0.insert(address) }
-                return !isClosed.load(ordering: .relaxed)
-            }, logger: .silent)
+            admits: { address in allowed.withLock { $0.contains(address) } }, logger: .silent)
         let channels = PeerChannels(loops: .shared)
         _ = try await assign(channels, Quiet.address(server.port))
-        isClosed.store(true, ordering: .relaxed)
+        allowed.withLock { $0 = [] }
         let error = await #expect(throws: PeerError.self) {
             try await assign(channels, Quiet.address(server.port))
         }
         #expect(error?.kind == .refused && error?.description.contains("-whiteList") == true)
-        #expect(seen.withLock { $0 } == ["127.0.0.1"])
         await channels.close()
         await server.shutdown(grace: .seconds(2))
     }
