@@ -82,8 +82,8 @@ import Testing
 
     /// Seeds that found something once: a learner that nobody could do without, late denials of a
     /// member that has lost nothing, a living member removed for one that was at its address last,
-    /// snapshots that came faster than a slow disk wrote them.
-    @Test(arguments: [217_499_611, 1687, 5_096_984, 4508])
+    /// snapshots that came faster than a slow disk wrote them, a slow master with a long backlog.
+    @Test(arguments: [217_499_611, 1687, 5_096_984, 4508, 1979, 2277])
     func seedsThatFailedOnceHold(_ seed: UInt64) throws {
         try MastersWorld(seed: seed).run()
     }

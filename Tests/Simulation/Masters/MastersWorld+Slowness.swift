@@ -83,10 +83,22 @@ extension MastersWorld {
     private var servingLeader: Int? { masters.firstIndex { $0.process?.isServing == true } }
 
     /// A command that is proposed from now on must be committed.
+    ///
+    /// A slow master that the quorum now needs must first fetch its backlog, and some seeds allow only
+    /// two entries for each round trip. So the time limit starts again while the backlog shrinks.
     private func requireCommit(_ when: String) throws {
         let last = masters.compactMap { $0.process?.core.status.lastIndex }.max() ?? 0
-        try require("no commit \(when)", within: 45) {
+        func isCommitted() -> Bool {
             masters.contains { $0.process?.isServing == true && $0.process?.applied ?? 0 > last }
+        }
+        func backlog() -> LogIndex {
+            masters.compactMap { $0.process?.core.status.lastIndex }
+                .reduce(0) { $0 + last - min($1, last) }
+        }
+        var smallest = backlog()
+        while !isCommitted() {
+            try require("no commit \(when)", within: 45) { isCommitted() || backlog() < smallest }
+            smallest = backlog()
         }
     }
 
