@@ -168,7 +168,7 @@ extension MasterState {
 }
 
 extension ByteWriter {
-    fileprivate mutating func put(_ volumes: [VolumeID: [HolderMark]]) {
+    fileprivate mutating func put(_ volumes: [VolumeID: [PlaceID]]) {
         put(UInt32(volumes.count))
         for (id, marks) in volumes.sorted(by: { $0.key < $1.key }) {
             put(id)
@@ -176,16 +176,16 @@ extension ByteWriter {
         }
     }
 
-    fileprivate mutating func put(_ marks: [HolderMark]) {
+    fileprivate mutating func put(_ marks: [PlaceID]) {
         put(UInt32(marks.count))
         for mark in marks { put(mark.bits) }
     }
 }
 
 extension ByteReader where Faults == MasterFaults {
-    fileprivate mutating func holderMarks() throws(MasterCodingError) -> [HolderMark] {
-        var marks: [HolderMark] = []
-        for _ in 0..<(try integer(UInt32.self)) { marks.append(HolderMark(bits: try integer())) }
+    fileprivate mutating func holderMarks() throws(MasterCodingError) -> [PlaceID] {
+        var marks: [PlaceID] = []
+        for _ in 0..<(try integer(UInt32.self)) { marks.append(PlaceID(bits: try integer())) }
         return marks
     }
 
@@ -204,8 +204,8 @@ extension ByteReader where Faults == MasterFaults {
         return holders
     }
 
-    private mutating func volumeMarks() throws(MasterCodingError) -> [(VolumeID, [HolderMark])] {
-        var volumes: [(VolumeID, [HolderMark])] = []
+    private mutating func volumeMarks() throws(MasterCodingError) -> [(VolumeID, [PlaceID])] {
+        var volumes: [(VolumeID, [PlaceID])] = []
         for _ in 0..<(try integer(UInt32.self)) {
             let id = try integer(VolumeID.self)
             guard volumes.last.map({ $0.0 < id }) ?? true else { throw .contradictory }

@@ -29,11 +29,11 @@ package enum MasterCommand: Sendable, Hashable {
     /// A volume server has a needle with this key.
     case raiseKeyCeiling(NeedleKey)
     /// Copies of a volume count on these holders only, or on all if there is none.
-    case setHolders(VolumeID, [HolderMark])
+    case setHolders(VolumeID, [PlaceID])
     /// The copies of every volume count on all holders.
     case forgetHolders
     /// A copy of a volume is being made on this holder, and does not count yet.
-    case expectCopy(VolumeID, [HolderMark])
+    case expectCopy(VolumeID, [PlaceID])
 }
 
 /// What applying a command gave.

@@ -132,12 +132,12 @@ package struct MasterState: Sendable, Hashable {
         return .keyCeiling(keyCeiling)
     }
 
-    private mutating func setHolders(_ id: VolumeID, _ marks: [HolderMark]) -> MasterResult {
+    private mutating func setHolders(_ id: VolumeID, _ marks: [PlaceID]) -> MasterResult {
         holders.set(marks, of: id)
         return .holdersSet
     }
 
-    private mutating func expectCopy(_ id: VolumeID, _ marks: [HolderMark]) -> MasterResult {
+    private mutating func expectCopy(_ id: VolumeID, _ marks: [PlaceID]) -> MasterResult {
         holders.expect(marks, of: id)
         return .holdersSet
     }

@@ -3,7 +3,7 @@ package import Model
 /// Stands for a data directory of a volume server, or for a server whose directories have no lasting ids.
 ///
 /// A checksum of the id, so that a million of them fit into a snapshot.
-package struct HolderMark: Sendable, Hashable, Comparable {
+package struct PlaceID: Sendable, Hashable, Comparable {
     package let bits: UInt64
 
     package init(bits: UInt64) { self.bits = bits }
@@ -13,7 +13,7 @@ package struct HolderMark: Sendable, Hashable, Comparable {
         bits = id.utf8.reduce(0xcbf2_9ce4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 }
     }
 
-    package static func < (one: HolderMark, other: HolderMark) -> Bool { one.bits < other.bits }
+    package static func < (one: PlaceID, other: PlaceID) -> Bool { one.bits < other.bits }
 }
 
 /// Whose copies of a volume count, for volumes that got new copies in place of lost ones.
@@ -32,9 +32,9 @@ package struct VolumeHolders: Sendable, Hashable {
     package static let drained: VolumeID = .max
 
     /// Ascending marks by volume, never none.
-    package private(set) var marks: [VolumeID: [HolderMark]] = [:]
+    package private(set) var marks: [VolumeID: [PlaceID]] = [:]
     /// Where copies are being made: one that is there does not count before ``set(_:of:)`` names it.
-    package private(set) var expected: [VolumeID: [HolderMark]] = [:]
+    package private(set) var expected: [VolumeID: [PlaceID]] = [:]
     private var count = 0
 
     package init() {}
@@ -43,12 +43,12 @@ package struct VolumeHolders: Sendable, Hashable {
     package func know(_ id: VolumeID) -> Bool { marks[id] != nil || expected[id] != nil }
 
     /// Whether a holder with this mark counts; it does where nothing is known of the volume.
-    package func include(_ holder: HolderMark, of id: VolumeID) -> Bool {
+    package func include(_ holder: PlaceID, of id: VolumeID) -> Bool {
         marks[id].map { $0.contains(holder) } ?? (expected[id]?.contains(holder) != true)
     }
 
     /// A copy of a volume is about to be made on the holder with these marks.
-    package mutating func expect(_ holder: some Sequence<HolderMark>, of id: VolumeID) {
+    package mutating func expect(_ holder: some Sequence<PlaceID>, of id: VolumeID) {
         let marks = Set(holder).sorted().prefix(VolumeHolders.expectedLimit)
         expected[id] = marks.isEmpty ? nil : Array(marks)
         while expected.count > VolumeHolders.expectedLimit,
@@ -59,7 +59,7 @@ package struct VolumeHolders: Sendable, Hashable {
     }
 
     /// From now on these are the holders of a volume; with none, nothing is known of it.
-    package mutating func set(_ holders: some Sequence<HolderMark>, of id: VolumeID) {
+    package mutating func set(_ holders: some Sequence<PlaceID>, of id: VolumeID) {
         expected[id] = nil
         let all = Set(holders).sorted().prefix(VolumeHolders.limit)
         count += all.count - (marks[id]?.count ?? 0)

@@ -118,16 +118,16 @@ extension VolumeService {
     }
 
     private func writeCopies(to text: inout MetricsText) {
-        let debts = copies.ledger.debts
+        let hints = copies.hintLog.hints
         text.gauge(
             "weed_files_owed",
             "Files that may differ between replicas and await repair (pending hints)."
-        ) { $0.add(debts.count) }
+        ) { $0.add(hints.count) }
         text.gauge(
             "weed_files_owed_oldest_seconds", "Age of the oldest pending hint."
         ) {
             let now = WallClock.seconds
-            let first = min(debts.values.min() ?? now, now)
+            let first = min(hints.values.min() ?? now, now)
             $0.add(now - first)
         }
     }

@@ -52,7 +52,7 @@ public final class VolumeService: Sendable {
         var server: HTTPServer?
         var publicServer: HTTPServer?
         var reporter: Reporter?
-        var mender: Mender?
+        var replayer: HintReplayer?
         var isStopping = false
         /// Volumes are being checked for damage.
         var isScrubbing = false
@@ -110,7 +110,7 @@ public final class VolumeService: Sendable {
             }
             store.maintenance.giveWay { [counters = service.counters] in counters.requests }
             service.beginReports()
-            service.beginMending()
+            service.beginReplay()
             return service
         } catch {
             await diskPool.end()
@@ -197,13 +197,13 @@ public final class VolumeService: Sendable {
         }
         guard let parts else { return }
         parts.reporter?.stop()
-        parts.mender?.cancel()
+        parts.replayer?.cancel()
         await master?.disconnected(store.serverID)
         await parts.publicServer?.shutdown(grace: grace)
         await parts.server?.shutdown(grace: grace)
         copies.client.shutdown()
-        await parts.mender?.finish()
-        state.withLock { $0.mender = nil }
+        await parts.replayer?.finish()
+        state.withLock { $0.replayer = nil }
         let store = store
         await diskPool.end()
         try? await adminPool.run { store.close() }

@@ -124,9 +124,9 @@ import Testing
             .setHolders(
                 .random(in: 1...9, using: &random),
                 (0..<Int.random(in: 0...3, using: &random)).map { _ in
-                    HolderMark(bits: .random(in: 0...9, using: &random))
+                    PlaceID(bits: .random(in: 0...9, using: &random))
                 })
-        case 7: .expectCopy(.random(in: 1...9, using: &random), [HolderMark(bits: 3)])
+        case 7: .expectCopy(.random(in: 1...9, using: &random), [PlaceID(bits: 3)])
         default: .raiseKeyCeiling(random.next())
         }
     }
@@ -171,8 +171,8 @@ import Testing
             .succeed("6f3c666f-1111-4222-8333-444455556666"), .succeed("é"),
             .allocateVolumeIDs(count: 7, request: RequestID(high: .max, low: 0)),
             .raiseMaxVolumeID(.max), .reserveKeys(count: .max), .raiseKeyCeiling(0),
-            .setHolders(3, [HolderMark("one"), HolderMark("two")]), .setHolders(.max, []),
-            .forgetHolders, .expectCopy(4, [HolderMark("three")]),
+            .setHolders(3, [PlaceID("one"), PlaceID("two")]), .setHolders(.max, []),
+            .forgetHolders, .expectCopy(4, [PlaceID("three")]),
         ]
         for command in commands {
             #expect(try MasterCommand(decoding: command.encoded) == command)
@@ -192,7 +192,7 @@ import Testing
         #expect(
             MasterCommand.reserveKeys(count: 258).encoded == [1, 4, 0, 0, 0, 0, 0, 0, 1, 2])
         var holders = MasterState()
-        _ = holders.apply(.setHolders(7, [HolderMark(bits: 258), HolderMark(bits: 1)]))
+        _ = holders.apply(.setHolders(7, [PlaceID(bits: 258), PlaceID(bits: 1)]))
         #expect(
             holders.encoded == [
                 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0,
@@ -201,11 +201,11 @@ import Testing
                 0, 0, 0, 0,
             ])
         // FNV-1a, published test vector
-        #expect(HolderMark("foobar").bits == 0x8594_4171_f739_67e8)
+        #expect(PlaceID("foobar").bits == 0x8594_4171_f739_67e8)
     }
 
     @Test func holdersAreKnownWhereTheyWereSet() {
-        let (one, two, three) = (HolderMark("1"), HolderMark("2"), HolderMark("3"))
+        let (one, two, three) = (PlaceID("1"), PlaceID("2"), PlaceID("3"))
         var state = MasterState()
         #expect(state.holders.include(three, of: 5))
         #expect(state.apply(.setHolders(5, [one, two, one])) == .holdersSet)
@@ -223,7 +223,7 @@ import Testing
         _ = state.apply(.forgetHolders)
         #expect(state.holders == VolumeHolders())
         // The oldest volumes make room.
-        let many = (0..<UInt64(VolumeHolders.limit / 2)).map { HolderMark(bits: $0) }
+        let many = (0..<UInt64(VolumeHolders.limit / 2)).map { PlaceID(bits: $0) }
         for id: VolumeID in 1...3 { _ = state.apply(.setHolders(id, many)) }
         #expect(state.holders.marks.keys.sorted() == [2, 3])
     }

@@ -192,7 +192,7 @@ import Wire
     private mutating func settle() -> VolumeInfo {
         let volume = three.report.volumes[0]
         three.state.withLock { $0.volumes = [:] }
-        topology.known.set([one, two].map { HolderMark($0.id) }, of: 3)
+        topology.known.set([one, two].map { PlaceID($0.id) }, of: 3)
         for server in [one, two, three] { report(server, after: 0) }
         return volume
     }
@@ -233,7 +233,7 @@ import Wire
     @Test mutating func oldCopiesAmongThemselvesTakeNoChanges() throws {
         three.add(settle())
         for server in [one, two, three] { topology.disconnect(server.id) }
-        topology.known.set([HolderMark(three.id)], of: 3)
+        topology.known.set([PlaceID(three.id)], of: 3)
         write(two)
         report(one, after: 20)
         report(two, after: 20)
@@ -261,7 +261,7 @@ import Wire
         topology.disconnect(two.id)
         write(one)
         // Whom the masters named instead has not come.
-        topology.known.set([one, three].map { HolderMark($0.id) }, of: 3)
+        topology.known.set([one, three].map { PlaceID($0.id) }, of: 3)
         report(one, after: 20)
         report(two, after: 21)
         agree()
@@ -291,7 +291,7 @@ import Wire
         let volume = settle()
         topology.disconnect(two.id)
         let key = try #require(topology.serverKey(three.id))
-        #expect(topology.expectCopy(of: 3, on: key) == [HolderMark(three.id)])
+        #expect(topology.expectCopy(of: 3, on: key) == [PlaceID(three.id)])
         let arrival = try #require(topology.volumes[3]?.arrival)
         three.add(volume)
         report(three, after: 10)
@@ -304,7 +304,7 @@ import Wire
         agree()
         #expect(shown.count == 2 && reason == nil)
         for server in [one, two, three] {
-            let isKnown = topology.known.include(HolderMark(server.id), of: 3)
+            let isKnown = topology.known.include(PlaceID(server.id), of: 3)
             #expect(isKnown == shown.contains(server.url))
         }
         #expect(topology.admission(of: 3, on: key, since: arrival) == nil)

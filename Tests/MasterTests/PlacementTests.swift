@@ -128,18 +128,20 @@ import Testing
             Candidate(key: 2, url: "b", dataCenter: "d2", rack: "r", free: 1),
             Candidate(key: 3, url: "c", dataCenter: "d2", rack: "q", free: 1, isNamed: true),
         ]
-        func first(_ whereabouts: Whereabouts, _ text: String = "000") throws -> ServerKey? {
+        func first(_ whereabouts: PlacementConstraint, _ text: String = "000") throws -> ServerKey?
+        {
             try Placement(
                 servers, replication: ReplicaPlacement(parsing: text), whereabouts: whereabouts
             ).choose(random: &random).first
         }
-        #expect(try first(Whereabouts(dataCenter: "d2", rack: "r")) == 2)
-        #expect(try first(Whereabouts(node: "c")) == 3)
-        #expect(try first(Whereabouts(dataCenter: "d1"), "100") == 1)
+        #expect(try first(PlacementConstraint(dataCenter: "d2", rack: "r")) == 2)
+        #expect(try first(PlacementConstraint(node: "c")) == 3)
+        #expect(try first(PlacementConstraint(dataCenter: "d1"), "100") == 1)
     }
 
     private func refusal(
-        _ servers: [PlacementCandidate], _ text: String, _ whereabouts: Whereabouts = Whereabouts()
+        _ servers: [PlacementCandidate], _ text: String,
+        _ whereabouts: PlacementConstraint = PlacementConstraint()
     ) throws -> String {
         var random = SeededGenerator(seed: 1)
         do {
@@ -163,13 +165,13 @@ import Testing
             try refusal(one, "100")
                 == head + "d:Only 0 other data centers with a slot, not enough for 1." + tail)
         #expect(
-            try refusal(one, "000", Whereabouts(dataCenter: "x"))
+            try refusal(one, "000", PlacementConstraint(dataCenter: "x"))
                 == head + "d:Not matching preferred data center:x" + tail)
         #expect(
-            try refusal(one, "000", Whereabouts(rack: "x"))
+            try refusal(one, "000", PlacementConstraint(rack: "x"))
                 == head + "r:Not matching preferred rack:x" + tail)
         #expect(
-            try refusal(one, "000", Whereabouts(node: "x"))
+            try refusal(one, "000", PlacementConstraint(node: "x"))
                 == head + "r:Not matching preferred data node:x" + tail)
         let full = [
             Candidate(key: 1, url: "a", dataCenter: "d", rack: "r", free: 0, state: "a is full")

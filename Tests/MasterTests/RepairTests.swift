@@ -85,8 +85,8 @@ import Wire
         core.topology.checkInvariants()
         // Every master knows it, and so does the next leader.
         let holders = core.consensus.state.holders
-        #expect(holders.include(HolderMark("id-s3:1"), of: 3))
-        #expect(!holders.include(HolderMark("id-s1:1"), of: 3))
+        #expect(holders.include(PlaceID("id-s3:1"), of: 3))
+        #expect(!holders.include(PlaceID("id-s1:1"), of: 3))
         // The old one is not needed any more.
         try await cluster.report(cluster.servers[1])
         #expect(cluster.shown == ["s0:1", "s3:1"] && cluster.reason == nil)

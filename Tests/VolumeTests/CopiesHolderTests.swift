@@ -33,7 +33,7 @@ struct CopiesHolderTests {
                     #expect(failed.status == 500)
                     #expect(failed.text.contains("failed to write to replicas for volume 3"))
                     #expect(failed.text.contains(address))
-                    #expect(cluster[0].service.copies.ledger.debts.count == 1)
+                    #expect(cluster[0].service.copies.hintLog.hints.count == 1)
                 }
             }
         }
@@ -71,7 +71,7 @@ struct CopiesHolderTests {
                     "/3,01637037d6", [UInt8](repeating: 1, count: size))
                 #expect(failed.status == 500)
             }
-            #expect(cluster[0].service.copies.ledger.debts.count == 1)
+            #expect(cluster[0].service.copies.hintLog.hints.count == 1)
         }
         await broken.close()
     }
@@ -80,15 +80,15 @@ struct CopiesHolderTests {
     func absence() async throws {
         let master = ScriptedMaster()
         let time = Mutex(ContinuousClock.now)
-        let table = HolderTable(master: master, now: { time.withLock { $0 } }) { "own:1" }
+        let table = LocationCache(master: master, now: { time.withLock { $0 } }) { "own:1" }
         func pass(_ amount: Duration) { time.withLock { $0 = $0 + amount } }
         #expect(await table.find(3, copies: 1) == .success([]))
         master.set(3, ["own:1", "other:1"])
         #expect(await table.find(3, copies: 1) == .success([]))
         #expect(master.questions == 1)
-        pass(HolderTable.shortageTime)
+        pass(LocationCache.shortageTime)
         #expect(await table.find(3, copies: 1) == .success(["other:1"]))
-        pass(HolderTable.shortageTime)
+        pass(LocationCache.shortageTime)
         #expect(await table.find(3, copies: 1) == .success(["other:1"]))
         #expect(master.questions == 2)
     }
@@ -115,18 +115,18 @@ struct CopiesHolderTests {
     func leftOut() async throws {
         let master = ScriptedMaster()
         let time = Mutex(ContinuousClock.now)
-        let table = HolderTable(master: master, now: { time.withLock { $0 } }) { "own:1" }
+        let table = LocationCache(master: master, now: { time.withLock { $0 } }) { "own:1" }
         master.set(3, ["other:1"])
         #expect(await table.find(3, copies: 2) == .failure(.tooFew(1)))
         #expect(table.isLeftOut(3))
         #expect(await table.find(3, copies: 1) == .success(["other:1"]))
-        time.withLock { $0 = $0 + HolderTable.shortageTime }
+        time.withLock { $0 = $0 + LocationCache.shortageTime }
         master.set(3, ["other:1", "own:1"])
         #expect(await table.find(3, copies: 2) == .success(["other:1"]))
         #expect(!table.isLeftOut(3))
         // Without a master for so long, another server may have got a copy in place of the one here.
         master.fail()
-        time.withLock { $0 = $0 + HolderTable.lastTime - .seconds(1) }
+        time.withLock { $0 = $0 + LocationCache.lastTime - .seconds(1) }
         #expect(await table.find(3, copies: 2) == .success(["other:1"]))
         time.withLock { $0 = $0 + .seconds(1) }
         #expect(await table.find(3, copies: 2) == .failure(.unknown("down")))
@@ -134,7 +134,7 @@ struct CopiesHolderTests {
 
     @Test("what is owed moves to the first directory that works")
     func moves() async throws {
-        let base = "/tmp/volume-ledger-\(UUID().uuidString)"
+        let base = "/tmp/volume-hintLog-\(UUID().uuidString)"
         let directories = ["/a", "/b", "/c"].map { base + $0 }
         for directory in directories {
             try FileManager.default.createDirectory(
@@ -149,149 +149,149 @@ struct CopiesHolderTests {
                 loops: .shared, pool: pool, master: nil,
                 logger: logger)
         }
-        func run(_ body: (Ledger) async throws -> Void) async throws {
+        func run(_ body: (HintLog) async throws -> Void) async throws {
             let copies = try open()
-            try await body(copies.ledger)
+            try await body(copies.hintLog)
             copies.client.shutdown()
         }
         let ids = (1...3).map { FileID(volume: 3, key: NeedleKey($0), cookie: 9) }
-        func owe(_ id: FileID, _ ledger: Ledger) async {
+        func owe(_ id: FileID, _ hintLog: HintLog) async {
             await withCheckedContinuation { continuation in
-                ledger.owe(id) { continuation.resume() }
+                hintLog.owe(id) { continuation.resume() }
             }
         }
         try await run { await owe(ids[0], $0) }
         // the first takes no note any more
-        let file = directories[0] + "/" + DebtFile.name
+        let file = directories[0] + "/" + HintFile.name
         try FileManager.default.moveItem(atPath: file, toPath: file + ".away")
         try FileManager.default.createDirectory(atPath: file, withIntermediateDirectories: false)
-        try await run { ledger in
-            #expect(ledger.debts.isEmpty)
-            await owe(ids[1], ledger)
-            guard case .started = ledger.begin(ids[2], start: { _ in }) else {
+        try await run { hintLog in
+            #expect(hintLog.hints.isEmpty)
+            await owe(ids[1], hintLog)
+            guard case .started = hintLog.begin(ids[2], start: { _ in }) else {
                 return #expect(Bool(false), "nothing was under way")
             }
         }
         try FileManager.default.removeItem(atPath: file)
         try FileManager.default.moveItem(atPath: file + ".away", toPath: file)
         for _ in 0..<2 {
-            try await run { #expect(Set($0.debts.keys) == Set(ids.map { Debt($0) })) }
+            try await run { #expect(Set($0.hints.keys) == Set(ids.map { Hint($0) })) }
             #expect(try FileManager.default.contentsOfDirectory(atPath: directories[1]) == [])
         }
         pool.shutdown()
     }
 
     @Test("what is owed and what was under way outlive the process")
-    func ledger() async throws {
-        let directory = "/tmp/volume-ledger-\(UUID().uuidString)"
+    func hintLog() async throws {
+        let directory = "/tmp/volume-hintLog-\(UUID().uuidString)"
         try FileManager.default.createDirectory(
             atPath: directory, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let pool = WorkerPool(name: "test", count: 1)
         let logger = Logger.silent
-        func open() throws -> Ledger {
-            try Ledger(in: directory, disk: PosixDisk(), pool: pool, logger: logger)
+        func open() throws -> HintLog {
+            try HintLog(in: directory, disk: PosixDisk(), pool: pool, logger: logger)
         }
-        func owe(_ ledger: Ledger, _ id: FileID) async {
+        func owe(_ hintLog: HintLog, _ id: FileID) async {
             await withCheckedContinuation { continuation in
-                ledger.owe(id) { continuation.resume() }
+                hintLog.owe(id) { continuation.resume() }
             }
         }
         let ids = (1...4).map { FileID(volume: 3, key: NeedleKey($0), cookie: 9) }
         do {
-            let ledger = try open()
-            await owe(ledger, ids[0])
-            await owe(ledger, ids[1])
-            guard case .started(let slot) = ledger.begin(ids[2], start: { _ in }),
-                case .started = ledger.begin(ids[3], start: { _ in })
+            let hintLog = try open()
+            await owe(hintLog, ids[0])
+            await owe(hintLog, ids[1])
+            guard case .started(let slot) = hintLog.begin(ids[2], start: { _ in }),
+                case .started = hintLog.begin(ids[3], start: { _ in })
             else { return #expect(Bool(false), "nothing was under way") }
-            ledger.end(ids[2], slot)
-            let mending = try #require(ledger.beginMending(Debt(ids[0])))
-            #expect(ledger.endMending(Debt(ids[0]), mending, isEqual: true))
-            await owe(ledger, ids[1])
+            hintLog.end(ids[2], slot)
+            let mending = try #require(hintLog.beginReplay(Hint(ids[0])))
+            #expect(hintLog.endReplay(Hint(ids[0]), mending, isEqual: true))
+            await owe(hintLog, ids[1])
         }
-        #expect(Set(try open().debts.keys) == [Debt(ids[1]), Debt(ids[3])])
+        #expect(Set(try open().hints.keys) == [Hint(ids[1]), Hint(ids[3])])
         // A damaged record costs that record, a torn one nothing.
-        let path = directory + "/" + DebtFile.name
+        let path = directory + "/" + HintFile.name
         var bytes = try Data(contentsOf: URL(fileURLWithPath: path))
         bytes[40] ^= 1
         bytes.append(contentsOf: [1, 2, 3])
         try bytes.write(to: URL(fileURLWithPath: path))
-        let ledger = try open()
-        #expect(Set(ledger.debts.keys) == [Debt(ids[3])])
-        await owe(ledger, ids[0])
-        #expect(Set(try open().debts.keys) == [Debt(ids[0]), Debt(ids[3])])
-        // Paid debts do not make the file grow for ever.
+        let hintLog = try open()
+        #expect(Set(hintLog.hints.keys) == [Hint(ids[3])])
+        await owe(hintLog, ids[0])
+        #expect(Set(try open().hints.keys) == [Hint(ids[0]), Hint(ids[3])])
+        // Paid hints do not make the file grow for ever.
         for key in 1000..<3200 {
             let id = FileID(volume: 4, key: NeedleKey(key), cookie: 1)
-            ledger.owe(id) {}
-            let mending = try #require(ledger.beginMending(Debt(id)))
-            #expect(ledger.endMending(Debt(id), mending, isEqual: true))
+            hintLog.owe(id) {}
+            let mending = try #require(hintLog.beginReplay(Hint(id)))
+            #expect(hintLog.endReplay(Hint(id), mending, isEqual: true))
         }
         for key in 1...2 {
-            await owe(ledger, FileID(volume: 5, key: NeedleKey(key), cookie: 1))
+            await owe(hintLog, FileID(volume: 5, key: NeedleKey(key), cookie: 1))
         }
         #expect(try Data(contentsOf: URL(fileURLWithPath: path)).count < 1000)
-        #expect(try open().debts.count == 4)
+        #expect(try open().hints.count == 4)
         pool.shutdown()
     }
 
     /// What is sent to mend a copy was read before: it must not arrive behind a change that was answered.
     @Test("of one file one change runs at a time, and mending is one")
     func mendingAndChanges() async throws {
-        let directory = "/tmp/volume-ledger-\(UUID().uuidString)"
+        let directory = "/tmp/volume-hintLog-\(UUID().uuidString)"
         try FileManager.default.createDirectory(
             atPath: directory, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let pool = WorkerPool(name: "test", count: 1)
-        let ledger = try Ledger(
+        let hintLog = try HintLog(
             in: directory, disk: PosixDisk(), pool: pool, logger: .silent)
         let id = FileID(volume: 3, key: 1, cookie: 9)
         await withCheckedContinuation { continuation in
-            ledger.owe(id) { continuation.resume() }
+            hintLog.owe(id) { continuation.resume() }
         }
         let started = Mutex<[Int]>([])
         func mustWait() {
-            let begin = ledger.begin(id) { slot in started.withLock { $0.append(slot) } }
+            let begin = hintLog.begin(id) { slot in started.withLock { $0.append(slot) } }
             guard case .waiting = begin else {
                 return #expect(Bool(false), "two changes of one file at a time")
             }
         }
         // another server leads two, one here waits for both, and those that come later for it
-        #expect(ledger.follow(id) && ledger.follow(id))
-        #expect(ledger.beginMending(Debt(id)) == nil)
+        #expect(hintLog.follow(id) && hintLog.follow(id))
+        #expect(hintLog.beginReplay(Hint(id)) == nil)
         mustWait()
-        #expect(!ledger.follow(id))
-        ledger.unfollow(id)
+        #expect(!hintLog.follow(id))
+        hintLog.unfollow(id)
         #expect(started.withLock { $0 } == [])
-        ledger.unfollow(id)
+        hintLog.unfollow(id)
         let first = try #require(started.withLock { $0.first })
-        #expect(!ledger.follow(id) && ledger.beginMending(Debt(id)) == nil)
-        ledger.end(id, first)
+        #expect(!hintLog.follow(id) && hintLog.beginReplay(Hint(id)) == nil)
+        hintLog.end(id, first)
         // the same while it is mended here
-        let mending = try #require(ledger.beginMending(Debt(id)))
-        #expect(!ledger.follow(id) && ledger.beginMending(Debt(id)) == nil)
+        let mending = try #require(hintLog.beginReplay(Hint(id)))
+        #expect(!hintLog.follow(id) && hintLog.beginReplay(Hint(id)) == nil)
         mustWait()
         mustWait()
-        ledger.owe(id) {}
+        hintLog.owe(id) {}
         #expect(started.withLock { $0.count } == 1)
-        #expect(!ledger.endMending(Debt(id), mending, isEqual: true), "it is owed anew")
+        #expect(!hintLog.endReplay(Hint(id), mending, isEqual: true), "it is owed anew")
         #expect(started.withLock { $0.count } == 2)
-        ledger.end(id, try #require(started.withLock { $0.last }))
+        hintLog.end(id, try #require(started.withLock { $0.last }))
         #expect(started.withLock { $0.count } == 3)
-        ledger.end(id, try #require(started.withLock { $0.last }))
-        let last = try #require(ledger.beginMending(Debt(id)))
-        #expect(ledger.endMending(Debt(id), last, isEqual: true))
-        #expect(ledger.debts.isEmpty && ledger.follow(id))
-        ledger.unfollow(id)
+        hintLog.end(id, try #require(started.withLock { $0.last }))
+        let last = try #require(hintLog.beginReplay(Hint(id)))
+        #expect(hintLog.endReplay(Hint(id), last, isEqual: true))
+        #expect(hintLog.hints.isEmpty && hintLog.follow(id))
+        hintLog.unfollow(id)
         // one that is told later than a newer one does not replace it
-        let version = ledger.newVersion(id)
-        #expect(ledger.follow(id, version - 1) == .outrun(version))
-        #expect(ledger.follow(id, version) == .started && ledger.follow(id, version + 1) == .busy)
-        ledger.unfollow(id)
-        #expect(ledger.follow(id, version + 1) == .started)
-        ledger.unfollow(id)
-        #expect(ledger.follow(id, version) == .outrun(version + 1))
+        let version = hintLog.newVersion(id)
+        #expect(hintLog.follow(id, version - 1) == .outrun(version))
+        #expect(hintLog.follow(id, version) == .started && hintLog.follow(id, version + 1) == .busy)
+        hintLog.unfollow(id)
+        #expect(hintLog.follow(id, version + 1) == .started)
+        hintLog.unfollow(id)
+        #expect(hintLog.follow(id, version) == .outrun(version + 1))
         pool.shutdown()
     }
 }

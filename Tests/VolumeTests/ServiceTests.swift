@@ -106,7 +106,7 @@ import Wire
         ) { server async throws in
             let bad = server.directory + "/file"
             #expect(try await server.post("/3,01637037d6", [1, 2]).status == 201)
-            #expect(server.files.contains(DebtFile.name))
+            #expect(server.files.contains(HintFile.name))
             let report = await master.report { $0.volumes.map(\.id) == [3] }
             #expect(report?.directoryProblems.keys.sorted() == [bad])
             #expect(report?.maxVolumes == ["": 8])

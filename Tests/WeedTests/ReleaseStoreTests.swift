@@ -21,7 +21,7 @@ struct ReleaseStoreTests {
         }
     }
 
-    /// What the killed holder of a copy has missed reaches it, when old debts are due: after a minute.
+    /// What the killed holder of a copy has missed reaches it, when old hints are due: after a minute.
     @Test func whatIsOwedIsPaid() async throws {
         try await onThread {
             let store = try Store()

@@ -7,7 +7,7 @@ struct AssignRequest: Sendable {
     /// File ids in a row.
     var count: UInt64 = 1
     var layout: LayoutKey
-    var whereabouts = Whereabouts()
+    var whereabouts = PlacementConstraint()
     /// Volumes to make if there are none; 0 leaves it to the number of copies.
     var volumes = 0
     /// Bytes of one file as the client expects them; 0 is unknown.
@@ -107,7 +107,7 @@ extension MasterShared {
 
     /// A writable volume of a layout and which of its copies to name.
     private mutating func pick(
-        _ layout: Int, _ whereabouts: Whereabouts
+        _ layout: Int, _ whereabouts: PlacementConstraint
     ) -> (position: Int, choice: Int)? {
         if whereabouts.isAnywhere {
             guard let position = topology.layouts[layout].pick(random: &picks) else { return nil }
@@ -142,7 +142,7 @@ extension MasterCore {
 
     /// Assigns, making volumes and fetching keys as needed.
     func assign(_ request: AssignRequest) async throws(AssignRefusal) -> Assigned {
-        var keys: (window: Range<NeedleKey>, reign: Reign?)?
+        var keys: (window: Range<NeedleKey>, reign: LeaderTerm?)?
         var why: String?
         var waits = 0
         let warmDeadline = ContinuousClock.now + configuration.warmUpPatience

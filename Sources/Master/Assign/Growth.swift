@@ -6,9 +6,9 @@ import Wire
 /// Volumes being made for a layout, and the requests that wait for one of them.
 struct GrowthInFlight {
     /// The reign it belongs to.
-    let reign: Reign?
+    let reign: LeaderTerm?
     /// Where they are made.
-    var whereabouts = Whereabouts()
+    var whereabouts = PlacementConstraint()
     /// It has taken longer than requests wait.
     var isOverdue = false
     var waiters: [CheckedContinuation<GrowthOutcome, Never>] = []
@@ -25,7 +25,7 @@ enum GrowthOutcome: Sendable, Hashable {
 /// A wish for volumes.
 struct GrowthPlan: Sendable {
     var layout: LayoutKey
-    var whereabouts = Whereabouts()
+    var whereabouts = PlacementConstraint()
     var volumes: Int
     var preallocate: UInt64 = 0
 }
@@ -78,7 +78,7 @@ extension MasterCore {
     static let fewVolumesGrace = Duration.seconds(30)
 
     private enum Step {
-        case start(Reign?)
+        case start(LeaderTerm?)
         /// Volumes are being made, in the same place or another.
         case join(isSamePlace: Bool)
         case refuse(AssignRefusal)
@@ -181,7 +181,7 @@ extension MasterCore {
     }
 
     /// Runs a growth that is already entered in `growths`.
-    private func startGrowth(_ plan: GrowthPlan, _ reign: Reign?) {
+    private func startGrowth(_ plan: GrowthPlan, _ reign: LeaderTerm?) {
         let overdue = Task {
             guard (try? await Task.sleep(for: MasterCore.growthPatience)) != nil,
                 (try? await Task.sleep(for: extraWait)) != nil
@@ -210,7 +210,7 @@ extension MasterCore {
     ///
     /// A growth of an earlier reign has nobody who waits.
     private func wake(
-        _ layout: LayoutKey, _ reign: Reign?, _ outcome: GrowthOutcome,
+        _ layout: LayoutKey, _ reign: LeaderTerm?, _ outcome: GrowthOutcome,
         _ change: (inout MasterShared) -> Void
     ) {
         let waiters = shared.withLock {

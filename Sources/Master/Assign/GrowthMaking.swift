@@ -49,7 +49,7 @@ extension MasterShared {
 
     private func placement(_ plan: GrowthPlan, avoids: Bool) -> Placement {
         let disk = plan.layout.diskType
-        let node = Whereabouts(node: plan.whereabouts.node)
+        let node = PlacementConstraint(node: plan.whereabouts.node)
         let candidates = topology.servers.values.map { server in
             let free = server.free(disk)
             let isOut = avoids && server.avoidedUntil != nil

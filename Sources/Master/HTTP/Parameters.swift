@@ -176,8 +176,9 @@ extension Parameters {
             diskType: self["disk"], defaultReplication: configuration.defaultReplication)
     }
 
-    var whereabouts: Whereabouts {
-        Whereabouts(dataCenter: self["dataCenter"], rack: self["rack"], node: self["dataNode"])
+    var whereabouts: PlacementConstraint {
+        PlacementConstraint(
+            dataCenter: self["dataCenter"], rack: self["rack"], node: self["dataNode"])
     }
 
     /// How many file ids: 1 unless a larger number is given.

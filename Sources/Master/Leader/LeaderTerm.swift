@@ -7,7 +7,7 @@ import Synchronization
 
 /// A time in which this master leads: from its first committed entry in a term to the moment it
 /// hears that it leads no more.
-struct Reign: Sendable, Hashable {
+struct LeaderTerm: Sendable, Hashable {
     /// Counts the reigns of this process.
     let number: UInt64
     let term: Term
@@ -37,9 +37,9 @@ extension MasterShared {
     fileprivate mutating func begin(
         _ term: Term, _ state: MasterState, isSuccessor: Bool, warmUpSeconds: Int,
         awaited: Set<String>?
-    ) -> Reign {
-        lastReign += 1
-        let reign = Reign(number: lastReign, term: term)
+    ) -> LeaderTerm {
+        lastLeaderTerm += 1
+        let reign = LeaderTerm(number: lastLeaderTerm, term: term)
         self.reign = reign
         news += 1
         topology.forgetAll(acceptedVolumeID: state.maxVolumeID, holders: state.holders)
@@ -60,7 +60,7 @@ extension MasterShared {
     /// Leads no more: nothing of what it knew counts.
     ///
     /// Returns who waits for volumes.
-    fileprivate mutating func endReign() -> [CheckedContinuation<GrowthOutcome, Never>] {
+    fileprivate mutating func endLeaderTerm() -> [CheckedContinuation<GrowthOutcome, Never>] {
         reign = nil
         news += 1
         keys = KeyWindows()
@@ -127,7 +127,7 @@ extension MasterCore {
     }
 
     /// Whether a reign has not ended.
-    func isCurrent(_ reign: Reign) -> Bool { shared.withLock { $0.reign == reign } }
+    func isCurrent(_ reign: LeaderTerm) -> Bool { shared.withLock { $0.reign == reign } }
 
     /// Follows the masters' agreement from now on.
     func start() {
@@ -149,12 +149,12 @@ extension MasterCore {
         let (begun, ended, waiters, needsKeys) = shared.withLock { shared in
             // Asked for in here, so that of two calls the last one sees the newest.
             let standing = consensus.standing
-            var begun: Reign?
-            var ended: Reign?
+            var begun: LeaderTerm?
+            var ended: LeaderTerm?
             var waiters: [CheckedContinuation<GrowthOutcome, Never>] = []
             if let reign = shared.reign, !standing.isLeading || standing.term != reign.term {
                 ended = reign
-                waiters = shared.endReign()
+                waiters = shared.endLeaderTerm()
             }
             if shared.reign == nil, standing.isServing {
                 begun = shared.begin(
@@ -282,7 +282,7 @@ extension MasterCore {
     }
 
     /// Waits until a reign has ended, or the task is cancelled.
-    func waitForEnd(of reign: Reign) async {
+    func waitForEnd(of reign: LeaderTerm) async {
         while isCurrent(reign), !Task.isCancelled {
             await standingNews.wait(within: nil) { !isCurrent(reign) }
         }

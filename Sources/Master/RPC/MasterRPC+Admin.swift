@@ -141,7 +141,7 @@ extension MasterRPC {
         let report = await core.grow(
             GrowthPlan(
                 layout: layout,
-                whereabouts: Whereabouts(
+                whereabouts: PlacementConstraint(
                     dataCenter: request.dataCenter, rack: request.rack, node: request.dataNode),
                 volumes: count)
         ) {}

@@ -192,7 +192,7 @@ extension MasterCore {
                     + "file ids per request")
         }
         wish.count = max(1, message.count)
-        wish.whereabouts = Whereabouts(
+        wish.whereabouts = PlacementConstraint(
             dataCenter: message.dataCenter, rack: message.rack, node: message.dataNode)
         wish.volumes = min(Int(message.writableVolumeCount), Parameters.volumesLimit)
         wish.fileBytes = message.expectedDataSize

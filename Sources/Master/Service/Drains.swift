@@ -128,7 +128,7 @@ extension MasterShared {
 
     /// Every drain, as far as it is known.
     mutating func drainReports(_ now: ContinuousClock.Instant) -> [DrainReport] {
-        var present: [HolderMark: ServerKey] = [:]
+        var present: [PlaceID: ServerKey] = [:]
         for server in topology.servers.values where !server.isLeaving {
             for place in server.drained {
                 present[place.mark] = server.key

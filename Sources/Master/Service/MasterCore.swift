@@ -12,9 +12,9 @@ struct MasterShared {
     /// The time in which this master leads; `nil` while it does not.
     ///
     /// Everything below that servers told belongs to it, and goes with it.
-    var reign: Reign?
+    var reign: LeaderTerm?
     /// The number of the last reign.
-    var lastReign: UInt64 = 0
+    var lastLeaderTerm: UInt64 = 0
     /// Counts reports and reigns: what was found missing before may be there when it has grown.
     var news: UInt64 = 0
     var topology: Topology
@@ -181,7 +181,7 @@ final class MasterCore: Sendable {
     }
 
     /// Fetches a window for a reign, in the background.
-    func refillKeys(_ reign: Reign) {
+    func refillKeys(_ reign: LeaderTerm) {
         Task {
             do {
                 try await fetchKeys(reign)
@@ -192,7 +192,7 @@ final class MasterCore: Sendable {
         }
     }
 
-    private func fetchKeys(_ reign: Reign) async throws(ProposalError) {
+    private func fetchKeys(_ reign: LeaderTerm) async throws(ProposalError) {
         let count = shared.withLock { $0.keys.refillCount(now: .now) }
         let window: Result<Range<NeedleKey>, ProposalError>
         do {

@@ -51,7 +51,7 @@ extension MasterCore {
         let volume: VolumeID
         let server: MoveJob.Side
         let fate: HeldFate
-        let reign: Reign
+        let reign: LeaderTerm
     }
 
     /// Ends moves that were broken off because a leader was lost: changes go on where a copy counts, and one that

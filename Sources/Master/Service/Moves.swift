@@ -80,7 +80,7 @@ struct Moves {
     var settling: Set<VolumeID> = []
     /// Servers that know nothing of moves.
     var unable: Set<ServerKey> = []
-    var drains: [HolderMark: Drain] = [:]
+    var drains: [PlaceID: Drain] = [:]
     var balance = Balance()
     var lastID = 0
     /// Counts what may make other moves possible.
@@ -133,14 +133,14 @@ struct MoveJob: Sendable {
         }
     }
 
-    let reign: Reign
+    let reign: LeaderTerm
     let volume: VolumeID
     let diskType: String
     let source, target: Side
     /// The servers that have it and keep it.
     let others: [Side]
     /// What the new copy may be known by.
-    let marks: [HolderMark]
+    let marks: [PlaceID]
     /// The masters agreed on its holders before.
     let wasKnown: Bool
     let control: MoveControl

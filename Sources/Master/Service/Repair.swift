@@ -18,14 +18,14 @@ struct Repairs {
 
 /// A copy to make.
 struct RepairJob: Sendable {
-    let reign: Reign?
+    let reign: LeaderTerm?
     let volume: VolumeID
     let diskType: String
     let source, target: ServerKey
     /// The newest holder when it was begun; see ``VolumeEntry/arrival``.
     let arrival: UInt64
     /// What the new copy may be known by.
-    let marks: [HolderMark]
+    let marks: [PlaceID]
     let places: (source: ServerLocation, target: ServerLocation)
     /// The other replicas that it could be made from.
     let others: [PeerAddress]
@@ -158,7 +158,7 @@ extension MasterCore {
 
     /// Waits until a server reports a copy that it has, or this master leads no more.
     func waitForReport(
-        of volume: VolumeID, on server: ServerKey, _ reign: Reign?
+        of volume: VolumeID, on server: ServerKey, _ reign: LeaderTerm?
     ) async throws(PeerError) {
         let deadline = ContinuousClock.now + MasterCore.copyReportPatience
         func isReported() -> Bool {
@@ -217,13 +217,13 @@ extension MasterCore {
     }
 
     /// Has a copy count that the masters agree on.
-    private func count(_ admission: CopyAdmission, _ reign: Reign?) async throws(PeerError) {
+    private func count(_ admission: CopyAdmission, _ reign: LeaderTerm?) async throws(PeerError) {
         try await agree(on: .setHolders(admission.copy.volume, admission.holders), reign)
         change { if $0.reign == reign { $0.topology.finish(admission) } }
     }
 
     /// Has every master know whose copies of a volume count, whoever leads then.
-    func agree(on command: MasterCommand, _ reign: Reign?) async throws(PeerError) {
+    func agree(on command: MasterCommand, _ reign: LeaderTerm?) async throws(PeerError) {
         guard let reign, isCurrent(reign) else {
             throw PeerError(.failed, "this master lost leadership")
         }
@@ -241,7 +241,7 @@ extension MasterCore {
 
     /// Has copies count that somebody else made for lost ones, or that are needed again.
     func admitNewcomers() async {
-        func next() -> (CopyAdmission, Reign?)? {
+        func next() -> (CopyAdmission, LeaderTerm?)? {
             shared.withLock { shared in
                 let next = shared.topology.nextAdmission()
                 if next == nil { shared.repairs.isAdmitting = false }

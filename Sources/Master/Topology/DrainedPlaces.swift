@@ -9,7 +9,7 @@ struct DrainPlace: Sendable, Hashable {
     /// The number of the directory; `nil` for all of the server.
     let directory: Int?
     /// What the masters agree on.
-    let mark: HolderMark
+    let mark: PlaceID
 }
 
 /// What is left on a place that is being drained.
@@ -27,11 +27,11 @@ extension Topology {
     func drainPlaces(_ server: ServerNode) -> [DrainPlace] {
         // the id of a server may be that of its first directory
         let whole = DrainPlace(
-            server: server.id, directory: nil, mark: HolderMark("server \(server.id)"))
+            server: server.id, directory: nil, mark: PlaceID("server \(server.id)"))
         return [whole]
             + server.disks.enumerated().filter { !$1.isEmpty }.map {
                 DrainPlace(
-                    server: server.id, directory: $0, mark: HolderMark("directory \($1)"))
+                    server: server.id, directory: $0, mark: PlaceID("directory \($1)"))
             }
     }
 
@@ -42,7 +42,7 @@ extension Topology {
     }
 
     /// From now on these places are drained, and no others.
-    mutating func setDrained(_ marks: Set<HolderMark>) {
+    mutating func setDrained(_ marks: Set<PlaceID>) {
         known.set(marks, of: VolumeHolders.drained)
         for (key, server) in servers {
             let places = drainMarks(server)

@@ -81,7 +81,7 @@ extension LayoutKey: CustomStringConvertible {
 }
 
 /// Where a new file or volume may go; empty texts leave it open.
-struct Whereabouts: Sendable, Hashable {
+struct PlacementConstraint: Sendable, Hashable {
     var dataCenter = ""
     var rack = ""
     /// `host:port` or the id of a volume server.

@@ -69,7 +69,7 @@ extension Topology {
     /// A copy is about to be made: it does not count before ``finish(_:)``, whichever master leads then.
     ///
     /// Returns what the new copy may be known by.
-    mutating func expectCopy(of id: VolumeID, on key: ServerKey) -> [HolderMark] {
+    mutating func expectCopy(of id: VolumeID, on key: ServerKey) -> [PlaceID] {
         guard var entry = volumes[id], let server = servers[key] else { return [] }
         let shown = shownHolders(entry)
         entry.old[server.id] = .unreviewed
@@ -173,7 +173,7 @@ extension Topology {
         return entry.holders.contains(key) && (!newcomer.isSpare || isShort(entry))
     }
 
-    private func marks(_ entry: VolumeEntry) -> [HolderMark] {
+    private func marks(_ entry: VolumeEntry) -> [PlaceID] {
         entry.holders.compactMap { servers[$0]?.mark(of: entry.id) }
     }
 
@@ -209,5 +209,5 @@ struct Newcomer: Sendable, Hashable {
 /// A copy that is to count, and the holders that count with it.
 struct CopyAdmission: Sendable {
     let copy: Newcomer
-    let holders: [HolderMark]
+    let holders: [PlaceID]
 }

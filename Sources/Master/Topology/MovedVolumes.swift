@@ -83,7 +83,7 @@ extension Topology {
     /// connected.
     func marks(
         of id: VolumeID, from source: ServerKey, to target: ServerKey
-    ) -> [HolderMark]? {
+    ) -> [PlaceID]? {
         guard let entry = volumes[id], entry.holders.contains(target), isOld(target, in: entry),
             moveObstacle(id, from: source) == nil
         else { return nil }
@@ -93,7 +93,7 @@ extension Topology {
 
     /// The masters have agreed on it: the copy on one server counts, and that on the other does not.
     mutating func moved(
-        _ id: VolumeID, from source: ServerKey, to target: ServerKey, _ marks: [HolderMark]
+        _ id: VolumeID, from source: ServerKey, to target: ServerKey, _ marks: [PlaceID]
     ) {
         known.set(marks, of: id)
         guard var entry = volumes[id] else { return }

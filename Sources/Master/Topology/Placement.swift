@@ -45,12 +45,12 @@ struct Placement {
 
     private var centers: [Center]
     private let replication: ReplicaPlacement
-    private let whereabouts: Whereabouts
+    private let whereabouts: PlacementConstraint
 
     /// A choice among servers; the order they come in does not matter.
     init(
         _ candidates: [PlacementCandidate], replication: ReplicaPlacement,
-        whereabouts: Whereabouts = Whereabouts()
+        whereabouts: PlacementConstraint = PlacementConstraint()
     ) {
         var centers: [Center] = []
         let sorted = candidates.sorted {

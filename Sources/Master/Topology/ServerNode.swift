@@ -289,13 +289,13 @@ struct ServerNode {
     }
 
     /// What its copy is known by where masters agreed whose copies count: its directory, or the server.
-    func mark(of id: VolumeID) -> HolderMark {
+    func mark(of id: VolumeID) -> PlaceID {
         let disk = volumes[id].map { Int($0.info.diskID) } ?? .max
-        return HolderMark(disk < disks.count && !disks[disk].isEmpty ? disks[disk] : self.id)
+        return PlaceID(disk < disks.count && !disks[disk].isEmpty ? disks[disk] : self.id)
     }
 
     /// All marks that a copy may get here.
-    var marks: [HolderMark] { (directories.isEmpty ? [id] : directories).map { HolderMark($0) } }
+    var marks: [PlaceID] { (directories.isEmpty ? [id] : directories).map { PlaceID($0) } }
 
     /// Takes which volumes it does not serve yet; those that it does, `changed` ones if it says nothing,
     /// came with it.

@@ -74,7 +74,7 @@ extension Topology {
 
     /// The server that an operator names, by its address, that for clients, or its id.
     func server(named name: String) -> ServerNode? {
-        let wanted = Whereabouts(node: name)
+        let wanted = PlacementConstraint(node: name)
         return name.isEmpty
             ? nil : server(at: name) ?? servers.values.first { matches($0, wanted) }
     }
@@ -96,7 +96,7 @@ extension Topology {
     }
 
     /// Whether a server is where a request wants it.
-    func matches(_ server: ServerNode, _ whereabouts: Whereabouts) -> Bool {
+    func matches(_ server: ServerNode, _ whereabouts: PlacementConstraint) -> Bool {
         (whereabouts.dataCenter.isEmpty || whereabouts.dataCenter == server.dataCenter)
             && (whereabouts.rack.isEmpty || whereabouts.rack == server.rack)
             && (whereabouts.node.isEmpty || whereabouts.node == server.url

@@ -5,7 +5,7 @@ import Model
 ///
 /// Who copies a volume is told of changes when the master names it as a holder, and the other holders may
 /// go on with an older answer for a while. What is changed until then may pass it by, so it is
-/// remembered, and made a debt when the new holder is known.
+/// remembered, and made a hint when the new holder is known.
 struct CopiedVolumes {
     /// Files remembered for a copy; with more it has to be made anew.
     static let fileLimit = 1 << 17
@@ -13,7 +13,7 @@ struct CopiedVolumes {
     static let waitTime = Duration.seconds(1800)
     /// How long after a new holder is known others may not know it: as long as they use an answer of the
     /// master, and a change takes.
-    static let settleTime = HolderTable.usableTime + CopyMessage.patience
+    static let settleTime = LocationCache.usableTime + CopyMessage.patience
 
     private struct Copy {
         /// Requests for its data under way.
@@ -22,7 +22,7 @@ struct CopiedVolumes {
         var until: ContinuousClock.Instant?
         /// This server tells it of the changes that it leads.
         var isKnown = false
-        /// Files that changed, and are no debts yet.
+        /// Files that changed, and are no hints yet.
         var changed: Set<FileID> = []
         var hasTooMany = false
 
@@ -92,21 +92,21 @@ extension Copies {
     /// A server asks for data of a volume; one that does not say who it is gets no more than that.
     func beginCopy(_ volume: VolumeID, to address: String) {
         guard !address.isEmpty else { return }
-        ledger.withCopied { $0.begin(volume, to: address) }
+        hintLog.withCopied { $0.begin(volume, to: address) }
     }
 
     /// It has the data, or gave up.
     func endCopy(_ volume: VolumeID, to address: String) {
-        ledger.withCopied { $0.end(volume, to: address, now: .now) }
+        hintLog.withCopied { $0.end(volume, to: address, now: .now) }
     }
 
     /// Asks who holds a volume that is being copied, and owes new holders what they may lack.
     func meetHolders(of volume: VolumeID, _ logger: Logger) async {
-        guard ledger.withCopied({ $0.volumes.contains(volume) }) else { return }
+        guard hintLog.withCopied({ $0.volumes.contains(volume) }) else { return }
         holders.doubt(volume)
         guard case .success(let found) = await holders.find(volume, copies: 1) else { return }
-        let finding = ledger.withCopied { $0.meet(found, of: volume, now: .now) }
-        for id in finding.files { ledger.owe(id) {} }
+        let finding = hintLog.withCopied { $0.meet(found, of: volume, now: .now) }
+        for id in finding.files { hintLog.owe(id) {} }
         for address in finding.incomplete {
             logger.error(
                 """

@@ -53,7 +53,7 @@ extension VolumeService {
         let count = VolumeService.copies(volume, isReplicate: isReplicate)
         guard count > 1 else {
             if isReplicate {
-                switch copies.ledger.follow(id, terms.version) {
+                switch copies.hintLog.follow(id, terms.version) {
                 case .started: break
                 case .busy: return completion(.failure(.busy(VolumeService.isBusy)))
                 case .outrun(let newest): return completion(.failure(.outrun(newest)))
@@ -61,7 +61,7 @@ extension VolumeService {
             }
             return volume.delete(id.key, cookie: id.cookie, condition: terms.condition) { result in
                 if isReplicate {
-                    self.copies.ledger.unfollow(id)
+                    self.copies.hintLog.unfollow(id)
                 } else {
                     self.copies.changedAlone(id, in: volume)
                 }
@@ -88,7 +88,7 @@ extension VolumeService {
         on loop: Loop,
         _ completion: @escaping @Sendable (Result<UInt64, ChangeError>) -> Void
     ) {
-        let begin = copies.ledger.begin(id) { slot in
+        let begin = copies.hintLog.begin(id) { slot in
             loop.execute {
                 self.distributeDelete(id, volume, terms, holders, slot, turn, on: loop, completion)
             }
@@ -111,10 +111,10 @@ extension VolumeService {
         let distribution = Distribution<UInt64?>(id, copies, holders: holders.count, turn) {
             outcome in
             let result = VolumeService.result(of: outcome, id)
-            let ledger = self.copies.ledger
+            let hintLog = self.copies.hintLog
             if turn.mustRepeat(outcome) {
                 let first = outcome.local
-                return ledger.giveWay(id, slot, turn, on: loop) {
+                return hintLog.giveWay(id, slot, turn, on: loop) {
                     self.deleteEverywhere(id, volume, terms, holders, turn.next, on: loop) { last in
                         // it may be gone since the first try
                         guard case .success(let size?) = first,
@@ -127,17 +127,17 @@ extension VolumeService {
             if !outcome.failures.isEmpty { self.copies.holders.doubt(id.volume) }
             self.needsHint(outcome, id.volume, holders, on: loop) { needsHint in
                 guard needsHint else {
-                    ledger.end(id, slot)
+                    hintLog.end(id, slot)
                     return completion(result)
                 }
-                ledger.owe(id) {
-                    ledger.end(id, slot)
+                hintLog.owe(id) {
+                    hintLog.end(id, slot)
                     loop.execute { completion(result) }
                 }
             }
         }
         let token = changeToken(id)
-        let version = copies.ledger.newVersion(id)
+        let version = copies.hintLog.newVersion(id)
         distribution.start(isConditional: terms.condition != nil) { finish in
             let finish = loop.returning(finish)
             volume.delete(id.key, cookie: id.cookie, condition: terms.condition) { result in
@@ -166,9 +166,9 @@ extension VolumeService {
         _ outcome: Distribution<UInt64?>.Outcome, _ volume: VolumeID, _ holders: [String],
         on loop: Loop, _ then: @escaping (Bool) -> Void
     ) {
-        guard !outcome.leavesDebt, case .success(.some) = outcome.local,
+        guard !outcome.needsHint, case .success(.some) = outcome.local,
             outcome.answers.contains(where: { $0.status == 404 })
-        else { return then(outcome.leavesDebt) }
+        else { return then(outcome.needsHint) }
         copies.holders.doubt(volume)
         copies.holders.find(volume, copies: holders.count + 1, on: loop) { found in
             then((try? found.get()).map { Set($0) } != Set(holders))

@@ -21,7 +21,7 @@ final class Distribution<Local: Sendable> {
         var givesWay = false
 
         /// Whether copies may differ now.
-        var leavesDebt: Bool {
+        var needsHint: Bool {
             switch local {
             case .success: !failures.isEmpty
             case .failure: isUncertain || !answers.isEmpty
@@ -89,7 +89,7 @@ final class Distribution<Local: Sendable> {
                     if problem == VolumeService.isBusy {
                         if let newest = ChangeVersions.newest(in: answer) {
                             // it has a newer change: this one is told anew, as the newest
-                            copies.ledger.learn(id, newest)
+                            copies.hintLog.learn(id, newest)
                             preceding += 1
                         } else if message.address < copies.ownAddress {
                             preceding += 1

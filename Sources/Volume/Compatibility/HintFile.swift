@@ -3,7 +3,7 @@ import Model
 import Platform
 
 /// A file whose copies on other servers may differ from the one here.
-struct Debt: Hashable, Sendable {
+struct Hint: Hashable, Sendable {
     var volume: VolumeID
     var key: NeedleKey
     var cookie: UInt32
@@ -17,14 +17,14 @@ struct Debt: Hashable, Sendable {
     var fileID: FileID { FileID(volume: volume, key: key, cookie: cookie) }
 }
 
-/// The debts of a server on disk: records of 32 bytes, each with a checksum, only ever appended
+/// The hints of a server on disk: records of 32 bytes, each with a checksum, only ever appended
 /// until the file is written anew with what is left.
 ///
 /// A value: who writes takes it, and gives it back.
-struct DebtFile: Sendable {
-    /// One change of the debts.
+struct HintFile: Sendable {
+    /// One change of the hints.
     struct Change: Sendable {
-        var debt: Debt
+        var hint: Hint
         /// Unix seconds since when it is owed; 0: paid.
         var since: UInt64
     }
@@ -44,16 +44,16 @@ struct DebtFile: Sendable {
     /// It lacks changes that could not be written.
     var isBehind = false
 
-    /// Opens the file in a directory, or makes it; `debts` gets what is owed.
+    /// Opens the file in a directory, or makes it; `hints` gets what is owed.
     ///
     /// A torn last record is overwritten by the next; records that do not verify are passed over
     /// and counted in `damaged`. Blocks.
     init(
-        in directory: String, disk: any Disk, debts: inout [Debt: UInt64], damaged: inout Int
+        in directory: String, disk: any Disk, hints: inout [Hint: UInt64], damaged: inout Int
     ) throws(DiskError) {
         self.disk = disk
         self.directory = directory
-        path = directory + "/" + DebtFile.name
+        path = directory + "/" + HintFile.name
         guard disk.exists(path) else {
             file = try disk.open(path, .createOrTruncate)
             try file.sync()
@@ -61,18 +61,18 @@ struct DebtFile: Sendable {
             (end, records) = (0, 0)
             return
         }
-        var bytes = ByteBuffer(bytes: try disk.readFile(path, limit: DebtFile.fileLimit))
+        var bytes = ByteBuffer(bytes: try disk.readFile(path, limit: HintFile.fileLimit))
         var count = 0
-        while let record = bytes.readSlice(length: DebtFile.recordBytes) {
+        while let record = bytes.readSlice(length: HintFile.recordBytes) {
             count += 1
-            guard let change = DebtFile.decode(record) else {
+            guard let change = HintFile.decode(record) else {
                 damaged += 1
                 continue
             }
-            debts[change.debt] = change.since == 0 ? nil : change.since
+            hints[change.hint] = change.since == 0 ? nil : change.since
         }
         records = count
-        end = UInt64(count * DebtFile.recordBytes)
+        end = UInt64(count * HintFile.recordBytes)
         file = try disk.open(path, .readWrite)
     }
 
@@ -81,7 +81,7 @@ struct DebtFile: Sendable {
     /// Blocks.
     mutating func append(_ changes: [Change]) throws(DiskError) {
         var buffer = ByteBuffer()
-        for change in changes { DebtFile.encode(change, into: &buffer) }
+        for change in changes { HintFile.encode(change, into: &buffer) }
         try file.write(buffer.readableBytesSpan, at: end)
         // That something is paid may be forgotten: it is found out again.
         if changes.contains(where: { $0.since != 0 }) { try file.sync() }
@@ -92,23 +92,23 @@ struct DebtFile: Sendable {
     /// Replaces the file by one that has only these.
     ///
     /// Blocks.
-    mutating func rewrite(_ debts: [Debt: UInt64]) throws(DiskError) {
+    mutating func rewrite(_ hints: [Hint: UInt64]) throws(DiskError) {
         var buffer = ByteBuffer()
-        for (debt, since) in debts {
-            DebtFile.encode(Change(debt: debt, since: since), into: &buffer)
+        for (hint, since) in hints {
+            HintFile.encode(Change(hint: hint, since: since), into: &buffer)
         }
         try disk.replaceFile(path, in: directory, with: Array(buffer.readableBytesView))
         file = try disk.open(path, .readWrite)
         end = UInt64(buffer.readableBytes)
-        records = debts.count
+        records = hints.count
         isBehind = false
     }
 
     private static func encode(_ change: Change, into buffer: inout ByteBuffer) {
         var record = ByteBuffer()
         record.writeMultipleIntegers(
-            UInt32(change.since == 0 ? 2 : 1), change.debt.volume, change.debt.key,
-            change.debt.cookie, change.since)
+            UInt32(change.since == 0 ? 2 : 1), change.hint.volume, change.hint.key,
+            change.hint.cookie, change.since)
         record.writeInteger(CRC32C.checksum(record.readableBytesSpan))
         buffer.writeBuffer(&record)
     }
@@ -122,20 +122,20 @@ struct DebtFile: Sendable {
             stored == checksum, kind == (since == 0 ? 2 : 1)
         else { return nil }
         let id = FileID(volume: volume, key: key, cookie: cookie)
-        return Change(debt: Debt(id), since: since)
+        return Change(hint: Hint(id), since: since)
     }
 }
 
-extension DebtFile {
-    /// Reads what a directory says of debts and of changes under way, if it says anything.
+extension HintFile {
+    /// Reads what a directory says of hints and of changes under way, if it says anything.
     static func readAll(
-        _ directory: String, _ disk: any Disk, _ debts: inout [Debt: UInt64],
+        _ directory: String, _ disk: any Disk, _ hints: inout [Hint: UInt64],
         _ found: inout [FileID], _ damaged: inout Int
     ) throws {
-        if disk.exists("\(directory)/\(DebtFile.name)") {
-            var read: [Debt: UInt64] = [:]
-            _ = try DebtFile(in: directory, disk: disk, debts: &read, damaged: &damaged)
-            debts.merge(read) { min($0, $1) }
+        if disk.exists("\(directory)/\(HintFile.name)") {
+            var read: [Hint: UInt64] = [:]
+            _ = try HintFile(in: directory, disk: disk, hints: &read, damaged: &damaged)
+            hints.merge(read) { min($0, $1) }
         }
         if disk.exists("\(directory)/\(FlightFile.name)") {
             _ = try FlightFile(in: directory, found: &found)

@@ -16,15 +16,15 @@ struct NeedleRef: Hashable, Sendable {
 }
 
 /// What this server has to know so that copies become equal whatever happens: the changes it is
-/// carrying out on several servers, and its debts, the files whose copies may differ.
+/// carrying out on several servers, and its hints, the files whose copies may differ.
 ///
-/// A debt is written down before the client hears of the failure. It says nothing of what failed:
+/// A hint is written down before the client hears of the failure. It says nothing of what failed:
 /// paying it means to make the other copies what the one here is, so it may be paid twice, late, or
 /// after the file changed again.
-final class Ledger: Sendable {
-    /// Debts that may be open; with more, volumes with copies take no changes.
-    static let debtLimit = 1 << 20
-    /// Records above which the file of debts is written anew when most of them are paid.
+final class HintLog: Sendable {
+    /// Hints that may be open; with more, volumes with copies take no changes.
+    static let hintLimit = 1 << 20
+    /// Records above which the file of hints is written anew when most of them are paid.
     static let rewriteRecords = 4096
 
     /// Who waits for an earlier change of the same file.
@@ -35,7 +35,7 @@ final class Ledger: Sendable {
 
     struct State {
         /// With who writes, while `isWriting`.
-        var file: DebtFile
+        var file: HintFile
         /// `nil` when there is no room for it: then a killed process forgets what was under way.
         var flights: FlightFile?
         /// Needles that this server changes everywhere or makes equal, and who waits for the end of that.
@@ -46,13 +46,13 @@ final class Ledger: Sendable {
         var following: [NeedleRef: Int] = [:]
         /// Slots of changes that wait for one in ``following``.
         var reserved: [NeedleRef: Int] = [:]
-        /// Debts being paid; whether the needle is owed anew since.
+        /// Hints being paid; whether the needle is owed anew since.
         var mending: [NeedleRef: Bool] = [:]
-        var debts: [Debt: UInt64] = [:]
+        var hints: [Hint: UInt64] = [:]
         var copied = CopiedVolumes()
         var versions = ChangeVersions()
         var freeSlots: [Int] = []
-        var changes: [DebtFile.Change] = []
+        var changes: [HintFile.Change] = []
         var waiting: [@Sendable () -> Void] = []
         var isWriting = false
     }
@@ -61,16 +61,16 @@ final class Ledger: Sendable {
     private let pool: WorkerPool
     private let logger: Logger
 
-    /// Reads what is owed; changes that were under way when the process ended become debts.
+    /// Reads what is owed; changes that were under way when the process ended become hints.
     ///
     /// What earlier runs had to write down in one of the `others` is taken over. Blocks.
     init(
         in directory: String, others: [String] = [], disk: any Disk, pool: WorkerPool,
         logger: Logger
     ) throws {
-        var debts: [Debt: UInt64] = [:]
+        var hints: [Hint: UInt64] = [:]
         var damaged = 0
-        var file = try DebtFile(in: directory, disk: disk, debts: &debts, damaged: &damaged)
+        var file = try HintFile(in: directory, disk: disk, hints: &hints, damaged: &damaged)
         var found: [FileID] = []
         let mapped: FlightFile?
         do throws(FlightError) {
@@ -79,10 +79,10 @@ final class Ledger: Sendable {
             logger.error("cannot record in-flight writes for crash recovery: \(error)")
             mapped = nil
         }
-        var moved: [Debt: UInt64] = [:]
+        var moved: [Hint: UInt64] = [:]
         let emptied = others.filter { other in
             do {
-                try DebtFile.readAll(other, disk, &moved, &found, &damaged)
+                try HintFile.readAll(other, disk, &moved, &found, &damaged)
                 return true
             } catch {
                 logger.error("cannot read the hints in \(other), they are lost: \(error)")
@@ -90,26 +90,26 @@ final class Ledger: Sendable {
             }
         }
         if damaged > 0 {
-            logger.error("\(directory)/\(DebtFile.name): \(damaged) records are corrupt")
+            logger.error("\(directory)/\(HintFile.name): \(damaged) records are corrupt")
         }
         let now = WallClock.seconds
-        for id in found where moved[Debt(id)] == nil { moved[Debt(id)] = now }
-        let changes = moved.filter { debts[$0.key] == nil }.map {
-            DebtFile.Change(debt: $0.key, since: $0.value)
+        for id in found where moved[Hint(id)] == nil { moved[Hint(id)] = now }
+        let changes = moved.filter { hints[$0.key] == nil }.map {
+            HintFile.Change(hint: $0.key, since: $0.value)
         }
-        for change in changes { debts[change.debt] = change.since }
+        for change in changes { hints[change.hint] = change.since }
         if !changes.isEmpty { try file.append(changes) }
         for slot in 0..<FlightFile.slots { mapped?.clear(slot) }
         for other in emptied {
-            for name in [DebtFile.name, FlightFile.name] { try? disk.remove("\(other)/\(name)") }
+            for name in [HintFile.name, FlightFile.name] { try? disk.remove("\(other)/\(name)") }
         }
         self.pool = pool
         self.logger = logger
-        if !debts.isEmpty {
-            logger.warning("replaying pending hints for \(debts.count) files")
+        if !hints.isEmpty {
+            logger.warning("replaying pending hints for \(hints.count) files")
         }
         var state = State(file: file, flights: mapped)
-        state.debts = debts
+        state.hints = hints
         state.freeSlots = Array((0..<FlightFile.slots).reversed())
         self.state = Mutex(state)
     }
@@ -133,9 +133,9 @@ final class Ledger: Sendable {
     func begin(_ id: FileID, start: @escaping @Sendable (Int) -> Void) -> Begin {
         let ref = NeedleRef(id)
         return state.withLock { state in
-            guard state.debts.count < Ledger.debtLimit else {
+            guard state.hints.count < HintLog.hintLimit else {
                 return .refused(
-                    "too many pending hints (\(Ledger.debtLimit)): check that all volume servers are "
+                    "too many pending hints (\(HintLog.hintLimit)): check that all volume servers are "
                         + "up")
             }
             state.copied.change(id, isLeader: true)
@@ -160,7 +160,7 @@ final class Ledger: Sendable {
 
     /// Ends a change that this server leads.
     func end(_ id: FileID, _ slot: Int) {
-        let next = state.withLock { Ledger.next(of: NeedleRef(id), slot, &$0) }
+        let next = state.withLock { HintLog.next(of: NeedleRef(id), slot, &$0) }
         next?.start(slot)
     }
 
@@ -239,7 +239,7 @@ final class Ledger: Sendable {
             guard let count = state.following[ref], count > 1 else {
                 state.following[ref] = nil
                 guard let slot = state.reserved.removeValue(forKey: ref) else { return nil }
-                return Ledger.next(of: ref, slot, &state).map { ($0, slot) }
+                return HintLog.next(of: ref, slot, &state).map { ($0, slot) }
             }
             state.following[ref] = count - 1
             return nil
@@ -252,7 +252,7 @@ final class Ledger: Sendable {
         state.withLock { body(&$0.copied) }
     }
 
-    // MARK: Debts
+    // MARK: Hints
 
     /// Writes down that copies of a file may differ; `done` is called, on any thread, when that is
     /// on disk.
@@ -261,30 +261,30 @@ final class Ledger: Sendable {
     func owe(_ id: FileID, done: @escaping @Sendable () -> Void) {
         let now = WallClock.seconds
         let mustWrite = state.withLock { state -> Bool in
-            let debt = Debt(id)
-            if state.debts[debt] == nil {
-                state.debts[debt] = now
-                state.changes.append(DebtFile.Change(debt: debt, since: now))
+            let hint = Hint(id)
+            if state.hints[hint] == nil {
+                state.hints[hint] = now
+                state.changes.append(HintFile.Change(hint: hint, since: now))
             }
             if state.mending[NeedleRef(id)] != nil { state.mending[NeedleRef(id)] = true }
             state.waiting.append(done)
-            return Ledger.takeTurn(&state)
+            return HintLog.takeTurn(&state)
         }
         if mustWrite { write() }
     }
 
     /// Files whose copies may differ, since when, unix seconds.
-    var debts: [Debt: UInt64] { state.withLock { $0.debts } }
+    var hints: [Hint: UInt64] { state.withLock { $0.hints } }
 
     /// How many there are.
-    var debtCount: Int { state.withLock { $0.debts.count } }
+    var hintCount: Int { state.withLock { $0.hints.count } }
 
-    /// Begins to pay a debt; `nil` while the file is being changed, else a number to end it with.
+    /// Begins to pay a hint; `nil` while the file is being changed, else a number to end it with.
     ///
     /// It is a change like others: none of the same file runs beside it, so that what is sent here is never
     /// older than what somebody was answered.
-    func beginMending(_ debt: Debt) -> Int? {
-        let ref = NeedleRef(debt.fileID)
+    func beginReplay(_ hint: Hint) -> Int? {
+        let ref = NeedleRef(hint.fileID)
         return state.withLock { state in
             guard state.leading[ref] == nil, state.following[ref] == nil,
                 let slot = state.freeSlots.popLast()
@@ -295,31 +295,31 @@ final class Ledger: Sendable {
         }
     }
 
-    /// Ends it; the debt is paid if the copies were made equal and there is no newer one of the file.
+    /// Ends it; the hint is paid if the copies were made equal and there is no newer one of the file.
     ///
     /// Returns whether it is paid.
     @discardableResult
-    func endMending(_ debt: Debt, _ slot: Int, isEqual: Bool) -> Bool {
-        let ref = NeedleRef(debt.fileID)
+    func endReplay(_ hint: Hint, _ slot: Int, isEqual: Bool) -> Bool {
+        let ref = NeedleRef(hint.fileID)
         let (isPaid, mustWrite, next) = state.withLock { state -> (Bool, Bool, Waiter?) in
             let isOwedAnew = state.mending.removeValue(forKey: ref) ?? true
             let isPaid = isEqual && !isOwedAnew
-            let mustWrite = isPaid && Ledger.drop(debt, &state)
-            return (isPaid, mustWrite, Ledger.next(of: ref, slot, &state))
+            let mustWrite = isPaid && HintLog.drop(hint, &state)
+            return (isPaid, mustWrite, HintLog.next(of: ref, slot, &state))
         }
         if mustWrite { write() }
         next?.start(slot)
         return isPaid
     }
 
-    /// Forgets a debt of a volume that is not here any more.
-    func drop(_ debt: Debt) {
-        if state.withLock({ Ledger.drop(debt, &$0) }) { write() }
+    /// Forgets a hint of a volume that is not here any more.
+    func drop(_ hint: Hint) {
+        if state.withLock({ HintLog.drop(hint, &$0) }) { write() }
     }
 
-    private static func drop(_ debt: Debt, _ state: inout State) -> Bool {
-        guard state.debts.removeValue(forKey: debt) != nil else { return false }
-        state.changes.append(DebtFile.Change(debt: debt, since: 0))
+    private static func drop(_ hint: Hint, _ state: inout State) -> Bool {
+        guard state.hints.removeValue(forKey: hint) != nil else { return false }
+        state.changes.append(HintFile.Change(hint: hint, since: 0))
         return takeTurn(&state)
     }
 
@@ -342,11 +342,11 @@ final class Ledger: Sendable {
 
     /// What is to be written.
     private struct Job {
-        var file: DebtFile
-        var changes: [DebtFile.Change]
+        var file: HintFile
+        var changes: [HintFile.Change]
         var waiting: [@Sendable () -> Void]
         /// Everything owed, when the file is to be written anew.
-        var all: [Debt: UInt64]?
+        var all: [Hint: UInt64]?
     }
 
     /// The next job; `nil`, and nobody is writing any more, when nothing waits.
@@ -359,19 +359,19 @@ final class Ledger: Sendable {
             let file = state.file
             let mustRewrite =
                 file.isBehind
-                || file.records > Ledger.rewriteRecords
-                    && file.records > 4 * state.debts.count
+                || file.records > HintLog.rewriteRecords
+                    && file.records > 4 * state.hints.count
             defer {
                 state.changes = []
                 state.waiting = []
             }
             return Job(
                 file: file, changes: state.changes, waiting: state.waiting,
-                all: mustRewrite ? state.debts : nil)
+                all: mustRewrite ? state.hints : nil)
         }
     }
 
-    private func write(_ job: Job) -> DebtFile {
+    private func write(_ job: Job) -> HintFile {
         var file = job.file
         do throws(DiskError) {
             if let all = job.all {
@@ -383,7 +383,7 @@ final class Ledger: Sendable {
             file.isBehind = true
             logger.error(
                 """
-                cannot write \(job.changes.count) updates to \(DebtFile.name); keeping them in \
+                cannot write \(job.changes.count) updates to \(HintFile.name); keeping them in \
                 memory until the next successful write: \(error)
                 """)
         }

@@ -6,18 +6,18 @@ import Platform
 import Sockets
 import Synchronization
 
-/// Pays the debts of a server in the background: makes the copies on other servers what the one
+/// Pays the hints of a server in the background: makes the copies on other servers what the one
 /// here is.
-final class Mender: Sendable {
+final class HintReplayer: Sendable {
     /// Files compared at a time.
     static let width = 8
-    /// Debts looked at in one round; the rest waits for the next.
+    /// Hints looked at in one round; the rest waits for the next.
     static let roundLimit = 4096
-    /// The longest pause before a volume's debts are tried again, seconds.
+    /// The longest pause before a volume's hints are tried again, seconds.
     static let longestPause = 60.0
-    /// How long debts of a volume that is not here are kept, seconds: it may come back.
+    /// How long hints of a volume that is not here are kept, seconds: it may come back.
     static let absentSeconds: UInt64 = 86_400
-    /// Debts that are older than this when the server starts wait as long, seconds: the volume may have got
+    /// Hints that are older than this when the server starts wait as long, seconds: the volume may have got
     /// other copies meanwhile, which a master that leads anew finds out by comparing.
     static let oldSeconds: UInt64 = 60
 
@@ -35,7 +35,7 @@ final class Mender: Sendable {
     private let pauses = Mutex<[VolumeID: Pause]>([:])
     private let task = Mutex<Task<Void, Never>?>(nil)
 
-    /// A mender that looks for debts every `seconds`.
+    /// A replayer that looks for hints every `seconds`.
     init(_ service: VolumeService, every seconds: Double) {
         self.service = service
         firstPause = seconds
@@ -48,7 +48,7 @@ final class Mender: Sendable {
             while !Task.isCancelled {
                 try? await Task.sleep(nanoseconds: pause)
                 guard !Task.isCancelled else { return }
-                for volume in service.copies.ledger.withCopied({ $0.volumes }) {
+                for volume in service.copies.hintLog.withCopied({ $0.volumes }) {
                     await service.copies.meetHolders(of: volume, service.logger)
                 }
                 await payAll()
@@ -60,7 +60,7 @@ final class Mender: Sendable {
     /// Begins no more.
     func cancel() { task.withLock { $0 }?.cancel() }
 
-    /// Waits for the debts being paid.
+    /// Waits for the hints being paid.
     func finish() async {
         let work = task.withLock { task in
             defer { task = nil }
@@ -74,19 +74,19 @@ final class Mender: Sendable {
     private func payAll() async {
         let now = ContinuousClock.now
         let paused = pauses.withLock { $0 }
-        let isSettled = now - beganAt >= .seconds(Mender.oldSeconds)
-        let due = service.copies.ledger.debts.filter { debt, since in
-            (isSettled || since + Mender.oldSeconds > began)
-                && paused[debt.volume].map { $0.until <= now } ?? true
+        let isSettled = now - beganAt >= .seconds(HintReplayer.oldSeconds)
+        let due = service.copies.hintLog.hints.filter { hint, since in
+            (isSettled || since + HintReplayer.oldSeconds > began)
+                && paused[hint.volume].map { $0.until <= now } ?? true
         }
         guard !due.isEmpty else { return }
-        let byVolume = Dictionary(grouping: due.prefix(Mender.roundLimit)) { $0.key.volume }
-        for (volume, debts) in byVolume {
+        let byVolume = Dictionary(grouping: due.prefix(HintReplayer.roundLimit)) { $0.key.volume }
+        for (volume, hints) in byVolume {
             guard !Task.isCancelled else { return }
-            let problem = await pay(debts.map { ($0.key, $0.value) }, of: volume)
+            let problem = await pay(hints.map { ($0.key, $0.value) }, of: volume)
             settle(volume, problem)
-            let paid = service.copies.ledger.debts
-            let count = debts.count { paid[$0.key] == nil }
+            let paid = service.copies.hintLog.hints
+            let count = hints.count { paid[$0.key] == nil }
             guard count > 0 else { continue }
             service.logger.info("volume \(volume): replicas of \(count) files are in sync again")
         }
@@ -97,11 +97,11 @@ final class Mender: Sendable {
         await service.copies.meetHolders(of: volume, service.logger)
         var before = Int.max
         while true {
-            let debts = service.copies.ledger.debts.filter { $0.key.volume == volume }
+            let hints = service.copies.hintLog.hints.filter { $0.key.volume == volume }
             // a file that is being changed right now is not paid: no use in waiting for it for ever
-            guard !debts.isEmpty, debts.count < before else { return }
-            before = debts.count
-            let due = debts.prefix(Mender.roundLimit).map { ($0.key, $0.value) }
+            guard !hints.isEmpty, hints.count < before else { return }
+            before = hints.count
+            let due = hints.prefix(HintReplayer.roundLimit).map { ($0.key, $0.value) }
             let problem = await pay(due, of: volume)
             settle(volume, problem)
             guard problem == nil else { return }
@@ -115,7 +115,8 @@ final class Mender: Sendable {
             return
         }
         let seconds = pauses.withLock { pauses in
-            let next = min((pauses[volume]?.seconds ?? firstPause / 2) * 2, Mender.longestPause)
+            let next = min(
+                (pauses[volume]?.seconds ?? firstPause / 2) * 2, HintReplayer.longestPause)
             // Two servers that owe each other must not keep step.
             let nanoseconds = Int64(next * Double.random(in: 0.5...1) * 1e9)
             pauses[volume] = Pause(until: .now + .nanoseconds(nanoseconds), seconds: next)
@@ -128,29 +129,29 @@ final class Mender: Sendable {
             """)
     }
 
-    /// Why debts are not paid.
+    /// Why hints are not paid.
     private struct Problem {
         var text: String
-        /// A holder does not answer: the other debts would only wait for it too.
+        /// A holder does not answer: the other hints would only wait for it too.
         var isUnreachable = false
         /// Nothing to tell anybody.
         var isExpected = false
     }
 
-    /// Pays debts of one volume; what went wrong, or `nil`.
-    private func pay(_ debts: [(Debt, UInt64)], of volume: VolumeID) async -> Problem? {
-        let ledger = service.copies.ledger
+    /// Pays hints of one volume; what went wrong, or `nil`.
+    private func pay(_ hints: [(Hint, UInt64)], of volume: VolumeID) async -> Problem? {
+        let hintLog = service.copies.hintLog
         guard let local = service.store.volume(volume) else {
             let since = absentSince.withLock {
                 $0[volume] = $0[volume] ?? .now
                 return $0[volume] ?? .now
             }
-            let isOverdue = ContinuousClock.now - since > .seconds(Mender.absentSeconds)
-            for (debt, _) in debts where isOverdue {
+            let isOverdue = ContinuousClock.now - since > .seconds(HintReplayer.absentSeconds)
+            for (hint, _) in hints where isOverdue {
                 guard case .absent = service.store.lookup(volume) else { break }
                 service.logger.error(
-                    "\(debt.fileID): hint not replayed, its volume is not on this server")
-                ledger.drop(debt)
+                    "\(hint.fileID): hint not replayed, its volume is not on this server")
+                hintLog.drop(hint)
             }
             return Problem(text: "the volume is not served here", isExpected: true)
         }
@@ -162,7 +163,7 @@ final class Mender: Sendable {
         switch await service.copies.holders.find(volume, copies: max(copies, 2)) {
         case .success(let found): holders = found
         case .failure where copies == 1:
-            for (debt, _) in debts { ledger.drop(debt) }
+            for (hint, _) in hints { hintLog.drop(hint) }
             return nil
         case .failure(let error):
             return Problem(text: error.message(for: volume, copies: copies))
@@ -173,30 +174,30 @@ final class Mender: Sendable {
         }
         return await withTaskGroup(of: Problem?.self) { group in
             var problem: Problem?
-            for (index, (debt, _)) in debts.enumerated() {
-                if index >= Mender.width, let result = await group.next(), let result {
+            for (index, (hint, _)) in hints.enumerated() {
+                if index >= HintReplayer.width, let result = await group.next(), let result {
                     problem = result
                     if result.isUnreachable { break }
                 }
-                group.addTask { await self.pay(debt, local, holders) }
+                group.addTask { await self.pay(hint, local, holders) }
             }
             for await result in group { problem = result ?? problem }
             return problem
         }
     }
 
-    private func pay(_ debt: Debt, _ volume: Volume, _ holders: [String]) async -> Problem? {
-        let ledger = service.copies.ledger
-        guard let slot = ledger.beginMending(debt) else { return nil }
-        let problem = await makeEqual(debt, volume, holders)
-        if problem != nil { service.copies.holders.doubt(debt.volume) }
-        ledger.endMending(debt, slot, isEqual: problem == nil)
+    private func pay(_ hint: Hint, _ volume: Volume, _ holders: [String]) async -> Problem? {
+        let hintLog = service.copies.hintLog
+        guard let slot = hintLog.beginReplay(hint) else { return nil }
+        let problem = await makeEqual(hint, volume, holders)
+        if problem != nil { service.copies.holders.doubt(hint.volume) }
+        hintLog.endReplay(hint, slot, isEqual: problem == nil)
         return problem
     }
 
     /// Sends every replica the local state of a file; what went wrong, or `nil`.
-    private func makeEqual(_ debt: Debt, _ volume: Volume, _ holders: [String]) async -> Problem? {
-        let id = debt.fileID
+    private func makeEqual(_ hint: Hint, _ volume: Volume, _ holders: [String]) async -> Problem? {
+        let id = hint.fileID
         var message: CopyMessage?
         do {
             message = try await service.diskPool.run {
@@ -207,7 +208,7 @@ final class Mender: Sendable {
         }
         // Every acknowledged change is here too, so the replay may take a new version. That also
         // makes replicas refuse the failed request, should it still arrive.
-        let version = service.copies.ledger.newVersion(id)
+        let version = service.copies.hintLog.newVersion(id)
         message?.version = version
         var problem: Problem?
         // one replica that fails must not keep the others from being repaired
@@ -229,7 +230,7 @@ final class Mender: Sendable {
         }
         // the next round then sends a higher version
         if let newest = ChangeVersions.newest(in: answer) {
-            service.copies.ledger.learn(id, newest)
+            service.copies.hintLog.learn(id, newest)
         }
         let reason: String? =
             if let message {
@@ -262,10 +263,10 @@ final class Mender: Sendable {
 }
 
 extension VolumeService {
-    /// Starts to pay debts in the background.
-    func beginMending() {
-        let mender = Mender(self, every: configuration.mendSeconds)
-        state.withLock { $0.mender = mender }
-        mender.start()
+    /// Starts to pay hints in the background.
+    func beginReplay() {
+        let replayer = HintReplayer(self, every: configuration.mendSeconds)
+        state.withLock { $0.replayer = replayer }
+        replayer.start()
     }
 }

@@ -94,7 +94,7 @@ extension VolumeService {
             volume.holdChanges()
             try await settle(volume)
         case .seal:
-            try await payDebts(of: volume)
+            try await replayHints(of: volume)
             try await change(volume) { try $0.seal() }
         case .resume: try await change(volume) { try $0.resume() }
         }
@@ -115,7 +115,7 @@ extension VolumeService {
         let end = ContinuousClock.now + VolumeService.settlePatience
         while true {
             let requests = await state.withLock { $0.server }?.underWay(UInt64(volume.id)) ?? 0
-            let count = max(requests, copies.ledger.underWay(volume.id))
+            let count = max(requests, copies.hintLog.underWay(volume.id))
             if count == 0 { return }
             guard ContinuousClock.now < end else {
                 throw PeerError(
@@ -130,10 +130,10 @@ extension VolumeService {
     }
 
     /// Makes the other copies equal to the one here, which is about to go.
-    private func payDebts(of volume: Volume) async throws(PeerError) {
+    private func replayHints(of volume: Volume) async throws(PeerError) {
         guard volume.replication.copies > 1 else { return }
-        await state.withLock { $0.mender }?.payLast(volume.id)
-        let left = copies.ledger.debts.keys.count { $0.volume == volume.id }
+        await state.withLock { $0.replayer }?.payLast(volume.id)
+        let left = copies.hintLog.hints.keys.count { $0.volume == volume.id }
         guard left == 0 else {
             throw PeerError(
                 .failed,
@@ -143,7 +143,7 @@ extension VolumeService {
     }
 }
 
-extension Ledger {
+extension HintLog {
     /// Files of a volume that are being changed on several servers.
     func underWay(_ volume: VolumeID) -> Int {
         state.withLock { state in

@@ -33,7 +33,7 @@ struct Turn {
     }
 }
 
-extension Ledger {
+extension HintLog {
     /// Ends a change that has to be begun anew, and calls `again` on `loop` after a pause.
     ///
     /// Copies differ until then, which is written down first.

@@ -47,7 +47,7 @@ extension UploadContext {
     private func writeEverywhere(
         _ upload: PreparedUpload, _ holders: [String], _ turn: Turn = Turn()
     ) {
-        let begin = service.copies.ledger.begin(head.fileID) { slot in
+        let begin = service.copies.hintLog.begin(head.fileID) { slot in
             self.hop { self.distribute(upload, holders, slot, turn) }
         }
         switch begin {
@@ -77,13 +77,13 @@ extension UploadContext {
             id, service.copies, holders: holders.count, turn
         ) { outcome in
             guard turn.mustRepeat(outcome) else { return self.distributed(upload, slot, outcome) }
-            self.service.copies.ledger.giveWay(id, slot, turn, on: self.exchange.loop) {
+            self.service.copies.hintLog.giveWay(id, slot, turn, on: self.exchange.loop) {
                 self.writeEverywhere(upload, holders, turn.next)
             }
         }
         let checksum = upload.content.checksum ?? upload.content.body.checksum
         var message = CopyMessage(upload, head: head, checksum: checksum)
-        message.version = service.copies.ledger.newVersion(id)
+        message.version = service.copies.hintLog.newVersion(id)
         let token = service.changeToken(id)
         let condition = condition(checksum, turn)
         distribution.start(isConditional: condition != nil) { finish in
@@ -116,17 +116,17 @@ extension UploadContext {
     private func distributed(
         _ upload: PreparedUpload, _ slot: Int, _ outcome: Distribution<WriteReceipt>.Outcome
     ) {
-        let ledger = service.copies.ledger
+        let hintLog = service.copies.hintLog
         let id = head.fileID
         if !outcome.failures.isEmpty { service.copies.holders.doubt(id.volume) }
-        guard outcome.leavesDebt else {
-            ledger.end(id, slot)
+        guard outcome.needsHint else {
+            hintLog.end(id, slot)
             return answer(upload, outcome.local, problem: nil)
         }
         let (local, text) = (outcome.local, outcome.text)
         // The client may hear of it only when it will not be forgotten.
-        ledger.owe(id) {
-            ledger.end(id, slot)
+        hintLog.owe(id) {
+            hintLog.end(id, slot)
             self.hop { self.answer(upload, local, problem: text) }
         }
     }

@@ -157,7 +157,7 @@ extension VolumeService {
     }
 
     private var owedCopies: Trouble? {
-        let count = copies.ledger.debtCount
+        let count = copies.hintLog.hintCount
         guard count > 0 else { return nil }
         return Trouble(
             .atRisk, "\(Quantity.count(count, "file")) may differ between replicas",

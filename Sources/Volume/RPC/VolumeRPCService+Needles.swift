@@ -166,15 +166,15 @@ extension VolumeRPCService {
         guard let cookie = try await find(id, volume, skipsCookie: skipsCookie).cookie else {
             throw notFound(id, isError: !skipsCookie)
         }
-        // through the ledger, so that a move waits for it
+        // through the hint log, so that a move waits for it
         let turn = Turn()
-        while !service.copies.ledger.follow(id) {
+        while !service.copies.hintLog.follow(id) {
             guard ContinuousClock.now < turn.until else {
                 throw DeleteRefusal(status: 503, text: VolumeService.isBusy)
             }
             try await Task.sleep(for: turn.pause)
         }
-        defer { service.copies.ledger.unfollow(id) }
+        defer { service.copies.hintLog.unfollow(id) }
         switch await volume.deleteNeedle(id.key, cookie: cookie) {
         case .success(let size):
             service.copies.changedAlone(

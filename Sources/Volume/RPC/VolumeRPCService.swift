@@ -146,7 +146,7 @@ extension VolumeRPCService {
         let isMoving = service.store.volume(id)?.hold == .sealed
         // before it is gone: what waits for it is passed on at once
         if isMoving { service.copies.holders.forget(id, hasLeft: true) }
-        if !mustBeEmpty { await service.state.withLock { $0.mender }?.payLast(id) }
+        if !mustBeEmpty { await service.state.withLock { $0.replayer }?.payLast(id) }
         try await run { store in
             if case .failed(let reason) = store.lookup(id) {
                 guard !mustBeEmpty else {

@@ -31,7 +31,7 @@ final class ReadContext: Sendable {
     /// Finds the chunks of large files.
     let chunks: any ChunkFetcher
     /// Knows where other volumes are; `nil` on a server without a master.
-    let holders: HolderTable?
+    let holders: LocationCache?
     /// Fetches from other servers; without one, `proxy` answers 404 for what is not here.
     let forwarder: (any ReadForwarder)?
     /// Where faults are told.
@@ -42,7 +42,7 @@ final class ReadContext: Sendable {
     /// Without `chunks`, those in local volumes are found.
     init(
         store: VolumeStore, pool: WorkerPool, readMode: ReadMode, serverHeader: String,
-        holders: HolderTable?, logger: Logger, chunks: (any ChunkFetcher)? = nil,
+        holders: LocationCache?, logger: Logger, chunks: (any ChunkFetcher)? = nil,
         forwarder: (any ReadForwarder)? = nil
     ) {
         self.store = store

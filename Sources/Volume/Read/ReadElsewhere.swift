@@ -125,7 +125,7 @@ enum ReadElsewhere {
     /// Answers another server, which takes 404 for "no such file": that is said only of a volume that
     /// exists nowhere.
     private static func giveUpIfUnknown(
-        _ job: ReadJob, _ missing: ReadAnswer, _ holders: HolderTable
+        _ job: ReadJob, _ missing: ReadAnswer, _ holders: LocationCache
     ) {
         guard missing.status == 404 else { return giveUp(job, missing) }
         let volume = job.fileID.volume

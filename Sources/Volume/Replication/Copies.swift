@@ -10,8 +10,8 @@ import Wire
 /// What a volume server needs to keep copies on other servers equal.
 final class Copies: Sendable {
     let client: HTTPClient
-    let holders: HolderTable
-    let ledger: Ledger
+    let holders: LocationCache
+    let hintLog: HintLog
     /// Own address, once the server is bound.
     private let address: AddressBox
 
@@ -20,7 +20,7 @@ final class Copies: Sendable {
         let value = Mutex("")
     }
 
-    /// Opens the ledger, in the first of the directories that takes it.
+    /// Opens the hint log, in the first of the directories that takes it.
     ///
     /// Blocks.
     init(
@@ -30,18 +30,18 @@ final class Copies: Sendable {
         let box = AddressBox()
         address = box
         client = HTTPClient(loops: loops)
-        holders = HolderTable(master: master) { box.value.withLock { $0 } }
-        ledger = try Copies.openLedger(directories, disk, pool, logger)
+        holders = LocationCache(master: master) { box.value.withLock { $0 } }
+        hintLog = try Copies.openHintLog(directories, disk, pool, logger)
     }
 
-    private static func openLedger(
+    private static func openHintLog(
         _ directories: [String], _ disk: any Disk, _ pool: WorkerPool, _ logger: Logger
-    ) throws -> Ledger {
+    ) throws -> HintLog {
         var rest = directories[...]
         while true {
             let directory = rest.removeFirst()
             do {
-                return try Ledger(
+                return try HintLog(
                     in: directory, others: directories.filter { $0 != directory }, disk: disk,
                     pool: pool, logger: logger)
             } catch {
@@ -56,7 +56,7 @@ final class Copies: Sendable {
     /// If the replication was raised meanwhile, the new replica may have been copied without the change,
     /// so a hint is recorded.
     func changedAlone(_ id: FileID, in volume: Volume) {
-        if volume.replication.copies > 1 { ledger.owe(id) {} }
+        if volume.replication.copies > 1 { hintLog.owe(id) {} }
     }
 
     /// This server's own address.

@@ -26,7 +26,7 @@ enum HolderError: Error, Sendable, Equatable {
 /// What it said is used for ``freshTime``, then asked for again in the background while the old
 /// answer still serves, and after ``usableTime`` not used any more. Questions for one volume at the
 /// same time share one call.
-final class HolderTable: Sendable {
+final class LocationCache: Sendable {
     /// How long an answer is used without another question.
     static let freshTime = Duration.seconds(5)
     /// How long an answer is used while another is asked for.
@@ -61,8 +61,8 @@ final class HolderTable: Sendable {
 
         /// How long it is used: a volume that nobody has may be back in a moment.
         var usableTime: Duration {
-            if others.isEmpty { return HolderTable.shortageTime }
-            return isDoubted ? HolderTable.doubtTime : HolderTable.usableTime
+            if others.isEmpty { return LocationCache.shortageTime }
+            return isDoubted ? LocationCache.doubtTime : LocationCache.usableTime
         }
     }
 
@@ -105,7 +105,7 @@ final class HolderTable: Sendable {
             guard let entry = state.entries[volume], entry.count(for: copies) >= copies,
                 now < entry.learnt + entry.usableTime
             else { return (nil, false) }
-            let isOld = now >= entry.learnt + HolderTable.freshTime
+            let isOld = now >= entry.learnt + LocationCache.freshTime
             return (entry.others, isOld && state.questions[volume] == nil)
         }
         if isOld { _ = question(volume) }
@@ -119,7 +119,7 @@ final class HolderTable: Sendable {
         let shortage = state.withLock { state -> Int? in
             guard let entry = state.entries[volume], !entry.isDoubted,
                 case let count = entry.count(for: copies), count < copies,
-                now < entry.learnt + HolderTable.shortageTime
+                now < entry.learnt + LocationCache.shortageTime
             else { return nil }
             return count
         }
@@ -128,7 +128,7 @@ final class HolderTable: Sendable {
         case .failure(let error):
             // Better old than none: a server that does not hold it any more will say so.
             if let old = state.withLock({ $0.entries[volume] }), !old.others.isEmpty,
-                old.count(for: copies) >= copies, now < old.learnt + HolderTable.lastTime
+                old.count(for: copies) >= copies, now < old.learnt + LocationCache.lastTime
             {
                 return .success(old.others)
             }
@@ -188,7 +188,7 @@ final class HolderTable: Sendable {
     func forget(_ volume: VolumeID, hasLeft: Bool = false) {
         let now = now()
         state.withLock { state in
-            state.left = state.left.filter { now - $0.value < HolderTable.leftTime }
+            state.left = state.left.filter { now - $0.value < LocationCache.leftTime }
             state.left[volume] = hasLeft ? now : nil
             state.entries[volume] = nil
             // what is answered to it is not kept
@@ -201,7 +201,7 @@ final class HolderTable: Sendable {
     func hasLeft(_ volume: VolumeID) -> Bool {
         let now = now()
         return state.withLock { state in
-            state.left[volume].map { now - $0 < HolderTable.leftTime } ?? false
+            state.left[volume].map { now - $0 < LocationCache.leftTime } ?? false
         }
     }
 
@@ -238,7 +238,7 @@ final class HolderTable: Sendable {
             guard state.questions[volume]?.number == number else { return }
             state.questions[volume] = nil
             guard case .success(let entry) = result else { return }
-            if state.entries.count >= HolderTable.limit { state.entries = [:] }
+            if state.entries.count >= LocationCache.limit { state.entries = [:] }
             state.entries[volume] = entry
         }
         return result

@@ -258,7 +258,7 @@ final class UploadContext: Sendable {
         let id = head.fileID
         let isReplicate = head.isReplicate
         if isReplicate {
-            switch service.copies.ledger.follow(id, head.version) {
+            switch service.copies.hintLog.follow(id, head.version) {
             case .started: break
             case .busy: return hop { self.refuseBusy(VolumeService.isBusy) }
             case .outrun(let newest): return hop { self.refuseBusy(VolumeService.isBusy, newest) }
@@ -269,7 +269,7 @@ final class UploadContext: Sendable {
             condition: head.conditions?.allowChange
         ) { result in
             if isReplicate {
-                self.service.copies.ledger.unfollow(id)
+                self.service.copies.hintLog.unfollow(id)
             } else {
                 self.service.copies.changedAlone(id, in: self.volume)
             }

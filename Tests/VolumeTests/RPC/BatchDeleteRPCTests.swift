@@ -8,10 +8,10 @@ import WireMessages
 
 @Suite("Batches of deletes")
 struct BatchDeleteRPCTests {
-    @Test("a batch of deletes is a change like others: no debt undoes it")
-    func ledger() async throws {
+    @Test("a batch of deletes is a change like others: no hint undoes it")
+    func hintLog() async throws {
         try await VolumeRPCTests.run { remote in
-            let ledger = remote.fixture.service.copies.ledger
+            let hintLog = remote.fixture.service.copies.hintLog
             let id = try FileID("3,01637037d6")
             func delete() async throws -> Int32? {
                 try await remote.call {
@@ -19,14 +19,14 @@ struct BatchDeleteRPCTests {
                 }.results.first?.status
             }
             #expect(try await remote.fixture.post("/\(id)", [1]).status == 201)
-            guard case .started(let slot) = ledger.begin(id, start: { _ in }) else {
+            guard case .started(let slot) = hintLog.begin(id, start: { _ in }) else {
                 return #expect(Bool(false), "nothing was under way")
             }
             #expect(try await delete() == 503)
-            ledger.end(id, slot)
-            let mending = try #require(ledger.beginMending(Debt(id)))
+            hintLog.end(id, slot)
+            let mending = try #require(hintLog.beginReplay(Hint(id)))
             #expect(try await delete() == 503)
-            ledger.endMending(Debt(id), mending, isEqual: true)
+            hintLog.endReplay(Hint(id), mending, isEqual: true)
             #expect(try await delete() == 202)
         }
     }
@@ -106,7 +106,7 @@ struct BatchDeleteRPCTests {
                 }
             }
             for index in 0..<3 {
-                #expect(services[index].copies.ledger.debtCount == 0)
+                #expect(services[index].copies.hintLog.hintCount == 0)
                 for id in ids { #expect(try cluster.stored(index, id) == nil) }
             }
         }
