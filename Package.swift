@@ -50,13 +50,18 @@ let package = Package(
         confined("Sockets", ["Bytes", "Platform", "CPosix"]),
         confined("HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
         library("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
-        library("Wire", ["Model"]),
+        library("ReplicaControl", ["Model"]),
+        library("Wire", ["Model", "ReplicaControl"]),
         library("Pages", ["Digests", "Log", "Model"]),
         .target(name: "WireMessages", exclude: ["Protos"], swiftSettings: strict),
         library(
-            "RPC", ["Wire", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2"]),
+            "RPC",
+            [
+                "Wire", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
+                "ReplicaControl",
+            ]),
         library("Raft", ["Model"]),
-        library("Allocation", ["Model"]),
+        library("Allocation", ["Model", "ReplicaControl"]),
         library("Needles", ["LMDB", "Platform", "Metrics", "Model", "Bytes", "Log"]),
         .target(
             name: "Volume",

@@ -134,7 +134,7 @@ struct CopiesHolderTests {
 
     @Test("what is owed moves to the first directory that works")
     func moves() async throws {
-        let base = "/tmp/volume-hintLog-\(UUID().uuidString)"
+        let base = "/tmp/volume-hints-\(UUID().uuidString)"
         let directories = ["/a", "/b", "/c"].map { base + $0 }
         for directory in directories {
             try FileManager.default.createDirectory(
@@ -183,7 +183,7 @@ struct CopiesHolderTests {
 
     @Test("what is owed and what was under way outlive the process")
     func hintLog() async throws {
-        let directory = "/tmp/volume-hintLog-\(UUID().uuidString)"
+        let directory = "/tmp/volume-hints-\(UUID().uuidString)"
         try FileManager.default.createDirectory(
             atPath: directory, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: directory) }
@@ -239,7 +239,7 @@ struct CopiesHolderTests {
     /// What is sent to mend a copy was read before: it must not arrive behind a change that was answered.
     @Test("of one file one change runs at a time, and mending is one")
     func mendingAndChanges() async throws {
-        let directory = "/tmp/volume-hintLog-\(UUID().uuidString)"
+        let directory = "/tmp/volume-hints-\(UUID().uuidString)"
         try FileManager.default.createDirectory(
             atPath: directory, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: directory) }
