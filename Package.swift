@@ -69,6 +69,7 @@ let package = Package(
                 "HTTPServer", "HTTPClient", "Wire", "Metrics", "Model", "Needles", "Platform",
                 "CGzip", "Bytes", "Sockets", "Log", "Digests", "Pages", "RPC", "WireMessages",
             ], swiftSettings: strict),
+        library("Replication", ["Model", "Needles", "ReplicaControl"]),
         library("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library("RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
         .target(

@@ -1,0 +1,121 @@
+package import Model
+package import Needles
+package import ReplicaControl
+
+/// A write or delete of one file by a client, which this server coordinates.
+///
+/// Its methods may be called on any thread and more than once, since a change is repeated until every member
+/// has it. Each completion is called exactly once, on any thread.
+package protocol Change: Sendable {
+    associatedtype Receipt: Sendable
+
+    var key: NeedleKey { get }
+    /// Whether it has a condition; other members then hear of it only after it succeeded here.
+    var isConditional: Bool { get }
+
+    /// Makes the change in the local replica. Deleting what is not there is a success.
+    ///
+    /// `isRepeated`: an earlier try may have taken effect here, and must not make the condition fail.
+    func apply(
+        isRepeated: Bool, _ completion: @escaping @Sendable (Result<Receipt, NeedleError>) -> Void)
+    /// Has the member at `peer` (`host:port`) make it, within a time limit.
+    func send(
+        to peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+    )
+}
+
+/// What orders a change between members.
+package struct ChangeStamp: Sendable, Hashable {
+    /// The epoch, combined with the masters' authority.
+    package var epoch: UInt64
+    /// Of two changes of one key, the one with the higher version stays.
+    package var version: UInt64
+
+    package init(epoch: UInt64, version: UInt64) {
+        self.epoch = epoch
+        self.version = version
+    }
+}
+
+/// What came of sending a change to another member.
+package enum PeerReply: Sendable, Hashable {
+    /// It is durable there.
+    case applied
+    /// The member has a change of that key with this version, which is no lower.
+    case outrun(UInt64)
+    /// The member is not active in that epoch, or lacks the volume.
+    case wrongEpoch
+    /// The member changed nothing, and would refuse again: a wrong cookie, a read-only replica.
+    case refused(String)
+    /// No answer came, or the member failed halfway: it may or may not have the change.
+    case failed(String)
+}
+
+/// What came of a change that another member coordinates.
+package enum ReceivedChange<Receipt: Sendable>: Sendable {
+    case applied(Receipt)
+    case outrun(UInt64)
+    case wrongEpoch
+    case failed(NeedleError)
+}
+
+/// What a client is to be told of its change.
+package enum ChangeOutcome<Receipt: Sendable>: Sendable {
+    /// Every member has it.
+    case acknowledged(Receipt)
+    /// The local replica refused it, or failed.
+    case failed(NeedleError)
+    /// Other members refused it, or too few are up. It may still take effect.
+    case notReplicated(String)
+    /// It waited too long; the client should try again. It may still take effect.
+    case unavailable(String)
+    /// This replica is no member, or was closed. Pass the change on to one of these servers, or, if there is
+    /// none, to wherever the volume is now.
+    case elsewhere([String])
+    /// The volume is in compatibility mode: the caller replicates the change, then ends the admission.
+    case compatibility(Admission)
+}
+
+/// Permission to change a replica. A fence waits for all of them, so end each exactly once.
+package struct Admission: Sendable {
+    let replica: Replica
+
+    /// The change is over, and a hint is recorded if it needs one.
+    package func end() { replica.leave() }
+}
+
+/// Who answers a read of a volume that is open here.
+package enum ReadRule: Sendable, Hashable {
+    /// This replica.
+    case local
+    /// This replica, which may be stale: a file that it lacks is 503, not 404.
+    case unconfirmed
+    /// One of these witnesses. If none answers, a member falls back to ``unconfirmed``, and any other replica
+    /// answers 503.
+    case witnesses([String], isMember: Bool)
+    /// Not known yet; see ``ReplicaHost/awaitReadRule(of:_:)``.
+    case pending
+}
+
+extension NeedleError {
+    /// Whether the change that failed so has certainly left the replica as it was.
+    package var isRefusal: Bool {
+        switch self {
+        case .readOnly, .cookieMismatch, .conditionFailed, .notFound, .volumeFull, .overloaded,
+            .moving, .invalid:
+            true
+        default: false
+        }
+    }
+}
+
+extension StepError {
+    /// What an engine call threw, for the leader.
+    package init(_ error: any Error) {
+        switch error {
+        case let error as StepError: self = error
+        case NeedleError.noVolume, NeedleError.closed: self.init(.notFound, "\(error)")
+        default: self.init(.failed, "\(error)")
+        }
+    }
+}

@@ -1,0 +1,242 @@
+internal import Model
+internal import Needles
+internal import ReplicaControl
+internal import Synchronization
+
+/// One change by a client on its way to every member.
+///
+/// It is acknowledged when all members have made it with one stamp. Any other end after which members may differ
+/// suspends the epoch, so that the leader reconciles them.
+final class Coordination<C: Change>: Sendable {
+    typealias Outcome = ChangeOutcome<C.Receipt>
+
+    private enum Step {
+        case alone, compatibility
+        case replicate(epoch: UInt64, peers: [String])
+        case wait(generation: UInt64)
+        case end(Outcome)
+    }
+
+    private struct Progress {
+        /// Set at the first wait or repetition.
+        var deadline: Duration?
+        var repetitions = 0
+        /// An earlier try may have taken effect here.
+        var isRepeated = false
+        /// The epoch in which an earlier try reached only some members.
+        var partialEpoch: UInt64?
+        var lastFailure = ""
+        var hasTurn = false
+
+        var pending = 0
+        var local: ReceivedChange<C.Receipt>?
+        var replies: [(peer: String, reply: PeerReply)] = []
+    }
+
+    private let host: ReplicaHost
+    private let replica: Replica
+    private let change: C
+    private let completion: @Sendable (Outcome) -> Void
+    private let progress = Mutex(Progress())
+
+    private var ref: KeyRef { KeyRef(volume: replica.volume.id, key: change.key) }
+
+    init(
+        _ host: ReplicaHost, _ replica: Replica, _ change: C,
+        _ completion: @escaping @Sendable (Outcome) -> Void
+    ) {
+        self.host = host
+        self.replica = replica
+        self.change = change
+        self.completion = completion
+    }
+
+    /// Tries the change under the replica's present state.
+    func start() {
+        switch nextStep() {
+        case .alone:
+            change.apply(isRepeated: progress.withLock { $0.isRepeated }) { [self] result in
+                replica.leave()
+                switch result {
+                case .success(let receipt): finish(.acknowledged(receipt))
+                case .failure(let error): finish(.failed(error))
+                }
+            }
+        case .compatibility: finish(.compatibility(Admission(replica: replica)))
+        case .replicate(let epoch, let peers):
+            if progress.withLock({ $0.hasTurn }) { return replicate(in: epoch, to: peers) }
+            let isQueued = host.coordinated.enter(ref) { [self] in
+                progress.withLock { $0.hasTurn = true }
+                start()
+            }
+            if !isQueued { finish(.failed(.overloaded(ref.volume))) }
+        case .wait(let generation):
+            // Waiting with the turn would make the changes behind it wait one timeout each.
+            leaveTurn()
+            let waits = replica.wait(since: generation, until: deadline(), host.environment) {
+                [self] in start()
+            }
+            if !waits { giveUp("is waiting for the masters to reconcile its replicas") }
+        case .end(let outcome): finish(outcome)
+        }
+    }
+
+    private func nextStep() -> Step {
+        replica.state.withLock { state in
+            if state.isUnmanaged || state.status.phase == .compatibility {
+                state.admitUnreplicated()
+                return .compatibility
+            }
+            switch state.status.phase {
+            case .single:
+                state.admitUnreplicated()
+                return .alone
+            case .active: return .replicate(epoch: state.stampEpoch, peers: state.peers)
+            default: break
+            }
+            if let standby = state.standby {
+                if !standby.isMember { return .end(.elsewhere(standby.witnesses)) }
+                if !standby.reason.isEmpty { return .end(.notReplicated(standby.reason)) }
+            }
+            return .wait(generation: state.generation)
+        }
+    }
+
+    private func replicate(in epoch: UInt64, to peers: [String]) {
+        let wallClock = host.environment.wallClock
+        let stamp = ChangeStamp(
+            epoch: epoch, version: host.versions.withLock { $0.next(wallClock: wallClock) })
+        let isRepeated = progress.withLock { progress in
+            (progress.pending, progress.local, progress.replies) = (peers.count + 1, nil, [])
+            return progress.isRepeated
+        }
+        let isConditional = change.isConditional
+        let apply = { @Sendable [change] done in change.apply(isRepeated: isRepeated, done) }
+        host.apply(change.key, stamp, to: replica, apply) { [self] result in
+            var parts = 1
+            if isConditional {
+                if case .applied = result { send(stamp, to: peers) } else { parts += peers.count }
+            }
+            count(parts, epoch) { $0.local = result }
+        }
+        if !isConditional { send(stamp, to: peers) }
+    }
+
+    private func send(_ stamp: ChangeStamp, to peers: [String]) {
+        for peer in peers {
+            change.send(to: peer, stamp) { [self] reply in
+                count(1, stamp.epoch) { $0.replies.append((peer, reply)) }
+            }
+        }
+    }
+
+    private func count(_ parts: Int, _ epoch: UInt64, _ note: (inout Progress) -> Void) {
+        let all = progress.withLock { progress -> Progress? in
+            note(&progress)
+            progress.pending -= parts
+            return progress.pending == 0 ? progress : nil
+        }
+        guard let all, let local = all.local else { return }
+        if case .applied(let receipt) = local, all.replies.allSatisfy({ $0.reply == .applied }) {
+            progress.withLock { $0.partialEpoch = nil }
+            return finish(.acknowledged(receipt))
+        }
+        recover(Tally(local, all.replies), in: epoch)
+    }
+
+    /// Goes on after a try that not every member has made.
+    private func recover(_ tally: Tally, in epoch: UInt64) {
+        progress.withLock { progress in
+            if tally.mayHaveEffect { (progress.partialEpoch, progress.isRepeated) = (epoch, true) }
+            if !tally.text.isEmpty { progress.lastFailure = tally.text }
+            progress.repetitions += 1
+        }
+        if let newest = tally.newest { host.versions.withLock { $0.learn(newest) } }
+        if let error = tally.localError {
+            // A newer change replaced the earlier try here, and replaces it everywhere or ends the epoch itself.
+            if case .conditionFailed = error { progress.withLock { $0.partialEpoch = nil } }
+            return finish(.failed(error))
+        }
+        if tally.isRefused { return finish(.notReplicated(tally.text)) }
+        if tally.endsEpoch { suspend(epoch) }
+        guard host.environment.now < deadline() else {
+            return giveUp("could not replicate the change")
+        }
+        // Random, so that two coordinators of one key do not keep outrunning each other.
+        let span = UInt64(1) << UInt64(min(progress.withLock { $0.repetitions }, 7))
+        let pause = tally.endsEpoch ? 0 : host.environment.random() % span
+        host.environment.after(.milliseconds(pause)) { [self] in start() }
+    }
+
+    private func deadline() -> Duration {
+        let now = host.environment.now
+        return progress.withLock { progress in
+            let deadline = progress.deadline ?? now + ReplicaHost.changeTimeout
+            progress.deadline = deadline
+            return deadline
+        }
+    }
+
+    private func suspend(_ epoch: UInt64) {
+        if replica.suspend(epoch) { host.environment.statusChanged() }
+    }
+
+    private func giveUp(_ what: String) {
+        let failure = progress.withLock { $0.lastFailure }
+        let cause = failure.isEmpty ? "" : " (\(failure))"
+        finish(.unavailable("volume \(ref.volume) \(what)\(cause): try again"))
+    }
+
+    private func leaveTurn() {
+        let hadTurn = progress.withLock { progress in
+            defer { progress.hasTurn = false }
+            return progress.hasTurn
+        }
+        if hadTurn { host.coordinated.leave(ref, host.environment) }
+    }
+
+    private func finish(_ outcome: Outcome) {
+        if let epoch = progress.withLock({ $0.partialEpoch }) { suspend(epoch) }
+        leaveTurn()
+        completion(outcome)
+    }
+}
+
+/// What the members said to one try.
+private struct Tally {
+    /// Some member has the change, or may get it yet.
+    var mayHaveEffect = false
+    /// A member did not answer, or is in another epoch.
+    var endsEpoch = false
+    var isRefused = false
+    var localError: NeedleError?
+    /// The version that the next try has to exceed.
+    var newest: UInt64?
+    var text = ""
+
+    init<Receipt>(_ local: ReceivedChange<Receipt>, _ replies: [(peer: String, reply: PeerReply)]) {
+        switch local {
+        case .applied: mayHaveEffect = true
+        case .outrun(let version): newest = version
+        case .wrongEpoch: endsEpoch = true
+        case .failed(let error): (localError, mayHaveEffect) = (error, !error.isRefusal)
+        }
+        var lines: [String] = []
+        for (peer, reply) in replies {
+            switch reply {
+            case .applied: mayHaveEffect = true
+            case .outrun(let version): newest = max(newest ?? 0, version)
+            case .wrongEpoch:
+                endsEpoch = true
+                lines.append("\(peer): its replica is not active")
+            case .refused(let reason):
+                isRefused = true
+                lines.append("\(peer): \(reason)")
+            case .failed(let reason):
+                (mayHaveEffect, endsEpoch) = (true, true)
+                lines.append("\(peer): \(reason)")
+            }
+        }
+        text = lines.sorted().joined(separator: "; ")
+    }
+}

@@ -1,0 +1,210 @@
+internal import Model
+internal import Needles
+package import ReplicaControl
+internal import Synchronization
+
+extension ReplicaHost {
+    /// Fences that may wait for the changes of one replica to end.
+    private static let fenceLimit = 16
+
+    /// Carries out what the leader says.
+    package func perform(_ directive: Directive) async throws(StepError) -> DirectiveReply {
+        let replica = try addressed(directive.volume, directive.openID)
+        var reply = DirectiveReply(status: ReplicaStatus(openID: directive.openID))
+        defer { environment.statusChanged() }
+        switch directive.action {
+        case .fence(let resetsChanges):
+            reply.digest = try await fence(replica, directive, resetsChanges: resetsChanges)
+        case .activate(let activation): try await activate(replica, directive, activation)
+        case .standBy(let standby): try standBy(replica, directive, standby)
+        case .reconcile(let reconciliation):
+            try replica.state.withLock { state throws(StepError) in
+                guard state.isFenced(directive.openID, in: directive.epoch) else {
+                    throw state.refusal(directive)
+                }
+            }
+            (reply.files, reply.displaced) = try await reconciler(replica, fencedBy: directive)
+                .run(reconciliation)
+        case .prepare:
+            try await environment.run(isLong: true) { try replica.volume.prepareFingerprints() }
+        case .heal(let peers, let readsAll):
+            (reply.files, reply.unresolved) = try await reconciler(replica, fencedBy: nil)
+                .heal(from: peers, readsAll: readsAll)
+        case .compare(let peers):
+            reply.files = try await reconciler(replica, fencedBy: nil).compare(with: peers)
+        case .remove:
+            try await remove(replica, directive)
+            return reply
+        }
+        reply.status = status(try addressed(directive.volume, directive.openID))
+        return reply
+    }
+
+    /// Answers another replica.
+    package func read(_ read: PeerRead) async throws(StepError) -> PeerReadReply {
+        func source() throws(StepError) -> Volume {
+            let replica = try addressed(read.volume, read.openID)
+            guard let epoch = read.fence else { return replica.volume }
+            guard replica.state.withLock({ $0.isFenced(read.openID, in: epoch) }) else {
+                throw StepError(.stale, "volume \(read.volume) is not fenced in epoch \(epoch)")
+            }
+            return replica.volume
+        }
+        let volume = try source()
+        let reply = try await environment.run(isLong: false) {
+            try ReplicaSource(volume: volume).answer(read.query)
+        }
+        _ = try source()
+        return reply
+    }
+
+    private func addressed(_ id: VolumeID, _ openID: OpenID) throws(StepError) -> Replica {
+        guard let replica = environment.volume(id).flatMap(replica) else {
+            throw StepError(.notFound, "volume \(id) is not open here")
+        }
+        guard replica.state.withLock({ $0.status.openID == openID && !$0.isUnmanaged }) else {
+            throw StepError(.stale, "volume \(id) was opened again")
+        }
+        return replica
+    }
+
+    private func fence(
+        _ replica: Replica, _ directive: Directive, resetsChanges: Bool
+    ) async throws(StepError) -> ReplicaDigest? {
+        try replica.update { state throws(StepError) in
+            guard state.drainWaiters.count < ReplicaHost.fenceLimit else {
+                throw StepError(.failed, "volume \(directive.volume): its disk does not respond")
+            }
+            if state.isFenced(directive.openID, in: directive.epoch) { return }
+            guard state.status.openID == directive.openID, directive.epoch > state.status.epoch
+            else { throw state.refusal(directive) }
+            // Whatever took changes until now has all that it acknowledged.
+            if state.status.phase.isServing { state.status.isWitness = true }
+            (state.status.epoch, state.status.phase) = (directive.epoch, .fenced)
+            if resetsChanges { state.status.hasUnreplicatedChanges = false }
+            state.standby?.reason = ""
+        }
+        await replica.drain()
+        let volume = replica.volume
+        try await environment.run(isLong: false) {
+            // Without the mark it would take changes by itself after a restart.
+            if volume.replication.copies == 1 { try volume.mark() }
+            // A disk that has failed can still be the source of a move.
+            if !volume.isFrozen { try volume.makeDurable() }
+        }
+        let digest = volume.digest.map { ReplicaDigest(sum: $0.sum, files: $0.files) }
+        try replica.state.withLock { state throws(StepError) in
+            guard state.isFenced(directive.openID, in: directive.epoch) else {
+                throw state.refusal(directive)
+            }
+        }
+        return digest
+    }
+
+    private func activate(
+        _ replica: Replica, _ directive: Directive, _ activation: Activation
+    ) async throws(StepError) {
+        let isDone = try replica.state.withLock { state throws(StepError) in
+            guard state.status.openID == directive.openID else { throw state.refusal(directive) }
+            // Compatibility mode promises nothing that a fence would protect.
+            if activation.mode == .compatibility, directive.epoch > state.status.epoch {
+                (state.status.epoch, state.status.phase) = (directive.epoch, .fenced)
+            }
+            return state.status.epoch == directive.epoch && state.status.phase.isServing
+        }
+        guard !isDone else { return }
+        let volume = replica.volume
+        try await whileFenced(replica, directive, isLong: false) {
+            if let wanted = activation.replication, wanted != volume.replication {
+                if wanted.copies == 1, activation.mode == .epochs { try volume.mark() }
+                try volume.configure(wanted)
+            }
+            if activation.mode == .epochs, volume.replication.copies == 1 {
+                volume.releaseHold()
+            } else {
+                try volume.resume()
+            }
+        }
+        // Before it is active: what is recorded from then on is no leftover.
+        if activation.mode != .compatibility { environment.dropHints(of: volume.id) }
+        try replica.update { state throws(StepError) in
+            guard state.isFenced(directive.openID, in: directive.epoch) else {
+                throw state.refusal(directive)
+            }
+            state.activate(activation)
+        }
+    }
+
+    private func standBy(
+        _ replica: Replica, _ directive: Directive, _ standby: Standby
+    ) throws(StepError) {
+        try replica.update { state throws(StepError) in
+            guard state.status.openID == directive.openID, directive.epoch >= state.status.epoch
+            else { throw state.refusal(directive) }
+            if state.status.phase.isServing {
+                let isNewer = directive.epoch > state.status.epoch || state.status.epoch == 0
+                guard !standby.isMember, isNewer else { throw state.refusal(directive) }
+                (state.status.epoch, state.status.phase) = (directive.epoch, .inactive)
+            }
+            if !standby.isMember { state.status.isWitness = false }
+            state.standby = standby
+        }
+    }
+
+    private func remove(_ replica: Replica, _ directive: Directive) async throws(StepError) {
+        guard replica.state.withLock({ !$0.status.hasUnreplicatedChanges }) else {
+            throw StepError(.refused, "the replica has taken changes that others may lack")
+        }
+        let environment = environment
+        try await whileFenced(replica, directive, isLong: false) {
+            try environment.delete(directive.volume)
+        }
+        forgetIfClosed(directive.volume)
+    }
+
+    /// Runs work on the disk under an admission, so that a newer fence waits for it.
+    private func whileFenced(
+        _ replica: Replica, _ directive: Directive, isLong: Bool,
+        _ work: @escaping @Sendable () throws -> Void
+    ) async throws(StepError) {
+        try replica.state.withLock { state throws(StepError) in
+            guard state.isFenced(directive.openID, in: directive.epoch) else {
+                throw state.refusal(directive)
+            }
+            state.admitted += 1
+        }
+        defer { replica.leave() }
+        try await environment.run(isLong: isLong, work)
+    }
+
+    /// Healing needs no fence: it replaces a record only by an equal one, and only if the key has not changed.
+    private func reconciler(_ replica: Replica, fencedBy directive: Directive?) -> Reconciler {
+        Reconciler(volume: replica.volume, environment: environment) {
+            [self] work throws(StepError) in
+            guard let directive else { return try await environment.run(isLong: false, work) }
+            try await whileFenced(replica, directive, isLong: false, work)
+        }
+    }
+}
+
+extension Replica.State {
+    fileprivate func refusal(_ directive: Directive) -> StepError {
+        StepError(
+            .stale,
+            "volume \(directive.volume): a directive of epoch \(directive.epoch) is out of date; "
+                + "the replica is \(status.phase) in epoch \(status.epoch)")
+    }
+
+    fileprivate mutating func activate(_ activation: Activation) {
+        switch activation.mode {
+        case .single: status.phase = .single
+        case .epochs: status.phase = .active
+        case .compatibility: status.phase = .compatibility
+        }
+        status.isWitness = true
+        if activation.replication == nil || activation.replication == status.configured {
+            status.configured = nil
+        }
+        (stampEpoch, peers, standby) = (authority &+ status.epoch, activation.peers, nil)
+    }
+}

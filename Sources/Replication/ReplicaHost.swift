@@ -1,0 +1,295 @@
+package import Model
+package import Needles
+package import ReplicaControl
+internal import Synchronization
+
+/// The replicas of one volume server: every change, directive and read between replicas passes through here.
+///
+/// The protocol is described in `docs/design/replication.md`.
+package final class ReplicaHost: Sendable {
+    /// What is known of the cluster's masters.
+    package enum Masters: Sendable, Hashable {
+        /// None has answered since the start.
+        case unknown
+        /// There is none, or they are SeaweedFS or an earlier release, or hold the upgrade.
+        case withoutCatalog
+        case catalog(authority: UInt64)
+    }
+
+    /// How long a change waits for a new epoch.
+    package static let changeTimeout = Duration.seconds(10)
+    /// How long after a replica has opened its reads wait to learn of a witness.
+    package static let readTimeout = Duration.seconds(5)
+
+    private struct Table {
+        var masters: Masters
+        var replicas: [VolumeID: Replica] = [:]
+    }
+
+    let environment: any ReplicaEnvironment
+    let versions: Mutex<VersionTable>
+    /// Orders the changes of a key that this server coordinates, so that they do not outrun each other.
+    let coordinated = KeyQueues()
+    /// Orders the changes of a key on their way from the version check to the disk.
+    private let applying = KeyQueues()
+    private let table: Mutex<Table>
+
+    /// `rememberedVersions` bounds memory, not correctness.
+    package init(
+        _ environment: any ReplicaEnvironment, masters: Masters, rememberedVersions: Int = 1 << 16
+    ) {
+        self.environment = environment
+        table = Mutex(Table(masters: masters))
+        versions = Mutex(VersionTable(limit: rememberedVersions))
+    }
+
+    /// What the last heartbeat response said.
+    package var masters: Masters { table.withLock { $0.masters } }
+
+    /// Takes what a heartbeat response says of the masters. Call it from one task at a time.
+    package func follow(_ masters: Masters) {
+        let (before, replicas) = table.withLock { table in
+            defer { table.masters = masters }
+            return (table.masters, table.masters == masters ? [] : Array(table.replicas.values))
+        }
+        guard before != masters else { return }
+        for replica in replicas.sorted(by: { $0.volume.id < $1.volume.id }) {
+            if before == .unknown, case .catalog(let authority) = masters {
+                // The leader already has these open ids, and its directives are on their way.
+                replica.change { $0.authority = authority }
+            } else {
+                replica.follow(masters, openID: newOpenID())
+            }
+        }
+        if before != .unknown { environment.statusChanged() }
+    }
+
+    /// The status of each open volume, for a heartbeat; forgets volumes that are closed.
+    package func statuses(of volumes: [Volume]) -> [VolumeID: ReplicaStatus] {
+        var statuses: [VolumeID: ReplicaStatus] = [:]
+        for volume in volumes { statuses[volume.id] = replica(volume).map(status) }
+        let others = table.withLock { table in
+            table.replicas.count == statuses.count
+                ? [] : table.replicas.keys.filter { statuses[$0] == nil }
+        }
+        for id in others.sorted() { forgetIfClosed(id) }
+        return statuses
+    }
+
+    /// `VolumeConfigure` has changed a replica's setting; the leader makes it the volume's.
+    package func configured(_ volume: Volume) {
+        let replication = volume.replication
+        replica(volume)?.change { state in
+            state.status.configured = replication
+            if state.status.phase == .single, replication.copies > 1 {
+                state.status.phase = .inactive
+            }
+        }
+        environment.statusChanged()
+    }
+
+    // MARK: Changes
+
+    /// Makes a client's change on every member. `completion` is called once, on any thread.
+    package func submit<C: Change>(
+        _ change: C, to volume: Volume,
+        _ completion: @escaping @Sendable (ChangeOutcome<C.Receipt>) -> Void
+    ) {
+        guard let replica = replica(volume) else { return completion(.elsewhere([])) }
+        Coordination(self, replica, change, completion).start()
+    }
+
+    /// Admits a change of a volume that has one replica; `nil` if it has to go through ``submit(_:to:_:)``.
+    package func admitAlone(_ volume: Volume) -> Admission? {
+        guard let replica = replica(volume) else { return nil }
+        let isAdmitted = replica.state.withLock { state in
+            guard state.isUnmanaged ? Replica.isAlone(volume) : state.status.phase == .single else {
+                return false
+            }
+            state.admitUnreplicated()
+            return true
+        }
+        return isAdmitted ? Admission(replica: replica) : nil
+    }
+
+    /// Admits the replay of hints; `nil` unless the volume is in compatibility mode.
+    package func admitHints(of volume: Volume) -> Admission? {
+        guard let replica = replica(volume) else { return nil }
+        let isAdmitted = replica.state.withLock { state in
+            guard state.isUnmanaged || state.status.phase == .compatibility else { return false }
+            state.admitUnreplicated()
+            return true
+        }
+        return isAdmitted ? Admission(replica: replica) : nil
+    }
+
+    /// Admits a change that another server sent without an epoch; `nil` if the replica is no member.
+    ///
+    /// The leader hears of it, and puts the volume into compatibility mode until its replicas are found equal.
+    package func admitWithoutEpoch(_ volume: Volume) -> Admission? {
+        guard let replica = replica(volume) else { return nil }
+        let isNews = replica.state.withLock { state -> Bool? in
+            guard state.standby?.isMember != false else { return nil }
+            defer { state.admitUnreplicated() }
+            return !state.isUnmanaged && !state.status.hasUnreplicatedChanges
+        }
+        if isNews == true { environment.statusChanged() }
+        return isNews == nil ? nil : Admission(replica: replica)
+    }
+
+    /// Makes a change that another member coordinates, if its epoch and version allow it.
+    package func receive<Receipt: Sendable>(
+        _ key: NeedleKey, _ stamp: ChangeStamp, in volume: Volume,
+        apply:
+            @escaping @Sendable (@escaping @Sendable (Result<Receipt, NeedleError>) -> Void) ->
+            Void,
+        _ completion: @escaping @Sendable (ReceivedChange<Receipt>) -> Void
+    ) {
+        guard let replica = replica(volume) else { return completion(.wrongEpoch) }
+        awaitActivation(of: replica, in: stamp.epoch, until: nil) { [self] in
+            self.apply(key, stamp, to: replica, apply, completion)
+        }
+    }
+
+    /// Members are activated one by one, so a change may be ahead of the activation.
+    private func awaitActivation(
+        of replica: Replica, in stampEpoch: UInt64, until deadline: Duration?,
+        _ then: @escaping @Sendable () -> Void
+    ) {
+        let generation = replica.state.withLock { state in
+            state.status.phase == .fenced && state.authority &+ state.status.epoch == stampEpoch
+                ? state.generation : nil
+        }
+        guard let generation else { return then() }
+        let deadline = deadline ?? environment.now + ReplicaHost.changeTimeout / 2
+        let waits = replica.wait(since: generation, until: deadline, environment) { [self] in
+            awaitActivation(of: replica, in: stampEpoch, until: deadline, then)
+        }
+        if !waits { then() }
+    }
+
+    /// The one way by which a change of an epoch reaches the disk.
+    func apply<Receipt: Sendable>(
+        _ key: NeedleKey, _ stamp: ChangeStamp, to replica: Replica,
+        _ apply:
+            @escaping @Sendable (@escaping @Sendable (Result<Receipt, NeedleError>) -> Void) ->
+            Void,
+        _ completion: @escaping @Sendable (ReceivedChange<Receipt>) -> Void
+    ) {
+        let ref = KeyRef(volume: replica.volume.id, key: key)
+        let isQueued = applying.enter(ref) { [self] in
+            let isAdmitted = replica.state.withLock { state in
+                guard state.status.phase == .active, state.stampEpoch == stamp.epoch,
+                    !state.isUnmanaged
+                else { return false }
+                state.admitted += 1
+                return true
+            }
+            let finish = { @Sendable (result: ReceivedChange<Receipt>) in
+                if isAdmitted { replica.leave() }
+                self.applying.leave(ref, self.environment)
+                completion(result)
+            }
+            guard isAdmitted else { return finish(.wrongEpoch) }
+            if let newest = versions.withLock({ $0.accept(stamp.version, of: ref) }) {
+                return finish(.outrun(newest))
+            }
+            apply { result in
+                switch result {
+                case .success(let receipt): finish(.applied(receipt))
+                case .failure(let error): finish(.failed(error))
+                }
+            }
+        }
+        if !isQueued { completion(.failed(.overloaded(ref.volume))) }
+    }
+
+    // MARK: Reads
+
+    /// Who answers a client's read.
+    package func readRule(of volume: Volume) -> ReadRule {
+        guard let replica = replica(volume) else { return .unconfirmed }
+        return readRule(replica).rule
+    }
+
+    /// Calls `completion`, on any thread, with the rule once it is no longer ``ReadRule/pending``.
+    package func awaitReadRule(
+        of volume: Volume, _ completion: @escaping @Sendable (ReadRule) -> Void
+    ) {
+        guard let replica = replica(volume) else { return completion(.unconfirmed) }
+        let (rule, generation) = readRule(replica)
+        guard rule == .pending else { return completion(rule) }
+        let deadline = replica.openedAt + ReplicaHost.readTimeout
+        let waits = replica.wait(since: generation, until: deadline, environment) { [self] in
+            awaitReadRule(of: volume, completion)
+        }
+        if !waits { completion(.unconfirmed) }
+    }
+
+    private func readRule(_ replica: Replica) -> (rule: ReadRule, generation: UInt64) {
+        let (rule, generation) = replica.state.withLock { state -> (ReadRule, UInt64) in
+            if state.isUnmanaged || state.status.isWitness || state.status.phase.isServing {
+                return (.local, 0)
+            }
+            guard let standby = state.standby else { return (.pending, state.generation) }
+            if standby.isMember, standby.witnesses.isEmpty { return (.unconfirmed, 0) }
+            return (.witnesses(standby.witnesses, isMember: standby.isMember), 0)
+        }
+        let isLate =
+            rule == .pending && environment.now >= replica.openedAt + ReplicaHost.readTimeout
+        return (isLate ? .unconfirmed : rule, generation)
+    }
+
+    // MARK: The table
+
+    /// The gate of a volume; `nil` if the volume was closed.
+    func replica(_ volume: Volume) -> Replica? {
+        if let known = table.withLock({ $0.replicas[volume.id] }), known.volume === volume {
+            return known
+        }
+        guard environment.volume(volume.id) === volume else { return nil }
+        let (openID, now) = (newOpenID(), environment.now)
+        let (replica, replaced) = table.withLock { table -> (Replica, Replica?) in
+            let known = table.replicas[volume.id]
+            if let known, known.volume === volume { return (known, nil) }
+            let replica = Replica(volume, openID: openID, masters: table.masters, now: now)
+            table.replicas[volume.id] = replica
+            return (replica, known)
+        }
+        replaced.map(retire)
+        return replica
+    }
+
+    func forgetIfClosed(_ id: VolumeID) {
+        guard let known = table.withLock({ $0.replicas[id] }),
+            environment.volume(id) !== known.volume
+        else { return }
+        table.withLock { if $0.replicas[id] === known { $0.replicas[id] = nil } }
+        retire(known)
+    }
+
+    /// Sends the changes that wait for a closed volume elsewhere.
+    private func retire(_ replica: Replica) {
+        replica.change { state in
+            (state.status.phase, state.status.isWitness) = (.inactive, false)
+            (state.status.openID, state.isUnmanaged) = (0, false)
+            state.standby = Standby(isMember: false, witnesses: state.standby?.witnesses ?? [])
+        }
+    }
+
+    func status(_ replica: Replica) -> ReplicaStatus {
+        var status = replica.state.withLock { state in
+            var status = state.status
+            status.standby = state.standby?.id ?? 0
+            return status
+        }
+        let volume = replica.volume
+        status.hasFingerprints = volume.digest != nil
+        status.isIncomplete = volume.isIncomplete
+        status.damagedFiles = UInt32(clamping: volume.damagedFileCount)
+        status.hints = UInt32(clamping: environment.hints(of: volume.id))
+        return status
+    }
+
+    private func newOpenID() -> OpenID { max(1, environment.random()) }
+}
