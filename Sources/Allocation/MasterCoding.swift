@@ -8,6 +8,7 @@ package enum MasterCodingError: Error, Sendable, Hashable, CustomStringConvertib
     case trailing(at: Int, length: Int)
     case notText(at: Int)
     case contradictory
+    case invalidRow(at: Int)
     case unknownEntry(type: UInt8, index: UInt64)
 
     package var description: String {
@@ -23,6 +24,8 @@ package enum MasterCodingError: Error, Sendable, Hashable, CustomStringConvertib
         case .notText(let at): "master state has a string at \(at) that is not UTF-8"
         case .contradictory:
             "master state is inconsistent: allocated ids or keys exceed the recorded maximum"
+        case .invalidRow(let at):
+            "master catalog has an invalid row near byte \(at): written by a newer release"
         case .unknownEntry(let type, let index):
             "master log entry \(index) has unknown type \(type): written by a newer release"
         }
@@ -77,6 +80,15 @@ extension MasterCommand {
             out.put(8 as UInt8)
             out.put(id)
             out.put(marks)
+        case .enableCatalog(let authority):
+            out.put(9 as UInt8)
+            out.put(authority)
+        case .changeCatalog(let changes):
+            var rows = RowWriter()
+            for change in changes { rows.put(change) }
+            out.put(10 as UInt8)
+            out.put(UInt32(rows.bytes.count))
+            out.put(raw: rows.bytes)
         }
         return out.bytes
     }
@@ -103,6 +115,13 @@ extension MasterCommand {
         case 6: self = .setHolders(try input.integer(), try input.holderMarks())
         case 7: self = .forgetHolders
         case 8: self = .expectCopy(try input.integer(), try input.holderMarks())
+        case 9: self = .enableCatalog(authority: try input.integer())
+        case 10:
+            let length = Int(try input.integer(UInt32.self))
+            var rows = RowReader(Array(try input.take(length)))
+            var changes: [CatalogChange] = []
+            while !rows.isAtEnd { changes.append(try rows.change()) }
+            self = .changeCatalog(changes)
         case let tag: throw .unknownCommand(tag)
         }
         try input.end()
@@ -111,15 +130,23 @@ extension MasterCommand {
 
 extension MasterState {
     /// Version of the encoding, its first byte.
-    package static let version: UInt8 = 2
-    /// The version without holders, which earlier releases read too.
+    package static let version: UInt8 = 3
+    /// The versions without a catalog, and without holders too, which earlier releases read.
+    private static let versionWithoutCatalog: UInt8 = 2
     private static let versionWithoutHolders: UInt8 = 1
 
-    /// The bytes of a snapshot.
+    /// The bytes of a snapshot, apart from ``pages``.
     package var encoded: [UInt8] {
         var out = ByteWriter()
-        let hasHolders = holders != VolumeHolders()
-        out.put(hasHolders ? MasterState.version : MasterState.versionWithoutHolders)
+        let version =
+            if catalog.isEnabled {
+                MasterState.version
+            } else if holders != VolumeHolders() {
+                MasterState.versionWithoutCatalog
+            } else {
+                MasterState.versionWithoutHolders
+            }
+        out.put(version)
         out.put(predecessor ?? "")
         out.put(maxVolumeID)
         out.put(keyCeiling)
@@ -130,17 +157,28 @@ extension MasterState {
             out.put(allocation.first)
             out.put(allocation.count)
         }
-        guard hasHolders else { return out.bytes }
+        guard version > MasterState.versionWithoutHolders else { return out.bytes }
         out.put(holders.marks)
         out.put(holders.expected)
+        guard version > MasterState.versionWithoutCatalog else { return out.bytes }
+        out.put(catalog.authority)
+        out.put(UInt32(pages.count))
+        for (number, bytes) in pages.sorted(by: { $0.key < $1.key }) {
+            out.put(number)
+            out.put(UInt32(bytes.count))
+            out.put(raw: bytes)
+        }
         return out.bytes
     }
+
+    /// The catalog's part of a snapshot.
+    package var pages: [UInt64: [UInt8]] { catalog.encodedPages }
 
     /// Reads a snapshot.
     package init(decoding bytes: [UInt8]) throws(MasterCodingError) {
         var input = ByteReader(bytes, faults: MasterFaults())
         let version = try input.integer(UInt8.self)
-        guard [MasterState.versionWithoutHolders, MasterState.version].contains(version) else {
+        guard (MasterState.versionWithoutHolders...MasterState.version).contains(version) else {
             throw .version(found: version, expected: MasterState.version)
         }
         let predecessor = try input.text()
@@ -156,12 +194,30 @@ extension MasterState {
                 Allocation(
                     request: RequestID(high: high, low: low), first: first, count: count))
         }
-        let holders = version == MasterState.version ? try input.volumeHolders() : VolumeHolders()
+        let holders =
+            version > MasterState.versionWithoutHolders
+            ? try input.volumeHolders() : VolumeHolders()
+        var catalog = Catalog()
+        if version > MasterState.versionWithoutCatalog {
+            let authority = try input.integer(UInt64.self)
+            guard authority != 0 else { throw .contradictory }
+            var pages: [UInt64: [UInt8]] = [:]
+            for _ in 0..<(try input.integer(UInt32.self)) {
+                let (number, length) = (
+                    try input.integer(UInt64.self), try input.integer(UInt32.self)
+                )
+                pages[number] = Array(try input.take(Int(length)))
+            }
+            catalog = try Catalog(authority: authority, pages: pages)
+        } else if version == MasterState.versionWithoutCatalog, holders == VolumeHolders() {
+            throw .contradictory
+        }
         try input.end()
         guard
             let state = MasterState(
                 predecessor: predecessor.isEmpty ? nil : predecessor, maxVolumeID: maxVolumeID,
-                keyCeiling: keyCeiling, allocations: allocations, holders: holders)
+                keyCeiling: keyCeiling, allocations: allocations, holders: holders, catalog: catalog
+            )
         else { throw .contradictory }
         self = state
     }
@@ -196,7 +252,7 @@ extension ByteReader where Faults == MasterFaults {
         for (id, marks) in marks { holders.set(marks, of: id) }
         let expected = try volumeMarks()
         for (id, marks) in expected { holders.expect(marks, of: id) }
-        guard holders != VolumeHolders(), holders.marks.count == marks.count,
+        guard holders.marks.count == marks.count,
             holders.expected.count == expected.count,
             marks.allSatisfy({ holders.marks[$0.0] == $0.1 }),
             expected.allSatisfy({ holders.expected[$0.0] == $0.1 })

@@ -34,6 +34,14 @@ package enum MasterCommand: Sendable, Hashable {
     case forgetHolders
     /// A copy of a volume is being made on this holder, and does not count yet.
     case expectCopy(VolumeID, [PlaceID])
+    /// Turns the catalog on, or takes it over after a recovery; see ``Catalog/enable(authority:)``.
+    ///
+    /// A master of the first release stops at this command.
+    case enableCatalog(authority: UInt64)
+    /// Writes to the catalog, each change on its own; ``CatalogChange/batches(_:)`` bounds their size.
+    ///
+    /// A master of the first release stops at this command too, so it is proposed only while the catalog is on.
+    case changeCatalog([CatalogChange])
 }
 
 /// What applying a command gave.
@@ -50,6 +58,10 @@ package enum MasterResult: Sendable, Hashable {
     case keyCeiling(NeedleKey)
     /// Every master knows the holders.
     case holdersSet
+    /// The catalog is on, with the proposed authority.
+    case catalogEnabled
+    /// What came of each change, in their order.
+    case catalogChanged([CatalogOutcome])
     /// The state did not change.
     case refused(MasterRefusal)
 }
@@ -61,6 +73,7 @@ package enum MasterRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     case volumeIDJump(reported: VolumeID, max: VolumeID)
     case keysExhausted(ceiling: NeedleKey, count: UInt64)
     case keyJump(reported: NeedleKey)
+    case catalogOff
 
     package var description: String {
         switch self {
@@ -78,6 +91,7 @@ package enum MasterRefusal: Error, Sendable, Hashable, CustomStringConvertible {
         case .keyJump(let reported):
             "file key \(reported) ignored: a master never assigns keys of "
                 + "\(MasterState.reportedKeyLimit) or above"
+        case .catalogOff: "the catalog is off until every master supports it"
         }
     }
 }

@@ -43,13 +43,16 @@ package struct MasterState: Sendable, Hashable {
     package private(set) var allocations: [Allocation] = []
     /// Whose copies count.
     package private(set) var holders = VolumeHolders()
+    /// Every volume with its replicas; empty until it is turned on.
+    package private(set) var catalog = Catalog()
 
     package init() {}
 
     /// The state from its parts; `nil` when they contradict each other.
     package init?(
         predecessor: String?, maxVolumeID: VolumeID, keyCeiling: NeedleKey,
-        allocations: [Allocation], holders: VolumeHolders = VolumeHolders()
+        allocations: [Allocation], holders: VolumeHolders = VolumeHolders(),
+        catalog: Catalog = Catalog()
     ) {
         guard maxVolumeID < .max, keyCeiling > 0,
             allocations.count <= MasterState.rememberedAllocations,
@@ -64,6 +67,7 @@ package struct MasterState: Sendable, Hashable {
         self.keyCeiling = keyCeiling
         self.allocations = allocations
         self.holders = holders
+        self.catalog = catalog
     }
 
     /// Takes one step.
@@ -79,7 +83,20 @@ package struct MasterState: Sendable, Hashable {
         case .setHolders(let id, let marks): setHolders(id, marks)
         case .forgetHolders: forgetHolders()
         case .expectCopy(let id, let marks): expectCopy(id, marks)
+        case .enableCatalog(let authority): enableCatalog(authority)
+        case .changeCatalog(let changes): changeCatalog(changes)
         }
+    }
+
+    private mutating func enableCatalog(_ authority: UInt64) -> MasterResult {
+        guard authority != 0 else { return .refused(.catalogOff) }
+        catalog.enable(authority: authority)
+        return .catalogEnabled
+    }
+
+    private mutating func changeCatalog(_ changes: [CatalogChange]) -> MasterResult {
+        guard catalog.isEnabled else { return .refused(.catalogOff) }
+        return .catalogChanged(changes.map { catalog.apply($0) })
     }
 
     private mutating func succeed(_ id: String) -> MasterResult {

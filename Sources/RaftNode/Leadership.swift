@@ -39,6 +39,8 @@ public struct Leadership: Sendable, Hashable {
     public var stopped: String?
     /// `host:port` this node gives to others.
     public var advertise = ""
+    /// On a leader: the members that keep the state machine from its newest format, and why.
+    public var upgradeBlockers: [String] = []
 
     /// A node that knows of nothing yet.
     public init(node: NodeID) { self.node = node }
@@ -55,6 +57,7 @@ public struct Leadership: Sendable, Hashable {
         var waiting: [String]
         var stopped: String?
         var advertise: String
+        var upgradeBlockers: [String]
     }
 
     var news: News {
@@ -62,6 +65,6 @@ public struct Leadership: Sendable, Hashable {
             role: role, term: term, leader: leader, successor: successor, leaderRoute: leaderRoute,
             isServing: isServing,
             identity: identity, membership: membership, waiting: waiting, stopped: stopped,
-            advertise: advertise)
+            advertise: advertise, upgradeBlockers: upgradeBlockers)
     }
 }

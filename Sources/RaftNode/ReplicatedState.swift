@@ -19,4 +19,15 @@ public protocol ReplicatedState: Sendable {
     /// Throws for a command this program does not know; the node then stops, because skipping it
     /// would fork the state.
     mutating func apply(_ command: [UInt8]) throws -> Output
+    /// The newest format that this program reads; see ``FormatSupport``.
+    static var newestFormatLevel: UInt8 { get }
+    /// The format that this state is in; a master that does not read it cannot join.
+    var formatLevel: UInt8 { get }
+}
+
+extension ReplicatedState {
+    /// There is one format.
+    public static var newestFormatLevel: UInt8 { 0 }
+    /// There is one format.
+    public var formatLevel: UInt8 { 0 }
 }

@@ -4,8 +4,8 @@ import os
 import shutil
 import sys
 
-PARTS = ["Sources/Raft", "Sources/Allocation", "Sources/Model", "Tests/RaftSupport",
-         "Tests/Simulation/Masters"]
+PARTS = ["Sources/Raft", "Sources/Allocation", "Sources/Model", "Sources/ReplicaControl",
+         "Tests/RaftSupport", "Tests/Simulation/Masters"]
 FEATURES = """let features: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
@@ -16,7 +16,8 @@ import PackageDescription
 """ + FEATURES + """let package = Package(name: "weed", targets: [
     .target(name: "Model", swiftSettings: features),
     .target(name: "Raft", dependencies: ["Model"], swiftSettings: features),
-    .target(name: "Allocation", dependencies: ["Model"], swiftSettings: features),
+    .target(name: "ReplicaControl", dependencies: ["Model"], swiftSettings: features),
+    .target(name: "Allocation", dependencies: ["Model", "ReplicaControl"], swiftSettings: features),
     .target(
         name: "RaftSupport", dependencies: ["Raft"], path: "Tests/RaftSupport",
         swiftSettings: features),

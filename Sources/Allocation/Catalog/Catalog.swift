@@ -20,37 +20,45 @@ package enum CatalogOutcome: UInt8, Sendable, Hashable {
     case full
 }
 
-/// Every volume with its replicas, and every data directory. Nothing is ever evicted.
+/// Every volume with its replicas, and every data directory; nothing is ever evicted.
 package struct Catalog: Sendable, Hashable {
     /// Replicas that may exist, in all; retired ones do not count.
     package static let replicaLimit = 1 << 21
     /// Rows of volumes, deleted ones included.
     package static let volumeLimit = 1 << 22
     package static let directoryLimit = 1 << 19
-    /// Rows lie in pages of 2^10 ids, so that a write after a copy of the catalog copies one page.
-    static let pageBits: VolumeID = 10
+    /// Volumes lie in pages of 2^8 ids, so that a write after a copy of the catalog copies one small page.
+    private static let volumePageBits: UInt64 = 8
+    /// Directories lie in 2^10 pages, whose numbers follow those of the volumes.
+    private static let firstDirectoryPage: UInt64 = 1 << 32
 
     /// Stands for the cluster's id and epoch under which memberships were committed; 0 while the catalog is off.
     package private(set) var authority: UInt64 = 0
     package private(set) var directories: [PlaceID: DirectoryRow] = [:]
     package private(set) var volumeCount = 0
     package private(set) var replicaCount = 0
-    private(set) var pages: [VolumeID: [VolumeID: VolumeRow]] = [:]
+    private var pages: [UInt64: RowPage] = [:]
 
     package init() {}
 
     /// Whether Raft holds it; until then each leader keeps one in memory.
     package var isEnabled: Bool { authority != 0 }
 
-    package subscript(id: VolumeID) -> VolumeRow? { pages[id >> Catalog.pageBits]?[id] }
+    package subscript(id: VolumeID) -> VolumeRow? {
+        var input = pages[Catalog.page(of: id)]?.reader(for: UInt64(id))
+        // Pages are validated when they are loaded.
+        return try? input?.volume()
+    }
 
     /// Up to `limit` rows with ids from `first` on, ascending.
     package func rows(from first: VolumeID = 0, limit: Int = .max) -> [VolumeRow] {
         var rows: [VolumeRow] = []
-        for number in pages.keys.filter({ $0 >= first >> Catalog.pageBits }).sorted() {
+        for number in volumePages(from: Catalog.page(of: first)) {
             guard rows.count < limit, let page = pages[number] else { break }
-            rows += page.keys.filter { $0 >= first }.sorted().prefix(limit - rows.count)
-                .compactMap { page[$0] }
+            var input = page.reader(at: page.position(from: UInt64(first)))
+            while rows.count < limit, !input.isAtEnd, let row = try? input.volume() {
+                rows.append(row)
+            }
         }
         return rows
     }
@@ -66,17 +74,21 @@ package struct Catalog: Sendable, Hashable {
             guard added <= 0 || replicaCount + added <= Catalog.replicaLimit,
                 old != nil || volumeCount < Catalog.volumeLimit
             else { return .full }
-            row.revision += 1
-            store(row, as: row.id)
+            row.revision &+= 1
+            guard store(row, as: row.id, replacing: old) else { return .full }
         case .drop(let id, let revision):
-            guard self[id]?.revision == revision else { return .conflict }
-            store(nil, as: id)
+            guard let old = self[id], old.revision == revision else { return .conflict }
+            store(nil, as: id, replacing: old)
         case .putDirectory(let row):
-            guard directories[row.id] != nil || directories.count < Catalog.directoryLimit else {
-                return .full
-            }
+            var out = RowWriter()
+            out.put(row)
+            guard directories[row.id] != nil || directories.count < Catalog.directoryLimit,
+                set(out.bytes, for: row.id.bits, in: Catalog.page(of: row.id))
+            else { return .full }
             directories[row.id] = row
-        case .dropDirectory(let id): directories[id] = nil
+        case .dropDirectory(let id):
+            set(nil, for: id.bits, in: Catalog.page(of: id))
+            directories[id] = nil
         }
         return .applied
     }
@@ -88,29 +100,88 @@ package struct Catalog: Sendable, Hashable {
     package mutating func enable(authority new: UInt64) {
         guard new != 0, new != authority else { return }
         authority = new
-        for var row in rows() {
-            guard row.stage == .adopting || row.stage == .established else {
-                store(nil, as: row.id)
-                continue
+        (volumeCount, replicaCount) = (0, 0)
+        for number in volumePages(from: 0) {
+            guard var input = pages.removeValue(forKey: number)?.reader(at: 0) else { continue }
+            while !input.isAtEnd, var row = try? input.volume() {
+                guard row.stage == .adopting || row.stage == .established else { continue }
+                row.restartAdoption()
+                row.revision &+= 1
+                store(row, as: row.id, replacing: nil)
             }
-            row.restartAdoption()
-            row.revision += 1
-            store(row, as: row.id)
         }
     }
 
-    /// Sets a row as it is.
-    mutating func store(_ row: VolumeRow?, as id: VolumeID) {
-        let number = id >> Catalog.pageBits
-        let old = pages[number]?[id]
+    /// The authority of a cluster's id and epoch; never 0.
+    package static func authority(cluster: String, epoch: UInt64) -> UInt64 {
+        max(1, PlaceID("\(cluster)/\(epoch)").bits)
+    }
+
+    /// Sets a row as it is; returns false if its page is full.
+    @discardableResult
+    private mutating func store(
+        _ row: VolumeRow?, as id: VolumeID, replacing old: VolumeRow?
+    ) -> Bool {
+        var out = RowWriter()
+        if let row { out.put(row) }
+        guard set(row == nil ? nil : out.bytes, for: UInt64(id), in: Catalog.page(of: id)) else {
+            return false
+        }
         volumeCount += (row == nil ? 0 : 1) - (old == nil ? 0 : 1)
         replicaCount += (row.map(Catalog.weight) ?? 0) - (old.map(Catalog.weight) ?? 0)
-        pages[number, default: [:]][id] = row
-        if pages[number]?.isEmpty == true { pages[number] = nil }
+        return true
     }
+
+    @discardableResult
+    private mutating func set(_ row: [UInt8]?, for key: UInt64, in number: UInt64) -> Bool {
+        let fits = pages[number, default: RowPage()].set(row, for: key)
+        if pages[number]?.keys.isEmpty == true { pages[number] = nil }
+        return fits
+    }
+
+    private func volumePages(from first: UInt64) -> [UInt64] {
+        pages.keys.filter { $0 >= first && $0 < Catalog.firstDirectoryPage }.sorted()
+    }
+
+    private static func page(of id: VolumeID) -> UInt64 { UInt64(id) >> volumePageBits }
+
+    private static func page(of id: PlaceID) -> UInt64 { firstDirectoryPage + id.bits % 1024 }
 
     private static func weight(_ row: VolumeRow) -> Int {
         row.replicas.count { $0.role != .retired }
+    }
+}
+
+extension Catalog {
+    /// The pages of a snapshot, by number; they share their bytes with the catalog.
+    package var encodedPages: [UInt64: [UInt8]] { pages.mapValues(\.bytes) }
+
+    /// Reads ``encodedPages``.
+    init(authority: UInt64, pages encoded: [UInt64: [UInt8]]) throws(MasterCodingError) {
+        self.authority = authority
+        for (number, bytes) in encoded {
+            let page = try RowPage(decoding: bytes) { (input) throws(MasterCodingError) in
+                try index(&input, inPage: number)
+            }
+            pages[number] = page
+        }
+    }
+
+    /// Counts the next row of a stored page; returns its key.
+    private mutating func index(
+        _ input: inout RowReader, inPage number: UInt64
+    ) throws(MasterCodingError) -> UInt64 {
+        guard number < Catalog.firstDirectoryPage else {
+            let row = try input.directory()
+            guard Catalog.page(of: row.id) == number else { throw .invalidRow(at: input.position) }
+            directories[row.id] = row
+            return row.id.bits
+        }
+        let row = try input.volume()
+        guard Catalog.page(of: row.id) == number else { throw .invalidRow(at: input.position) }
+        volumeCount += 1
+        replicaCount += Catalog.weight(row)
+        return UInt64(row.id)
     }
 }
 

@@ -82,6 +82,13 @@ struct Standing: Sendable, Hashable {
     var stopped: String?
     /// `host:port` this master gives to others; empty before its port is bound.
     var advertise = ""
+    /// It leads, and the catalog is on or may be turned on: no member is among ``catalogBlockers``.
+    var supportsCatalog = false
+    /// On a leader, while the catalog is off: which masters keep it off, and why.
+    var catalogBlockers: [String] = []
+
+    /// Stands for the cluster's id and epoch in the catalog; never 0.
+    var authority: UInt64 { Catalog.authority(cluster: topologyID, epoch: epoch) }
 
     /// What to add to a wait for an election or a few commits; zero on fast disks and networks.
     var extraWait: Duration { .milliseconds(timing.extraWait) }

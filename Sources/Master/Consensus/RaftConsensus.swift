@@ -96,5 +96,7 @@ extension Standing {
         waiting = leadership.waiting
         stopped = leadership.stopped
         advertise = leadership.advertise
+        catalogBlockers = leadership.upgradeBlockers
+        supportsCatalog = isLeading && catalogBlockers.isEmpty
     }
 }

@@ -15,6 +15,11 @@ public struct MasterConfiguration: Sendable {
     public var peers = PeerList.absent
     /// The election timeout and heartbeat interval to start from.
     public var raft = RaftSettings()
+    /// Keeps the catalog off, so that an earlier release can be installed again; no effect once it is on.
+    public var holdsUpgrade: Bool {
+        get { raft.holdsUpgrade }
+        set { raft.holdsUpgrade = newValue }
+    }
     /// Port of its gRPC service, shown to clients; 0 is `port` + 10000.
     public var grpcPort = 0
     /// Masters whose gRPC port is not their port + 10000.

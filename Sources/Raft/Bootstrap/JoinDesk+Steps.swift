@@ -88,6 +88,11 @@ extension JoinDesk {
             if job.kind == .join, hello.boot != job.boot {
                 return .duplicate(address: job.address)
             }
+            guard FormatSupport(boot: hello.boot).level >= formatLevel else {
+                return .refused(
+                    reason: "\(job.address) runs an earlier release, which cannot read this "
+                        + "cluster's state; install the release of the other masters there")
+            }
             let removed = JoinAnswer.refused(
                 reason: "node \(Texts.id(job.node)) was removed; run weed raft reset there")
             if hello.phase == .removed { return removed }

@@ -50,6 +50,9 @@ public struct JoinDesk: Sendable {
     /// A learner that has not caught up is reported this often, and a member that lost entries.
     static let learnerInterval: Milliseconds = 30_000
 
+    /// The format of the state machine; a node that does not read it is refused.
+    public var formatLevel: UInt8 = 0
+
     let me: NodeID
     /// The timeouts of the last status.
     var timing: RaftTiming { current?.timing ?? RaftTiming() }

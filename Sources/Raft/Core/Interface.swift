@@ -31,6 +31,8 @@ public struct RaftSettings: Sendable, Hashable {
     public var keptEntries = 8192
     /// Entries more than that after which the log is compacted.
     public var compactionInterval = 4096
+    /// Keeps the cluster from moving to a newer format; see ``FormatSupport``.
+    public var holdsUpgrade = false
 
     /// The defaults.
     public init() {}

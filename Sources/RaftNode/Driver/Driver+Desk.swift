@@ -120,6 +120,7 @@ extension Driver {
     /// Tells the desk where the core stands.
     func tellDesk(_ status: RaftStatus, _ time: Milliseconds) {
         let address = status.leader.flatMap { bootstrap?.told($0) }
+        desk.formatLevel = state.formatLevel
         desk.status(status, leaderAddress: address, now: time)
     }
 }

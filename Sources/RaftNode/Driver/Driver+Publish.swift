@@ -46,6 +46,7 @@ extension Driver {
         current.successor = status.successor.flatMap(member)
         current.progress = status.progress
         current.isCurrent = status.isCurrent
+        if status.role == .leader { current.upgradeBlockers = upgradeBlockers(status) }
         current.isServing =
             status.role == .leader && status.hasCommittedInTerm && time >= handOverUntil
             && servesFrom.map { applied >= $0 } ?? false

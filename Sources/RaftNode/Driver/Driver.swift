@@ -71,7 +71,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     let logger: Logger
     let node: NodeID
     /// This process among those that had this directory.
-    let boot = UInt64.random(in: 1 ... .max)
+    let boot: UInt64
     let admits: @Sendable (String) -> Bool
     let isUntouched: (@Sendable (State) -> Bool)?
     let inbox = Inbox<Event>()
@@ -154,6 +154,8 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         self.admits = admits
         self.isUntouched = isUntouched
         node = storage.log.nodeID
+        boot = FormatSupport(level: State.newestFormatLevel, holdsUpgrade: settings.holdsUpgrade)
+            .boot(random: .random(in: 0 ... .max))
         desk = JoinDesk(node: node)
         shared = Mutex(Shared(leadership: Leadership(node: node), state: State()))
     }

@@ -1,11 +1,12 @@
 internal import Flags
 internal import Raft
 
-/// The flags for the times of elections.
+/// The flags for the times of elections, and for the format of the masters' state.
 struct RaftFlags {
     let prefix: String
     let electionTimeout: String?
     let heartbeatInterval: String?
+    let holdsUpgrade: Bool
 
     init(_ flags: FlagReader, prefix: String) {
         self.prefix = prefix
@@ -16,6 +17,10 @@ struct RaftFlags {
         heartbeatInterval = flags.optional(
             prefix + "heartbeatInterval",
             "Raft heartbeat interval, at most a third of the election timeout. Default: 50ms.")
+        holdsUpgrade = flags.isOn(
+            "holdUpgrade",
+            "Keep the replica catalog off, so that the previous release can be installed again. "
+                + "No effect once the catalog is on.")
     }
 }
 
@@ -25,6 +30,7 @@ extension RaftSettings {
     /// At least three heartbeats fit into the timeout, or one late packet would start an election.
     init(_ flags: RaftFlags) throws {
         self.init()
+        holdsUpgrade = flags.holdsUpgrade
         func read(_ text: String?, _ name: String, least: Double) throws -> Milliseconds? {
             guard let text else { return nil }
             guard let time = RaftSettings.milliseconds(text),

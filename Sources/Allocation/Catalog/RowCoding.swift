@@ -1,0 +1,232 @@
+import Model
+import ReplicaControl
+
+/// Writes rows compactly: small numbers take one byte.
+///
+/// The layout is in `docs/reference/format.md`.
+struct RowWriter {
+    private(set) var bytes: [UInt8] = []
+
+    mutating func put(byte: UInt8) { bytes.append(byte) }
+
+    /// Seven bits a byte, the lowest first.
+    mutating func put(_ number: UInt64) {
+        var rest = number
+        while rest >= 0x80 {
+            bytes.append(UInt8(truncatingIfNeeded: rest) | 0x80)
+            rest >>= 7
+        }
+        bytes.append(UInt8(truncatingIfNeeded: rest))
+    }
+
+    mutating func put(_ text: String) {
+        put(UInt64(text.utf8.count))
+        bytes.append(contentsOf: text.utf8)
+    }
+
+    mutating func put(_ place: PlaceID) {
+        var shift: UInt64 = 64
+        while shift > 0 {
+            shift -= 8
+            bytes.append(UInt8(truncatingIfNeeded: place.bits >> shift))
+        }
+    }
+
+    mutating func put(_ row: VolumeRow) {
+        put(UInt64(row.id))
+        put(row.revision)
+        put(byte: row.stage.rawValue)
+        put(byte: row.mode.rawValue)
+        put(byte: (row.isResizing ? 1 : 0) | (row.hasDiverged ? 2 : 0))
+        put(byte: row.replication.stored)
+        put(byte: row.ttl.count)
+        put(byte: row.ttl.unit.rawValue)
+        put(row.epoch)
+        put(row.memberEpoch)
+        put(row.collection)
+        put(row.diskType)
+        put(UInt64(row.replicas.count))
+        for replica in row.replicas {
+            put(replica.directory)
+            put(byte: replica.role.rawValue)
+        }
+    }
+
+    mutating func put(_ row: DirectoryRow) {
+        put(row.id)
+        put(row.lastSeen)
+        for text in [row.name, row.serverID, row.url, row.path, row.dataCenter, row.rack] {
+            put(text)
+        }
+    }
+
+    mutating func put(_ change: CatalogChange) {
+        switch change {
+        case .put(let row):
+            put(byte: 1)
+            put(row)
+        case .drop(let id, let revision):
+            put(byte: 2)
+            put(UInt64(id))
+            put(revision)
+        case .putDirectory(let row):
+            put(byte: 3)
+            put(row)
+        case .dropDirectory(let id):
+            put(byte: 4)
+            put(id)
+        }
+    }
+}
+
+/// Reads what ``RowWriter`` wrote; every failure is an error, whatever the bytes are.
+struct RowReader {
+    private let bytes: [UInt8]
+    private(set) var position: Int
+
+    init(_ bytes: [UInt8], at position: Int = 0) {
+        self.bytes = bytes
+        self.position = position
+    }
+
+    var isAtEnd: Bool { position == bytes.count }
+
+    private mutating func byte() throws(MasterCodingError) -> UInt8 {
+        guard position < bytes.count else {
+            throw .truncated(at: position, wanted: 1, length: bytes.count)
+        }
+        position += 1
+        return bytes[position - 1]
+    }
+
+    private func checked<Value>(_ value: Value?) throws(MasterCodingError) -> Value {
+        guard let value else { throw .invalidRow(at: position) }
+        return value
+    }
+
+    private mutating func number() throws(MasterCodingError) -> UInt64 {
+        var (value, shift): (UInt64, UInt64) = (0, 0)
+        while shift < 64 {
+            let byte = try byte()
+            value |= UInt64(byte & 0x7F) << shift
+            if byte < 0x80 { return value }
+            shift += 7
+        }
+        throw .invalidRow(at: position)
+    }
+
+    /// A count of things that follow, each of at least one byte.
+    private mutating func count() throws(MasterCodingError) -> Int {
+        let count = Int(clamping: try number())
+        guard count <= bytes.count - position else {
+            throw .truncated(at: position, wanted: count, length: bytes.count)
+        }
+        return count
+    }
+
+    private mutating func text() throws(MasterCodingError) -> String {
+        let count = try count()
+        guard count > 0 else { return "" }
+        position += count
+        return String(decoding: bytes[position - count..<position], as: UTF8.self)
+    }
+
+    private mutating func place() throws(MasterCodingError) -> PlaceID {
+        var bits: UInt64 = 0
+        let end = position + 8
+        while position < end { bits = try bits << 8 | UInt64(byte()) }
+        return PlaceID(bits: bits)
+    }
+
+    private mutating func volumeID() throws(MasterCodingError) -> VolumeID {
+        let number = try number()
+        return try checked(VolumeID(exactly: number))
+    }
+
+    mutating func volume() throws(MasterCodingError) -> VolumeRow {
+        let (id, revision) = (try volumeID(), try number())
+        let (stage, mode, flags) = (try byte(), try byte(), try byte())
+        guard flags < 4 else { throw .invalidRow(at: position) }
+        let replication = ReplicaPlacement(stored: try byte())
+        let ttl = TimeToLive(stored: try byte(), try byte())
+        let (epoch, memberEpoch) = (try number(), try number())
+        let (collection, diskType) = (try text(), try text())
+        var row = VolumeRow(
+            id: id, collection: collection, replication: replication, ttl: ttl, diskType: diskType,
+            stage: try checked(VolumeRow.Stage(rawValue: stage)),
+            mode: try checked(VolumeMode(rawValue: mode)))
+        (row.revision, row.epoch, row.memberEpoch) = (revision, epoch, memberEpoch)
+        (row.isResizing, row.hasDiverged) = (flags & 1 != 0, flags & 2 != 0)
+        let count = try count()
+        row.replicas.reserveCapacity(count)
+        while row.replicas.count < count {
+            let (directory, role) = (try place(), try byte())
+            row.replicas.append(
+                CatalogReplica(directory, try checked(CatalogReplica.Role(rawValue: role))))
+        }
+        return row
+    }
+
+    mutating func directory() throws(MasterCodingError) -> DirectoryRow {
+        let (id, lastSeen) = (try place(), try number())
+        var row = DirectoryRow(name: try text(), serverID: try text(), url: try text())
+        (row.id, row.lastSeen) = (id, lastSeen)
+        (row.path, row.dataCenter, row.rack) = (try text(), try text(), try text())
+        return row
+    }
+
+    mutating func change() throws(MasterCodingError) -> CatalogChange {
+        switch try byte() {
+        case 1: return .put(try volume())
+        case 2: return .drop(try volumeID(), revision: try number())
+        case 3: return .putDirectory(try directory())
+        case 4: return .dropDirectory(try place())
+        default: throw .invalidRow(at: position)
+        }
+    }
+}
+
+extension VolumeRow {
+    fileprivate init(
+        id: VolumeID, collection: String, replication: ReplicaPlacement, ttl: TimeToLive,
+        diskType: String, stage: Stage, mode: VolumeMode
+    ) {
+        self.id = id
+        self.collection = collection
+        self.replication = replication
+        self.ttl = ttl
+        self.diskType = diskType
+        self.stage = stage
+        self.mode = mode
+    }
+}
+
+extension CatalogChange {
+    /// Bytes of changes in one command, at most.
+    ///
+    /// A log entry holds 1 MiB; smaller ones are applied sooner.
+    package static let batchBytes = 128 << 10
+
+    /// The bytes that it adds to a command.
+    package var encodedSize: Int {
+        var out = RowWriter()
+        out.put(self)
+        return out.bytes.count
+    }
+
+    /// Cuts changes, in their order, into batches for ``MasterCommand/changeCatalog(_:)``.
+    package static func batches(_ changes: [CatalogChange]) -> [[CatalogChange]] {
+        var batches: [[CatalogChange]] = []
+        var room = 0
+        for change in changes {
+            let size = change.encodedSize
+            if size > room {
+                batches.append([])
+                room = batchBytes
+            }
+            batches[batches.count - 1].append(change)
+            room -= size
+        }
+        return batches
+    }
+}

@@ -1,0 +1,77 @@
+/// Encoded rows in the order of their keys.
+///
+/// The bytes are those of a snapshot's page, so taking a snapshot encodes and copies nothing.
+struct RowPage: Sendable, Hashable {
+    /// Bytes of a page, at most; it travels in one frame.
+    static let byteLimit = 8 << 20
+
+    private(set) var bytes: [UInt8] = []
+    private(set) var keys: [UInt64] = []
+    /// Where each row begins.
+    private var starts: [UInt32] = []
+
+    init() {}
+
+    /// Indexes stored bytes; `readRow` reads one row and returns its key.
+    init(
+        decoding bytes: [UInt8],
+        readRow: (inout RowReader) throws(MasterCodingError) -> UInt64
+    ) throws(MasterCodingError) {
+        guard (1...RowPage.byteLimit).contains(bytes.count) else { throw .invalidRow(at: 0) }
+        self.bytes = bytes
+        var input = RowReader(bytes)
+        while !input.isAtEnd {
+            let start = input.position
+            let key = try readRow(&input)
+            if let last = keys.last, last >= key { throw .invalidRow(at: start) }
+            keys.append(key)
+            starts.append(UInt32(start))
+        }
+    }
+
+    /// The position of the first row whose key is not smaller.
+    func position(from key: UInt64) -> Int {
+        var (low, high) = (0, keys.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if keys[middle] < key { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+
+    /// A reader at the beginning of the row at a position.
+    func reader(at position: Int) -> RowReader { RowReader(bytes, at: start(position)) }
+
+    /// A reader at the beginning of the row with a key.
+    func reader(for key: UInt64) -> RowReader? {
+        let position = position(from: key)
+        return position < keys.count && keys[position] == key ? reader(at: position) : nil
+    }
+
+    /// Stores a row, or removes it; returns false if the page has no room for it.
+    mutating func set(_ row: [UInt8]?, for key: UInt64) -> Bool {
+        let position = position(from: key)
+        let exists = position < keys.count && keys[position] == key
+        let old = start(position)..<start(exists ? position + 1 : position)
+        let growth = (row?.count ?? 0) - old.count
+        guard bytes.count + growth <= RowPage.byteLimit else { return false }
+        bytes.replaceSubrange(old, with: row ?? [])
+        var next = exists ? position + 1 : position
+        while growth != 0, next < starts.count {
+            starts[next] = UInt32(Int(starts[next]) + growth)
+            next += 1
+        }
+        if exists, row == nil {
+            keys.remove(at: position)
+            starts.remove(at: position)
+        } else if !exists, row != nil {
+            keys.insert(key, at: position)
+            starts.insert(UInt32(old.lowerBound), at: position)
+        }
+        return true
+    }
+
+    private func start(_ position: Int) -> Int {
+        position < starts.count ? Int(starts[position]) : bytes.count
+    }
+}

@@ -1,0 +1,21 @@
+import Raft
+
+extension Driver {
+    /// On a leader: the members that keep the cluster from using the state machine's newest format, and why.
+    ///
+    /// Only a live connection counts: a master that is down may come back with an earlier release.
+    func upgradeBlockers(_ status: RaftStatus) -> [String] {
+        guard state.formatLevel < State.newestFormatLevel else { return [] }
+        return status.membership.members.compactMap { member in
+            let process = member.id == node ? boot : transport.boot(of: member.id)
+            guard let support = process.map(FormatSupport.init(boot:)) else {
+                return "master \(member.address) is unreachable, so its release is unknown"
+            }
+            if support.level < State.newestFormatLevel {
+                return "master \(member.address) runs an earlier release"
+            }
+            return support.holdsUpgrade
+                ? "master \(member.address) was started with -holdUpgrade" : nil
+        }
+    }
+}
