@@ -13,7 +13,7 @@ public struct GRPCVolumeServerPeer: VolumeServerPeer {
 
     /// Where it is.
     public let address: PeerAddress
-    private let channels: PeerChannels
+    let channels: PeerChannels
 
     /// A volume server; `address` has its gRPC port.
     public init(_ address: PeerAddress, channels: PeerChannels) {
@@ -42,7 +42,10 @@ public struct GRPCVolumeServerPeer: VolumeServerPeer {
     public func deleteVolume(_ id: VolumeID) async throws(PeerError) {
         _ = try await channels.call(
             address, timeout: GRPCVolumeServerPeer.changeTimeout, Methods.volumeDelete,
-            .with { $0.volumeID = id })
+            .with {
+                $0.volumeID = id
+                $0.isFromLeader = true
+            })
     }
 
     /// Deletes a volume that holds no files; refused when it does.
@@ -52,6 +55,7 @@ public struct GRPCVolumeServerPeer: VolumeServerPeer {
             .with {
                 $0.volumeID = id
                 $0.onlyEmpty = true
+                $0.isFromLeader = true
             })
     }
 

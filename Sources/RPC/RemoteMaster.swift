@@ -13,6 +13,8 @@ public struct RemoteMaster: MasterPeer {
     static let questionTime = Duration.seconds(5)
     /// How long one of several masters may take to say where a volume is, before another is asked.
     static let lookupTime = Duration.seconds(1)
+    /// How long adding or removing a replica may take; both read the whole volume.
+    static let replicaChangeTimeout = Duration.seconds(6 * 3600)
 
     /// Finds the leader and reports to it.
     public let heartbeat: HeartbeatClient
@@ -37,10 +39,28 @@ public struct RemoteMaster: MasterPeer {
         }
         replicas.update(report.volumes) { try? await locations(of: $0) }
         let memory = heartbeat.memory
-        return ReportReply(
+        var reply = ReportReply(
             volumeSizeLimit: membership.volumeSizeLimit, topologyID: memory.topologyID,
             masters: memory.masters.isEmpty ? [membership.master.http] : memory.masters,
             closedDirectories: membership.closedDirectories)
+        reply.catalogAuthority = membership.catalogAuthority
+        return reply
+    }
+
+    /// Has `observer` called with the catalog authority of every heartbeat response, in order.
+    public func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) -> Bool {
+        heartbeat.observeCatalogAuthority(observer)
+        return true
+    }
+
+    /// Asks the leader to add or remove a replica on the calling server, and returns when that is done.
+    public func requestReplicaChange(_ change: ReplicaChange) async throws(PeerError) {
+        guard let master = await heartbeat.joined(within: RemoteMaster.joinTime)?.master else {
+            throw PeerError(.unreachable, heartbeat.problem)
+        }
+        _ = try await channels.call(
+            master, timeout: RemoteMaster.replicaChangeTimeout,
+            MasterPb_Seaweed.requestReplicaChange, change.message)
     }
 
     /// Tells the leader that this server goes, and reports no more.

@@ -1,4 +1,5 @@
 public import Model
+package import ReplicaControl
 
 /// What a volume server reports of itself: at start, when something changed, and every pulse.
 public struct ServerReport: Sendable, Hashable {
@@ -40,6 +41,14 @@ public struct ServerReport: Sendable, Hashable {
     public var isInMaintenance = false
     /// How often an operator has changed that.
     public var stateVersion: UInt32 = 0
+    /// Whether it carries out directives, and so reports ``statuses`` and ``absences``.
+    package var takesDirectives = false
+    /// The status of each of ``volumes``.
+    package var statuses: [VolumeID: ReplicaStatus] = [:]
+    /// Why volumes that it has or had are not among ``volumes``.
+    package var absences: [VolumeID: Absence] = [:]
+    /// The volumes that an operator or a tool marked read-only.
+    package var markedReadOnly: Set<VolumeID> = []
 
     /// A report.
     public init(
@@ -100,6 +109,8 @@ public struct ReportReply: Sendable, Hashable {
     public var masters: [String]
     /// Ids of the server's directories that are being drained.
     public var closedDirectories: Set<String>
+    /// Identifies the leader's catalog; 0 if it has none.
+    public var catalogAuthority: UInt64 = 0
 
     /// A reply.
     public init(
@@ -172,9 +183,25 @@ public protocol MasterPeer: Sendable {
     func firstVersion<Found: Sendable>(
         _ body: @Sendable (String) -> Found?
     ) async -> Found?
+    /// Asks the leader to add or remove a replica on the calling server, and returns when that is done.
+    func requestReplicaChange(_ change: ReplicaChange) async throws(PeerError)
+    /// Has `observer` called with the catalog authority of every heartbeat response, in order.
+    ///
+    /// Returns `false` if the authority only comes with a ``ReportReply``.
+    func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) -> Bool
 }
 
 extension MasterPeer {
+    /// Refuses: only a leader with a catalog changes replicas.
+    public func requestReplicaChange(_ change: ReplicaChange) async throws(PeerError) {
+        throw PeerError(.refused, "volume \(change.volume): this master has no catalog")
+    }
+
+    /// The authority only comes with a ``ReportReply``.
+    public func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) -> Bool {
+        false
+    }
+
     /// The servers that hold a volume; clients reach them as peers do.
     public func places(of volume: VolumeID) async throws(PeerError) -> [VolumePlace] {
         try await locations(of: volume).map { VolumePlace(url: $0, publicURL: $0) }

@@ -152,7 +152,8 @@ extension HeartbeatClient {
                 metrics: MetricsGateway(
                     address: message.metricsAddress,
                     intervalSeconds: Int(message.metricsIntervalSeconds)),
-                closed: Set(message.closedDirectories))
+                closed: Set(message.closedDirectories),
+                catalogAuthority: message.catalogAuthority)
             remember(news)
         }
         return HeartbeatEnd(

@@ -78,9 +78,12 @@ public final class HeartbeatClient: Sendable {
         public var metrics: MetricsGateway?
         /// Ids of the directories that the leader drains.
         public var closedDirectories: Set<String> = []
+        /// Identifies the leader's catalog; 0 if it has none.
+        public var catalogAuthority: UInt64 = 0
     }
 
     struct State {
+        var authorityObserver: (@Sendable (UInt64) -> Void)?
         var report: ServerReport?
         var memory: ClusterMemory
         /// Somebody tells what is to be remembered, and goes on until there is nothing new.
@@ -124,6 +127,12 @@ public final class HeartbeatClient: Sendable {
         wake?.yield()
     }
 
+    /// Has `observer` called with the catalog authority of every response of a leader, before anything else
+    /// learns of that response.
+    public func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) {
+        state.withLock { $0.authorityObserver = observer }
+    }
+
     /// The leader that takes the reports; `nil` while there is none.
     public var membership: Membership? { state.withLock { $0.membership } }
 
@@ -158,6 +167,7 @@ public final class HeartbeatClient: Sendable {
     public func stop(within limit: Duration) async {
         let (task, wake, waiters) = state.withLock { state in
             state.isStopping = true
+            state.authorityObserver = nil
             defer { state.waiters = [:] }
             return (state.task, state.wake, state.waiters.values)
         }
@@ -229,8 +239,9 @@ public final class HeartbeatClient: Sendable {
     /// The master answered: reports are taken.
     func joined(
         _ master: PeerAddress, volumeSizeLimit: UInt64, metrics: MetricsGateway? = nil,
-        closed: Set<String> = []
+        closed: Set<String> = [], catalogAuthority: UInt64 = 0
     ) {
+        state.withLock { $0.authorityObserver }?(catalogAuthority)
         let (isNew, waiters) = state.withLock { state in
             let isNew = state.membership?.master != master
             // only the first answer tells it
@@ -239,6 +250,7 @@ public final class HeartbeatClient: Sendable {
                     master: master, volumeSizeLimit: volumeSizeLimit, metrics: metrics,
                     closedDirectories: closed)
             }
+            state.membership?.catalogAuthority = catalogAuthority
             defer { state.waiters = [:] }
             return (isNew, state.waiters.values)
         }

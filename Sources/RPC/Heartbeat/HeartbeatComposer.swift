@@ -1,4 +1,5 @@
 internal import Model
+internal import ReplicaControl
 internal import Wire
 internal import WireMessages
 
@@ -14,6 +15,9 @@ struct HeartbeatComposer {
     private var toldProblems: [String: String] = [:]
     private var toldHeld: [VolumeID] = []
     private var toldState: UInt32 = 0
+    private var toldStatuses: [VolumeID: ReplicaStatus] = [:]
+    private var toldAbsences: [VolumeID: Absence] = [:]
+    private var toldMarks: Set<VolumeID> = []
 
     init(id: String, leader: FoundLeader) {
         self.id = id
@@ -30,7 +34,29 @@ struct HeartbeatComposer {
             $0.rack = report.rack
             // tools of the original expect ip:port, which is what an empty id means
             $0.id = !id.isEmpty ? id : isOriginal ? "" : report.id
+            $0.takesDirectives = reportsReplicas(report)
         }
+    }
+
+    /// SeaweedFS would ignore statuses and absences, so their changes are no reason to send it anything.
+    private func reportsReplicas(_ report: ServerReport) -> Bool {
+        report.takesDirectives && !isOriginal
+    }
+
+    private func entry(_ volume: VolumeInfo, of report: ServerReport)
+        -> MasterPb_VolumeInformationMessage
+    {
+        var message = volume.message
+        guard reportsReplicas(report) else { return message }
+        if let status = report.statuses[volume.id] { message.replicaStatus = status.message }
+        message.isMarkedReadOnly = report.markedReadOnly.contains(volume.id)
+        return message
+    }
+
+    private mutating func noteReplicas(_ report: ServerReport) {
+        guard reportsReplicas(report) else { return }
+        (toldStatuses, toldAbsences) = (report.statuses, report.absences)
+        toldMarks = report.markedReadOnly
     }
 
     /// The whole list.
@@ -40,6 +66,7 @@ struct HeartbeatComposer {
         toldProblems = report.directoryProblems
         toldHeld = report.heldVolumes
         toldState = report.stateVersion
+        noteReplicas(report)
         var message = head(report)
         message.publicURL = report.publicURL
         message.grpcPort = UInt32(clamping: report.grpcPort)
@@ -57,7 +84,8 @@ struct HeartbeatComposer {
             ?? 0
         message.diskTotalBytes = report.diskSpace.mapValues(\.total)
         message.diskFreeBytes = report.diskSpace.mapValues(\.free)
-        message.volumes = report.volumes.map(\.message)
+        message.volumes = report.volumes.map { entry($0, of: report) }
+        message.absences = toldAbsences.mapValues { UInt32($0.rawValue) }
         message.hasNoVolumes_p = report.volumes.isEmpty
         message.hasNoEcShards_p = true
         let directories = report.directoryIDs.isEmpty ? [report.id] : report.directoryIDs
@@ -83,9 +111,14 @@ struct HeartbeatComposer {
         {
             return true
         }
+        // A delta ends an absence only by listing the volume.
+        let hasEnded = { (id: VolumeID) in report.absences[id] == nil && report.statuses[id] == nil
+        }
+        if toldAbsences.keys.contains(where: hasEnded) { return true }
         var new = 0
         for volume in report.volumes {
             guard let before = told[volume.id] else {
+                if reportsReplicas(report) { continue }
                 new += 1
                 // one that was copied here; without its number of files it looks like a stranger's
                 if volume.fileCount > 0 { return true }
@@ -102,15 +135,29 @@ struct HeartbeatComposer {
         return new > HeartbeatComposer.deltaLimit
     }
 
-    /// Volumes that came and went; `nil` when none did.
+    /// Volumes that came, went, or changed their status; `nil` when none did.
     mutating func delta(_ report: ServerReport) -> MasterPb_Heartbeat? {
         let now = Dictionary(report.volumes.map { ($0.id, $0) }) { first, _ in first }
-        let new = report.volumes.filter { told[$0.id] == nil }
+        let hasStatuses = reportsReplicas(report)
+        let changed = report.volumes.filter { volume in
+            let id = volume.id
+            guard told[id] != nil else { return true }
+            return hasStatuses
+                && (toldStatuses[id] != report.statuses[id]
+                    || toldMarks.contains(id) != report.markedReadOnly.contains(id))
+        }
+        let absences = hasStatuses ? report.absences.filter { toldAbsences[$0] != $1 } : [:]
         let gone = told.values.filter { now[$0.id] == nil }
-        guard !new.isEmpty || !gone.isEmpty else { return nil }
+        guard !changed.isEmpty || !gone.isEmpty || !absences.isEmpty else { return nil }
         told = now
+        noteReplicas(report)
         var message = head(report)
-        message.newVolumes = new.map(\.shortMessage)
+        if hasStatuses {
+            message.changedVolumes = changed.map { entry($0, of: report) }
+        } else {
+            message.newVolumes = changed.map(\.shortMessage)
+        }
+        message.absences = absences.mapValues { UInt32($0.rawValue) }
         message.deletedVolumes = gone.sorted { $0.id < $1.id }.map(\.shortMessage)
         return message
     }
@@ -119,6 +166,7 @@ struct HeartbeatComposer {
     func farewell(_ report: ServerReport) -> MasterPb_Heartbeat {
         var message = head(report)
         message.hasNoVolumes_p = true
+        message.isStopping = true
         return message
     }
 }

@@ -48,6 +48,9 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var heldVolumes: [UInt32] = []
     public var directoryPaths: [String] = []
     public var closedDirectories: [String] = []
+    public var takesDirectives = false
+    public var absences: [UInt32: UInt32] = [:]
+    public var isStopping = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -84,6 +87,9 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1005: try reader.read(&heldVolumes)
         case 1006: try reader.read(&directoryPaths)
         case 1007: try reader.read(&closedDirectories)
+        case 1008: try reader.read(&takesDirectives)
+        case 1009: try reader.read(&absences)
+        case 1010: try reader.read(&isStopping)
         default: reader.keep()
         }
     }
@@ -120,6 +126,9 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1005, heldVolumes)
         writer.write(1006, directoryPaths)
         writer.write(1007, closedDirectories)
+        writer.write(1008, takesDirectives)
+        writer.write(1009, absences)
+        writer.write(1010, isStopping)
     }
 }
 
@@ -138,6 +147,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
     public var masters: [String] = []
     public var topologyEpoch: UInt64 = 0
     public var closedDirectories: [String] = []
+    public var catalogAuthority: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -155,6 +165,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
         case 1002: try reader.read(&masters)
         case 1003: try reader.read(&topologyEpoch)
         case 1004: try reader.read(&closedDirectories)
+        case 1005: try reader.read(&catalogAuthority)
         default: reader.keep()
         }
     }
@@ -172,6 +183,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
         writer.write(1002, masters)
         writer.write(1003, topologyEpoch)
         writer.write(1004, closedDirectories)
+        writer.write(1005, catalogAuthority)
     }
 }
 
@@ -220,6 +232,14 @@ public struct MasterPb_VolumeInformationMessage: WireMessage {
     public var diskID: UInt32 = 0
     public var readOnlyCanDelete = false
     public var readOnlyReason = ""
+    public var replicaStatus: VolumeServerPb_ReplicaStatus {
+        get { _replicaStatus ?? .init() }
+        set { _replicaStatus = newValue }
+    }
+    public var hasReplicaStatus: Bool { _replicaStatus != nil }
+    public mutating func clearReplicaStatus() { _replicaStatus = nil }
+    private var _replicaStatus: VolumeServerPb_ReplicaStatus?
+    public var isMarkedReadOnly = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -242,6 +262,8 @@ public struct MasterPb_VolumeInformationMessage: WireMessage {
         case 16: try reader.read(&diskID)
         case 17: try reader.read(&readOnlyCanDelete)
         case 1001: try reader.read(&readOnlyReason)
+        case 1002: try reader.read(&_replicaStatus)
+        case 1003: try reader.read(&isMarkedReadOnly)
         default: reader.keep()
         }
     }
@@ -264,6 +286,8 @@ public struct MasterPb_VolumeInformationMessage: WireMessage {
         writer.write(16, diskID)
         writer.write(17, readOnlyCanDelete)
         writer.write(1001, readOnlyReason)
+        writer.write(1002, _replicaStatus)
+        writer.write(1003, isMarkedReadOnly)
     }
 }
 

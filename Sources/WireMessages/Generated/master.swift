@@ -84,6 +84,43 @@ public enum MasterPb_Seaweed {
     public static let collectionStatistics = UnaryMethod<
         MasterPb_CollectionStatisticsRequest, MasterPb_CollectionStatisticsResponse
     >("/master_pb.Seaweed/CollectionStatistics")
+    public static let requestReplicaChange = UnaryMethod<
+        MasterPb_ReplicaChangeRequest, MasterPb_ReplicaChangeResponse
+    >("/master_pb.Seaweed/RequestReplicaChange")
+}
+
+/// A tool has copied a volume to the calling server, or wants it deleted there. Answered when the change is done.
+/// url is the caller's host:port. kind: 1 join, 2 remove. only_empty: refuse to remove a replica that has files.
+public struct MasterPb_ReplicaChangeRequest: WireMessage {
+    public var volumeID: UInt32 = 0
+    public var url = ""
+    public var directoryID = ""
+    public var kind: UInt32 = 0
+    public var onlyEmpty = false
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&volumeID)
+        case 2: try reader.read(&url)
+        case 3: try reader.read(&directoryID)
+        case 4: try reader.read(&kind)
+        case 5: try reader.read(&onlyEmpty)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, volumeID)
+        writer.write(2, url)
+        writer.write(3, directoryID)
+        writer.write(4, kind)
+        writer.write(5, onlyEmpty)
+    }
+}
+
+public struct MasterPb_ReplicaChangeResponse: WireMessage {
+    public var unknownFields: [UInt8] = []
+    public init() {}
 }
 
 /// Sent once by a client; it keeps its side of the stream open.

@@ -3,6 +3,7 @@
 
 /// is_moving is of this project: the copy is going to take the place of the source. Changes that clients send wait
 /// until VolumeHold lets them through, and what the source takes meanwhile is fetched later.
+/// is_joining is sent by a leader with a catalog: the copy may lag, and stays inactive until the leader reconciles it.
 public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var collection = ""
@@ -12,6 +13,7 @@ public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
     public var diskType = ""
     public var ioBytePerSecond: Int64 = 0
     public var isMoving = false
+    public var isJoining = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -24,6 +26,7 @@ public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
         case 6: try reader.read(&diskType)
         case 7: try reader.read(&ioBytePerSecond)
         case 1001: try reader.read(&isMoving)
+        case 1002: try reader.read(&isJoining)
         default: reader.keep()
         }
     }
@@ -36,6 +39,7 @@ public struct VolumeServerPb_VolumeCopyRequest: WireMessage {
         writer.write(6, diskType)
         writer.write(7, ioBytePerSecond)
         writer.write(1001, isMoving)
+        writer.write(1002, isJoining)
     }
 }
 

@@ -105,6 +105,9 @@ public enum VolumeServerPb_VolumeServer {
     public static let volumeHold = UnaryMethod<
         VolumeServerPb_VolumeHoldRequest, VolumeServerPb_VolumeHoldResponse
     >("/volume_server_pb.VolumeServer/VolumeHold")
+    public static let direct = ServerStreamingMethod<
+        VolumeServerPb_DirectRequest, VolumeServerPb_DirectResponse
+    >("/volume_server_pb.VolumeServer/Direct")
 }
 
 /// step: 0 nothing, 1 new changes wait and those under way are over, 2 nothing changes any more, 3 changes go on.
@@ -317,12 +320,14 @@ public struct VolumeServerPb_AllocateVolumeRequest: WireMessage {
     }
 }
 
-/// keep_remote_data: leave what was moved to another tier.
+/// keep_remote_data: leave what was moved to another tier. is_from_leader is of this project: the server deletes
+/// the volume itself, without asking the leader to remove the replica.
 public struct VolumeServerPb_VolumeDeleteRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var onlyEmpty = false
     public var keepRemoteData = false
     public var onlyGarbage = false
+    public var isFromLeader = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -331,6 +336,7 @@ public struct VolumeServerPb_VolumeDeleteRequest: WireMessage {
         case 2: try reader.read(&onlyEmpty)
         case 3: try reader.read(&keepRemoteData)
         case 4: try reader.read(&onlyGarbage)
+        case 1001: try reader.read(&isFromLeader)
         default: reader.keep()
         }
     }
@@ -339,6 +345,7 @@ public struct VolumeServerPb_VolumeDeleteRequest: WireMessage {
         writer.write(2, onlyEmpty)
         writer.write(3, keepRemoteData)
         writer.write(4, onlyGarbage)
+        writer.write(1001, isFromLeader)
     }
 }
 

@@ -64,6 +64,14 @@ final class MasterLink: MasterPeer {
         try await remote.locations(of: volume)
     }
 
+    func requestReplicaChange(_ change: ReplicaChange) async throws(PeerError) {
+        try await remote.requestReplicaChange(change)
+    }
+
+    func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) -> Bool {
+        remote.observeCatalogAuthority(observer)
+    }
+
     func firstVersion<Found: Sendable>(
         _ body: @Sendable (String) -> Found?
     ) async -> Found? { await remote.firstVersion(body) }

@@ -1,0 +1,112 @@
+internal import Model
+package import ReplicaControl
+package import Wire
+package import WireMessages
+
+extension Directive {
+    private enum Code: UInt32 {
+        case fence = 1
+        case activate, standBy, reconcile, prepare, heal, compare, remove
+    }
+
+    /// Refuses values that it does not know: a guess could overwrite or delete a replica.
+    package init(_ message: VolumeServerPb_Directive) throws(StepError) {
+        func known<T>(_ value: T?, _ field: String) throws(StepError) -> T {
+            if let value { return value }
+            throw StepError(
+                .refused,
+                "volume \(message.volumeID): the directive has an unknown \(field); "
+                    + "run the same release on masters and volume servers")
+        }
+        let sources = try message.sources.map { source throws(StepError) in
+            ReplicaPeer(
+                address: try known(PeerAddress(source.address), "kind of address"),
+                openID: source.openID, fence: source.hasFence ? source.fence : nil)
+        }
+        let action: Action
+        switch try known(Code(rawValue: message.action), "action") {
+        case .fence: action = .fence(resetsChanges: message.resetsChanges)
+        case .activate:
+            let stored = try known(UInt8(exactly: message.replication), "replication")
+            action = .activate(
+                Activation(
+                    mode: try known(VolumeMode(message: message.mode), "mode"),
+                    replication: message.hasReplication ? ReplicaPlacement(stored: stored) : nil,
+                    peers: message.urls))
+        case .standBy:
+            action = .standBy(
+                Standby(isMember: message.isMember, witnesses: message.urls, reason: message.reason)
+            )
+        case .reconcile:
+            let rule = try known(Reconciliation.Rule(message: message.rule), "rule")
+            action = .reconcile(
+                Reconciliation(rule, sources: sources, savesDisplaced: message.savesDisplaced))
+        case .prepare: action = .prepare
+        case .heal: action = .heal(from: sources, readsAll: message.readsAll)
+        case .compare: action = .compare(with: sources)
+        case .remove: action = .remove
+        }
+        self.init(
+            volume: message.volumeID, openID: message.openID, epoch: message.epoch, action: action)
+    }
+
+    package var message: VolumeServerPb_Directive {
+        var message = VolumeServerPb_Directive()
+        (message.volumeID, message.openID, message.epoch) = (volume, openID, epoch)
+        let code: Code
+        var sources: [ReplicaPeer] = []
+        switch action {
+        case .fence(let resetsChanges): (code, message.resetsChanges) = (.fence, resetsChanges)
+        case .activate(let activation):
+            (code, message.urls) = (.activate, activation.peers)
+            message.mode = UInt32(activation.mode.rawValue)
+            if let wanted = activation.replication { message.replication = UInt32(wanted.stored) }
+        case .standBy(let standby):
+            (code, message.urls) = (.standBy, standby.witnesses)
+            (message.isMember, message.reason) = (standby.isMember, standby.reason)
+        case .reconcile(let reconciliation):
+            (code, sources) = (.reconcile, reconciliation.sources)
+            message.rule = UInt32(reconciliation.rule.rawValue)
+            message.savesDisplaced = reconciliation.savesDisplaced
+        case .prepare: code = .prepare
+        case .heal(let peers, let readsAll):
+            (code, sources, message.readsAll) = (.heal, peers, readsAll)
+        case .compare(let peers): (code, sources) = (.compare, peers)
+        case .remove: code = .remove
+        }
+        message.action = code.rawValue
+        message.sources = sources.map { source in
+            .with {
+                $0.address = source.address.long
+                $0.openID = source.openID
+                if let fence = source.fence { $0.fence = fence }
+            }
+        }
+        return message
+    }
+}
+
+extension VolumeServerPb_DirectiveResult {
+    package init(_ result: DirectiveResult, index: Int) {
+        self.init()
+        self.index = UInt32(clamping: index)
+        switch result {
+        case .failure(let failure):
+            (errorKind, error) = (UInt32(failure.kind.rawValue), failure.description)
+        case .success(let reply):
+            status = reply.status.message
+            if let digest = reply.digest { (digestSum, digestFiles) = (digest.sum, digest.files) }
+            (files, displaced, unresolved) = (reply.files, reply.displaced, reply.unresolved)
+        }
+    }
+
+    package var result: DirectiveResult {
+        guard !hasErrorKind, hasStatus else {
+            return .failure(StepError(StepError.Kind(message: errorKind) ?? .failed, error))
+        }
+        var reply = DirectiveReply(status: ReplicaStatus(status))
+        if hasDigestSum { reply.digest = ReplicaDigest(sum: digestSum, files: digestFiles) }
+        (reply.files, reply.displaced, reply.unresolved) = (files, displaced, unresolved)
+        return .success(reply)
+    }
+}

@@ -1,0 +1,83 @@
+package import Model
+package import ReplicaControl
+package import Wire
+package import WireMessages
+
+extension ReplicaStatus {
+    /// A phase of a later release counts as inactive.
+    package init(_ message: VolumeServerPb_ReplicaStatus) {
+        self.init(openID: message.openID)
+        epoch = message.epoch
+        phase = ReplicaPhase(message: message.phase) ?? .inactive
+        isWitness = message.isWitness
+        hasUnreplicatedChanges = message.unreplicatedChanges
+        hasFingerprints = message.fingerprints
+        isIncomplete = message.isIncomplete
+        damagedFiles = message.damagedFiles
+        hints = message.hints
+        if message.hasConfigured {
+            configured = ReplicaPlacement(stored: UInt8(clamping: message.configured))
+        }
+        standby = message.standby
+    }
+
+    package var message: VolumeServerPb_ReplicaStatus {
+        .with {
+            $0.openID = openID
+            $0.epoch = epoch
+            $0.phase = UInt32(phase.rawValue)
+            $0.isWitness = isWitness
+            $0.unreplicatedChanges = hasUnreplicatedChanges
+            $0.fingerprints = hasFingerprints
+            $0.isIncomplete = isIncomplete
+            $0.damagedFiles = damagedFiles
+            $0.hints = hints
+            if let configured { $0.configured = UInt32(configured.stored) }
+            $0.standby = standby
+        }
+    }
+}
+
+extension MasterPb_Heartbeat {
+    /// The statuses of the volumes that the message lists, in full or as changed.
+    package var replicaStatuses: [VolumeID: ReplicaStatus] {
+        var statuses: [VolumeID: ReplicaStatus] = [:]
+        for volume in [volumes, changedVolumes].joined() where volume.hasReplicaStatus {
+            statuses[volume.id] = ReplicaStatus(volume.replicaStatus)
+        }
+        return statuses
+    }
+
+    /// The absences that the message lists; a reason of a later release counts as a failure.
+    package var volumeAbsences: [VolumeID: Absence] {
+        absences.mapValues { Absence(message: $0) ?? .failed }
+    }
+}
+
+extension ReplicaChange {
+    /// `nil` for an unknown kind.
+    package init?(_ message: MasterPb_ReplicaChangeRequest) {
+        guard let kind = Kind(rawValue: message.kind) else { return nil }
+        self.init(
+            kind, volume: message.volumeID, url: message.url, directoryID: message.directoryID,
+            onlyEmpty: message.onlyEmpty)
+    }
+
+    package var message: MasterPb_ReplicaChangeRequest {
+        .with {
+            $0.kind = kind.rawValue
+            $0.volumeID = volume
+            $0.url = url
+            $0.directoryID = directoryID
+            $0.onlyEmpty = onlyEmpty
+        }
+    }
+}
+
+extension RawRepresentable<UInt8> {
+    /// The case that a field names; `nil` for an unknown one.
+    init?(message: UInt32) {
+        guard let value = UInt8(exactly: message) else { return nil }
+        self.init(rawValue: value)
+    }
+}
