@@ -112,7 +112,7 @@ let package = Package(
             "RPCTests",
             [
                 "RPC", "Wire", "WireMessages", "Model", "Sockets", "Bytes", "Log", "CNGHTTP2",
-                "TestSupport",
+                "TestSupport", "ReplicaControl",
             ]),
         .testTarget(
             name: "WireMessagesTests", dependencies: ["WireMessages", "TestSupport"],

@@ -81,6 +81,8 @@ extension HeartbeatClient {
     /// Whether the master answered on this stream.
     final class Answered: Sendable {
         private let flag = Atomic(false)
+        /// A response has named a cluster.
+        let namedCluster = Atomic(false)
 
         var isSet: Bool { flag.load(ordering: .relaxed) }
         func set() { flag.store(true, ordering: .relaxed) }
@@ -107,6 +109,7 @@ extension HeartbeatClient {
                 throw PeerError(
                     .unreachable, "\(leader.address) did not respond to the first heartbeat")
             }
+            if answered.namedCluster.load(ordering: .acquiring) { composer.isOurs = true }
             let isDue = clock.now - lastFull >= configuration.pulse * 0.9
             if isDue || composer.needsFull(report) {
                 lastFull = clock.now
@@ -144,6 +147,11 @@ extension HeartbeatClient {
                     wasMember: answered.isSet, redirection: leader)
             }
             answered.set()
+            if leader.topologyID.isEmpty, !message.topologyID.isEmpty,
+                !answered.namedCluster.exchange(true, ordering: .acquiringAndReleasing)
+            {
+                state.withLock { $0.wake }?.yield()
+            }
             let news = learn(
                 masters: message.masters, topologyID: message.topologyID,
                 epoch: message.topologyEpoch, isLeading: true)

@@ -10,6 +10,8 @@ struct HeartbeatComposer {
 
     private let id: String
     private let isOriginal: Bool
+    /// The master has named a cluster, so it is no SeaweedFS; a new cluster's leader may only do so in its response.
+    var isOurs: Bool
     private var told: [VolumeID: VolumeInfo] = [:]
     private var toldSlots: [DirectorySlots] = []
     private var toldProblems: [String: String] = [:]
@@ -22,6 +24,7 @@ struct HeartbeatComposer {
     init(id: String, leader: FoundLeader) {
         self.id = id
         isOriginal = leader.topologyID.isEmpty
+        isOurs = !isOriginal
     }
 
     /// What every message says: who this is.
@@ -34,27 +37,25 @@ struct HeartbeatComposer {
             $0.rack = report.rack
             // tools of the original expect ip:port, which is what an empty id means
             $0.id = !id.isEmpty ? id : isOriginal ? "" : report.id
-            $0.takesDirectives = reportsReplicas(report)
+            $0.takesDirectives = report.takesDirectives
         }
     }
 
     /// SeaweedFS would ignore statuses and absences, so their changes are no reason to send it anything.
     private func reportsReplicas(_ report: ServerReport) -> Bool {
-        report.takesDirectives && !isOriginal
+        report.takesDirectives && isOurs
     }
 
     private func entry(_ volume: VolumeInfo, of report: ServerReport)
         -> MasterPb_VolumeInformationMessage
     {
         var message = volume.message
-        guard reportsReplicas(report) else { return message }
         if let status = report.statuses[volume.id] { message.replicaStatus = status.message }
         message.isMarkedReadOnly = report.markedReadOnly.contains(volume.id)
         return message
     }
 
     private mutating func noteReplicas(_ report: ServerReport) {
-        guard reportsReplicas(report) else { return }
         (toldStatuses, toldAbsences) = (report.statuses, report.absences)
         toldMarks = report.markedReadOnly
     }
@@ -114,7 +115,7 @@ struct HeartbeatComposer {
         // A delta ends an absence only by listing the volume.
         let hasEnded = { (id: VolumeID) in report.absences[id] == nil && report.statuses[id] == nil
         }
-        if toldAbsences.keys.contains(where: hasEnded) { return true }
+        if reportsReplicas(report), toldAbsences.keys.contains(where: hasEnded) { return true }
         var new = 0
         for volume in report.volumes {
             guard let before = told[volume.id] else {
@@ -150,9 +151,9 @@ struct HeartbeatComposer {
         let gone = told.values.filter { now[$0.id] == nil }
         guard !changed.isEmpty || !gone.isEmpty || !absences.isEmpty else { return nil }
         told = now
-        noteReplicas(report)
         var message = head(report)
         if hasStatuses {
+            noteReplicas(report)
             message.changedVolumes = changed.map { entry($0, of: report) }
         } else {
             message.newVolumes = changed.map(\.shortMessage)

@@ -1,0 +1,118 @@
+import Model
+import RPC
+import ReplicaControl
+import Synchronization
+import Testing
+import Wire
+import WireMessages
+
+@Suite(.timeLimit(.minutes(2))) struct ReplicaHeartbeatTests {
+    private func replicaReport(
+        _ ids: [VolumeID], absences: [VolumeID: Absence] = [:]
+    ) -> ServerReport {
+        var result = report(ids.map { VolumeInfo(id: $0, size: 800, fileCount: 3) })
+        result.takesDirectives = true
+        for id in ids { result.statuses[id] = ReplicaStatus(openID: OpenID(id) + 100) }
+        result.absences = absences
+        return result
+    }
+
+    @Test("A changed status is sent at once, with no other volume")
+    func changedStatus() async throws {
+        let pair = try await HeartbeatPair(topologyID: "cluster")
+        var hearing = Hearing(pair.master)
+        var current = replicaReport(Array(1...2000))
+        pair.client.update(current)
+        let first = await hearing.beat()
+        #expect(first.takesDirectives && first.replicaStatuses == current.statuses)
+
+        current.statuses[7]?.phase = .suspended
+        pair.client.update(current)
+        let changed = await hearing.beat()
+        #expect(changed.takesDirectives && changed.volumes.isEmpty && !changed.hasNoVolumes_p)
+        #expect(changed.replicaStatuses == current.statuses.filter { $0.key == 7 })
+        #expect(changed.changedVolumes.map(\.fileCount) == [3])
+
+        current.markedReadOnly = [9]
+        pair.client.update(current)
+        let marked = await hearing.beat().changedVolumes
+        #expect(marked.map(\.id) == [9] && marked.map(\.isMarkedReadOnly) == [true])
+        await pair.end()
+    }
+
+    @Test("A volume that goes says why, and one that comes has its status")
+    func absences() async throws {
+        let pair = try await HeartbeatPair(topologyID: "cluster")
+        var hearing = Hearing(pair.master)
+        pair.client.update(replicaReport([1], absences: [2: .opening, 3: .failed]))
+        #expect(await hearing.beat().volumeAbsences == [2: .opening, 3: .failed])
+
+        pair.client.update(replicaReport([2], absences: [1: .unmounted, 3: .failed]))
+        let delta = await hearing.beat()
+        #expect(delta.deletedVolumes.map(\.id) == [1] && delta.volumeAbsences == [1: .unmounted])
+        #expect(delta.replicaStatuses == [2: ReplicaStatus(openID: 102)])
+
+        pair.client.update(replicaReport([2], absences: [1: .unmounted]))
+        let full = await hearing.beat()
+        #expect(full.volumes.map(\.id) == [2] && full.volumeAbsences == [1: .unmounted])
+        #expect(!full.isStopping)
+        await pair.end()
+        #expect(await hearing.beat { $0.hasNoVolumes_p }.isStopping)
+    }
+
+    @Test("SeaweedFS gets the deltas that it knows, and none for a status")
+    func seaweedFS() async throws {
+        let pair = try await HeartbeatPair()
+        var hearing = Hearing(pair.master)
+        var current = replicaReport([1])
+        pair.client.update(current)
+        _ = await hearing.beat()
+        current.statuses[1]?.hints = 4
+        pair.client.update(current)
+        current.volumes.append(VolumeInfo(id: 2))
+        pair.client.update(current)
+        let delta = await hearing.beat()
+        #expect(delta.newVolumes.map(\.id) == [2] && delta.changedVolumes.isEmpty)
+        await pair.end()
+    }
+
+    @Test("A leader that names its new cluster only in the response hears of changes too")
+    func newCluster() async throws {
+        let pair = try await HeartbeatPair()
+        pair.master.react(.member(.with { $0.topologyID = "cluster" }))
+        var hearing = Hearing(pair.master)
+        var current = replicaReport([1])
+        pair.client.update(current)
+        #expect(await hearing.beat().replicaStatuses == current.statuses)
+        current.statuses[1]?.phase = .fenced
+        pair.client.update(current)
+        #expect(await hearing.beat().replicaStatuses == current.statuses)
+        await pair.end()
+    }
+
+    @Test("The authority of each response is passed on, but not that of a redirect")
+    func authority() async throws {
+        let pair = try await HeartbeatPair(topologyID: "cluster")
+        let answers = [5, 0, 6].map { authority in
+            MasterPb_HeartbeatResponse.with {
+                $0.topologyID = "cluster"
+                $0.catalogAuthority = UInt64(authority)
+            }
+        }
+        let other = try await HeartbeatPair(topologyID: "cluster")
+        other.master.react(.news(answers))
+        let leader = Quiet.address(other.server.port, port: 9334).long
+        other.master.lead(leader, topologyID: "cluster")
+        pair.master.react(.answer(.with { $0.leader = leader }))
+        let heard = Mutex<[UInt64]>([])
+        pair.client.observeCatalogAuthority { authority in heard.withLock { $0.append(authority) } }
+        for count in 1...3 {
+            pair.client.update(replicaReport(Array(1...VolumeID(count))))
+            await until { heard.withLock { $0.count } >= count }
+        }
+        #expect(heard.withLock { $0 } == [5, 0, 6])
+        await until { pair.client.membership?.catalogAuthority == 6 }
+        await pair.end()
+        await other.end()
+    }
+}
