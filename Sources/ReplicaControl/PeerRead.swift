@@ -3,7 +3,7 @@ package import Model
 /// What one replica asks of another, to find their differences and to copy them.
 package struct PeerRead: Sendable, Hashable {
     package enum Query: Sendable, Hashable {
-        /// Which of these ranges have other live files there; at most ``PeerRead/rangeLimit``.
+        /// Which of these ranges have other live files there, or damaged ones; at most ``PeerRead/rangeLimit``.
         case differences([RangeDigest])
         /// The files and tombstones of a range, in key order; the first ``PeerRead/keyLimit`` of them.
         case keys(ClosedRange<NeedleKey>)
@@ -55,12 +55,17 @@ package struct PeerReadReply: Sendable, Hashable {
         /// When it was written, in unix nanoseconds.
         package var stamp: UInt64
         package var isDeleted: Bool
+        /// Its record is known to be unreadable.
+        package var isDamaged: Bool
 
-        package init(key: NeedleKey, fingerprint: UInt64, stamp: UInt64, isDeleted: Bool) {
+        package init(
+            key: NeedleKey, fingerprint: UInt64, stamp: UInt64, isDeleted: Bool, isDamaged: Bool
+        ) {
             self.key = key
             self.fingerprint = fingerprint
             self.stamp = stamp
             self.isDeleted = isDeleted
+            self.isDamaged = isDamaged
         }
     }
 
@@ -78,20 +83,18 @@ package struct PeerReadReply: Sendable, Hashable {
         package var key: NeedleKey
         package var condition: Condition
         /// The format version of the data file.
-        package var version: UInt8
-        /// Bytes of the whole record.
-        package var length: UInt64
-        package var bytes: [UInt8]
+        package var version: UInt8 = 0
+        /// When the record was written, in unix nanoseconds.
+        package var stamp: UInt64 = 0
+        /// Bytes of the whole record; of a damaged one only if nothing better tells its version.
+        package var length: UInt64 = 0
+        package var bytes: [UInt8] = []
+        /// The data of a damaged record had one of these checksums.
+        package var checksums: [UInt32] = []
 
-        package init(
-            key: NeedleKey, condition: Condition, version: UInt8 = 0, length: UInt64 = 0,
-            bytes: [UInt8] = []
-        ) {
+        package init(key: NeedleKey, condition: Condition) {
             self.key = key
             self.condition = condition
-            self.version = version
-            self.length = length
-            self.bytes = bytes
         }
     }
 

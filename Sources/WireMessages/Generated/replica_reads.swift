@@ -1,0 +1,173 @@
+// Written by tools/generate-messages from replica_reads.proto: change that, not this.
+// swift-format-ignore-file
+
+/// The methods of `volume_server_pb.ReplicaReads`.
+public enum VolumeServerPb_ReplicaReads {
+    public static let readReplica = UnaryMethod<
+        VolumeServerPb_ReadReplicaRequest, VolumeServerPb_ReadReplicaResponse
+    >("/volume_server_pb.ReplicaReads/ReadReplica")
+}
+
+/// query: 1 which of the ranges have other live files than sum and files say, 2 the files and tombstones of the one
+/// range, 3 the newest records of the keys, the first from offset on. With fence, the replica must be fenced in that epoch.
+public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
+    public struct KeyRange: WireMessage {
+        public var first: UInt64 = 0
+        public var last: UInt64 = 0
+        public var sum: UInt64 = 0
+        public var files: UInt64 = 0
+        public var unknownFields: [UInt8] = []
+        public init() {}
+        public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+            switch field {
+            case 1: try reader.read(&first)
+            case 2: try reader.read(&last)
+            case 3: try reader.read(&sum)
+            case 4: try reader.read(&files)
+            default: reader.keep()
+            }
+        }
+        public func write(to writer: inout WireWriter) {
+            writer.write(1, first)
+            writer.write(2, last)
+            writer.write(3, sum)
+            writer.write(4, files)
+        }
+    }
+
+    public var volumeID: UInt32 = 0
+    public var openID: UInt64 = 0
+    public var fence: UInt64 {
+        get { _fence ?? 0 }
+        set { _fence = newValue }
+    }
+    public var hasFence: Bool { _fence != nil }
+    public mutating func clearFence() { _fence = nil }
+    private var _fence: UInt64?
+    public var query: UInt32 = 0
+    public var ranges: [VolumeServerPb_ReadReplicaRequest.KeyRange] = []
+    public var keys: [UInt64] = []
+    public var offset: UInt64 = 0
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&volumeID)
+        case 2: try reader.read(&openID)
+        case 3: try reader.read(&_fence)
+        case 4: try reader.read(&query)
+        case 5: try reader.read(&ranges)
+        case 6: try reader.read(&keys)
+        case 7: try reader.read(&offset)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, volumeID)
+        writer.write(2, openID)
+        writer.write(3, _fence)
+        writer.write(4, query)
+        writer.write(5, ranges)
+        writer.write(6, keys)
+        writer.write(7, offset)
+    }
+}
+
+/// error_kind is set if the read failed: 0 failed, 1 unreachable, 2 stale, 3 not found, 4 refused, 5 cancelled.
+public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
+    public struct Key: WireMessage {
+        public var key: UInt64 = 0
+        public var fingerprint: UInt64 = 0
+        public var stamp: UInt64 = 0
+        public var isDeleted = false
+        public var isDamaged = false
+        public var unknownFields: [UInt8] = []
+        public init() {}
+        public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+            switch field {
+            case 1: try reader.read(&key)
+            case 2: try reader.read(&fingerprint)
+            case 3: try reader.read(&stamp)
+            case 4: try reader.read(&isDeleted)
+            case 5: try reader.read(&isDamaged)
+            default: reader.keep()
+            }
+        }
+        public func write(to writer: inout WireWriter) {
+            writer.write(1, key)
+            writer.write(2, fingerprint)
+            writer.write(3, stamp)
+            writer.write(4, isDeleted)
+            writer.write(5, isDamaged)
+        }
+    }
+
+    /// condition: 0 present, 1 unknown, deleted or expired, 2 damaged. length is that of the whole record.
+    /// An intact record is the version of a damaged one if it has that length or one of the checksums.
+    public struct Piece: WireMessage {
+        public var key: UInt64 = 0
+        public var condition: UInt32 = 0
+        public var version: UInt32 = 0
+        public var length: UInt64 = 0
+        public var content: [UInt8] = []
+        public var stamp: UInt64 = 0
+        public var checksums: [UInt32] = []
+        public var unknownFields: [UInt8] = []
+        public init() {}
+        public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+            switch field {
+            case 1: try reader.read(&key)
+            case 2: try reader.read(&condition)
+            case 3: try reader.read(&version)
+            case 4: try reader.read(&length)
+            case 5: try reader.read(&content)
+            case 6: try reader.read(&stamp)
+            case 7: try reader.read(&checksums)
+            default: reader.keep()
+            }
+        }
+        public func write(to writer: inout WireWriter) {
+            writer.write(1, key)
+            writer.write(2, condition)
+            writer.write(3, version)
+            writer.write(4, length)
+            writer.write(5, content)
+            writer.write(6, stamp)
+            writer.write(7, checksums)
+        }
+    }
+
+    public var errorKind: UInt32 {
+        get { _errorKind ?? 0 }
+        set { _errorKind = newValue }
+    }
+    public var hasErrorKind: Bool { _errorKind != nil }
+    public mutating func clearErrorKind() { _errorKind = nil }
+    private var _errorKind: UInt32?
+    public var error = ""
+    public var isIncomplete = false
+    public var differences: [UInt32] = []
+    public var keys: [VolumeServerPb_ReadReplicaResponse.Key] = []
+    public var pieces: [VolumeServerPb_ReadReplicaResponse.Piece] = []
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&_errorKind)
+        case 2: try reader.read(&error)
+        case 3: try reader.read(&isIncomplete)
+        case 4: try reader.read(&differences)
+        case 5: try reader.read(&keys)
+        case 6: try reader.read(&pieces)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, _errorKind)
+        writer.write(2, error)
+        writer.write(3, isIncomplete)
+        writer.write(4, differences)
+        writer.write(5, keys)
+        writer.write(6, pieces)
+    }
+}
