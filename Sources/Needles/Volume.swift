@@ -120,6 +120,15 @@ public final class Volume: Sendable {
         var damagedLast: Recovery.DamagedLast?
         /// See ``Volume/damagedFiles``.
         var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:]
+        /// The offsets of ``damagedFiles`` as the last checkpoint had them.
+        var savedDamage: [NeedleKey: UInt64] = [:]
+        /// `nil` unless the volume keeps fingerprints.
+        var tally: DigestTally?
+
+        /// Whether the index lacks something.
+        var needsCheckpoint: Bool {
+            end > watermark || damagedFiles.mapValues(\.offset) != savedDamage
+        }
 
         /// The sealed and the recent needles together.
         var unindexed: RecentMap {
@@ -138,6 +147,11 @@ public final class Volume: Sendable {
         var isFault = false
         /// At an operator's wish: what is here is as good as before.
         var isMark = false
+        /// Because `.vif` says so.
+        var isRemembered = false
+
+        /// Whether it only keeps clients away, so that replicas can still be made equal.
+        var allowsReconciling: Bool { isMark || isRemembered || isDamage }
     }
 
     /// The number of the volume.
@@ -152,6 +166,8 @@ public final class Volume: Sendable {
     let queue = Mutex(OperationQueue())
     /// See ``hold``.
     let held = Atomic(VolumeHold.none.rawValue)
+    /// Whether ``damagedFiles`` may have entries; spares reads a lock.
+    let mayListDamage: Atomic<Bool>
     /// Memory for the next batch; see ``CommitBatch``.
     let spare = Mutex(ByteBuffer())
     /// Held while a checkpoint or a repair works: they exclude one another.
@@ -167,6 +183,7 @@ public final class Volume: Sendable {
         state: consuming sending State
     ) {
         state.largestIndexedKey = state.counts.maxKey
+        mayListDamage = Atomic(!state.damagedFiles.isEmpty)
         id = paths.name.id
         collection = paths.name.collection
         self.paths = paths

@@ -15,7 +15,8 @@ import Testing
 
     /// Runs seeds on two threads; the first violation of each failing seed, and what was covered.
     static func run(
-        _ seeds: Range<UInt64>, mutant: Mutant? = nil, stopsAtFirst: Bool = false
+        _ seeds: Range<UInt64>, mutant: Mutant? = nil, stopsAtFirst: Bool = false,
+        checksDigest: Bool = false
     ) -> (failures: [(seed: UInt64, text: String)], coverage: Coverage) {
         let next = Mutex(seeds.lowerBound)
         let result = Mutex((failures: [(seed: UInt64, text: String)](), coverage: Coverage()))
@@ -28,7 +29,7 @@ import Testing
                 }
                 guard let seed else { return }
                 if stopsAtFirst, result.withLock({ !$0.failures.isEmpty }) { return }
-                let world = World(seed: seed, mutant: mutant)
+                let world = World(seed: seed, mutant: mutant, checksDigest: checksDigest)
                 do {
                     try world.run()
                 } catch {
@@ -53,6 +54,17 @@ import Testing
         print("simulation: \(coverage)")
         #expect(failures.map(\.seed) == [])
         if count >= 1000 { #expect(coverage.missing == []) }
+    }
+
+    @Test func digestsHold() {
+        let first = SimulationTests.number("SIMULATION_SEED") ?? 1
+        let count = SimulationTests.number("SIMULATION_COUNT") ?? 400
+        let (failures, coverage) = SimulationTests.run(first..<first + count, checksDigest: true)
+        for failure in failures.prefix(20) {
+            print("seed \(failure.seed): \(failure.text)")
+        }
+        #expect(failures.map(\.seed) == [])
+        #expect(coverage.powerCuts > 0)
     }
 
     /// Seeds that found something once: torn headers taken for whole records, bytes of a failed

@@ -48,6 +48,7 @@ extension World {
         coverage.damagesReported += report.damages.count
         if report.notes.contains("index built from the data file") {
             coverage.rebuilds += 1
+            expectsDigest = false
             damageIsKnown = !report.damages.isEmpty
         }
         if report.notes.contains(where: { $0.contains("after the last complete needle") }) {
@@ -101,6 +102,7 @@ extension World {
                     + "\(place?.1.offset ?? 0), cookie \(header?.cookie ?? 0), expected \(World.cookie(key))"
             )
         }
+        if checksDigest { try checkDigest(volume) }
     }
 
     /// Opening again without a change changes nothing.

@@ -41,7 +41,9 @@ extension World {
         arm(cutAfter: nil)
         open = try Volume.create(
             paths: paths(), environment: environment(disk), diskID: 0, diskType: "",
-            replication: .single, ttl: .none, preallocate: 0)
+            replication: checksDigest && chance(50) ? ReplicaPlacement(parsing: "001") : .single,
+            ttl: .none, preallocate: 0)
+        expectsDigest = open?.replication != .single
         for _ in 0..<pick(2...5) {
             arm(cutAfter: chance(80) ? pick(1...90) : nil)
             do {
@@ -111,6 +113,7 @@ extension World {
     private func step() throws {
         guard let volume = open else { throw Violation("no volume") }
         if chance(30) { shadowIndexes() }
+        if checksDigest, chance(30) { return try digestStep(volume) }
         switch pick(0...99) {
         case 0..<72: try batch()
         case 72..<82:
@@ -120,6 +123,7 @@ extension World {
         case 82..<90: try compaction()
         case 90..<92:
             try volume.repairIndex("the simulation asks for it")
+            expectsDigest = false
         case 92: try failSync()
         case 95 where hasRunway:
             volume.giveBackRunway()
@@ -153,6 +157,7 @@ extension World {
         guard let volume = open else { throw Violation("no volume") }
         try inPhase(.compaction) { try volume.compact() }
         for _ in 0..<pick(0...3) { try batch() }
+        if checksDigest, chance(50) { try digestStep(volume) }
         if chance(15) {
             volume.discardCompaction()
             coverage.compactionsDiscarded += 1
@@ -196,7 +201,7 @@ extension World {
     /// Ends a cycle with a power cut.
     private struct DiskFailed: Error {}
 
-    private func version() -> Version {
+    func version() -> Version {
         let sizes = [0, 0, 1, 7, 30, 100, 200, 500, 700, 1500, 3000]
         var size = sizes.randomElement(using: &generator) ?? 0
         if size > 7 { size += pick(0...9) }

@@ -38,6 +38,10 @@ final class World {
     let seed: UInt64
     let mutant: Mutant?
     let mode: SyncMode
+    /// Whether the volume gets fingerprints and reconciled changes, and its digest is checked.
+    let checksDigest: Bool
+    /// Whether the digest must be ready: it was, and the index has not been rebuilt since.
+    var expectsDigest = false
     var generator: SeededGenerator
     var disk = SimulatedDisk()
     var oracle = Oracle()
@@ -55,7 +59,8 @@ final class World {
     private let clock = Shared<UInt64>(1_780_000_000_000_000_000)
     private let inline = WorkerPool(name: "inline", count: 0)
 
-    init(seed: UInt64, mutant: Mutant? = nil) {
+    init(seed: UInt64, mutant: Mutant? = nil, checksDigest: Bool = false) {
+        self.checksDigest = checksDigest
         self.seed = seed
         self.mutant = mutant
         generator = SeededGenerator(seed: seed)

@@ -43,13 +43,20 @@ struct CompactionCopier {
     private var writebackStart: UInt64
     /// Needles whose bytes did not verify; they are copied as they are.
     private(set) var damagedNeedles = 0
+    /// The first ``Volume/listedDamagedFiles`` of them, at their new offsets.
+    private var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:]
     /// Whether the last record so far is damaged.
     private var endsDamaged = false
     private var pacer: Pacer
     private let isOver: @Sendable () -> Bool
+    /// The current summary of a key in the source, which outlives damage to the record.
+    ///
+    /// If it is that of a newer record than the one being copied, catching up copies that record too.
+    private let summaries: @Sendable (NeedleKey) -> RecordSummary?
 
     init(
         source: DataFile, target: DataFile, index: NeedleIndex, pacer: Pacer,
+        summaries: @escaping @Sendable (NeedleKey) -> RecordSummary?,
         isOver: @escaping @Sendable () -> Bool
     ) {
         self.source = source
@@ -60,6 +67,7 @@ struct CompactionCopier {
         writebackStart = end
         self.pacer = pacer
         self.isOver = isOver
+        self.summaries = summaries
     }
 
     /// Copies the newest record of a live needle, unless its time to live is over.
@@ -75,7 +83,8 @@ struct CompactionCopier {
             time = needle.appendedAtNanoseconds
         } catch {
             // damaged bytes are kept as they are: dropping them would make the damage final
-            guard case .damaged = error else { throw error }
+            guard case .damaged(_, _, let expected, let found) = error else { throw error }
+            try noteDamage(key, entry, "\(found) instead of \(expected)")
             damagedNeedles += 1
             isDamaged = true
         }
@@ -87,11 +96,42 @@ struct CompactionCopier {
                 let record = try target.appendEnvelope(
                     for: key, entry, in: source, at: end, time: now * 1_000_000_000)
                 (end, bufferStart) = (record.end, record.end)
-                return try builder.apply(record, isDelete: false)
+                return try builder.apply(record, isDelete: false, summary: summaries(key))
             }
             time = frame.appendedAt
         }
         try append(key, entry.size, from: entry.offset, length: length, time: time, isDelete: false)
+    }
+
+    /// Notes that the record which is copied next is damaged.
+    private mutating func noteDamage(
+        _ key: NeedleKey, _ entry: IndexEntry, _ found: String
+    ) throws(NeedleError) {
+        guard damagedFiles.count < Volume.listedDamagedFiles else { return }
+        damagedFiles[key] = Recovery.DamagedFile(
+            cookie: try source.cookie(key, entry), offset: end, found: found)
+    }
+
+    /// The damaged files of the copy that were not overwritten or deleted later.
+    func stillDamaged() throws(NeedleError) -> [NeedleKey: Recovery.DamagedFile] {
+        try builder.current(damagedFiles)
+    }
+
+    /// Completes the copy's fingerprints if the source got its own only after the copy began.
+    mutating func catchUpSummaries() throws(NeedleError) {
+        if builder.digest == nil { try builder.summarizeAll(from: summaries) }
+    }
+
+    /// Copies the record at an offset if it marks a file as lost, which fails every check on purpose.
+    /// - Returns: where it ends; `nil` if it is another kind of record.
+    mutating func copyLost(at offset: UInt64) throws(NeedleError) -> UInt64? {
+        guard let frame = try source.frame(at: offset), try source.lostFingerprint(in: frame) != nil
+        else { return nil }
+        let (key, size) = (frame.header.id, frame.header.size)
+        let length = source.length(size: size)
+        try noteDamage(key, IndexEntry(offset: offset, size: size), Recovery.DamagedFile.lost)
+        try append(key, size, from: offset, length: length, time: frame.appendedAt, isDelete: false)
+        return offset + length
     }
 
     /// Ends the copy of the live needles; `now` is in unix seconds.
@@ -142,7 +182,7 @@ struct CompactionCopier {
             ScannedRecord(
                 offset: place, header: header, length: length, appendedAt: time,
                 isMarkedEmpty: size == 0 && !isDelete),
-            isDelete: isDelete)
+            isDelete: isDelete, summary: summaries(key))
         if buffer.readableBytes >= CompactionCopier.piece { try flush() }
     }
 

@@ -109,3 +109,19 @@ public struct Pacer: Sendable {
         }
     }
 }
+
+extension Volume {
+    /// A pacer for one piece of maintenance on this volume.
+    func makePacer() -> Pacer {
+        Pacer(environment.maintenance, bytesPerSecond: environment.compactionBytesPerSecond)
+    }
+
+    /// Pauses as long as some bytes ask for.
+    ///
+    /// Throws when the volume closes: a server that stops does not wait.
+    func pace(_ pacer: inout Pacer, _ bytes: UInt64) throws(NeedleError) {
+        let isClosed = { self.queue.withLock { $0.isClosed } }
+        pacer.pay(Int(clamping: bytes), unless: isClosed)
+        if isClosed() { throw .closed(id) }
+    }
+}

@@ -103,11 +103,7 @@ extension Volume {
         let (file, block) = try makeCopy(superBlock, live)
         let target = DataFile(volume: id, file: file, superBlock: block)
         let index = try NeedleIndex(volume: id, path: paths.index(number))
-        var copier = CompactionCopier(
-            source: source.data, target: target, index: index,
-            pacer: Pacer(
-                environment.maintenance, bytesPerSecond: environment.compactionBytesPerSecond)
-        ) { [self] in queue.withLock { $0.isClosed } }
+        var copier = makeCopier(from: source.data, to: target, index: index)
         let now = environment.now() / 1_000_000_000
         do throws(NeedleError) {
             let entries = try source.index.statistics().entries
@@ -147,6 +143,19 @@ extension Volume {
             copier: copier, copied: from)
     }
 
+    private func makeCopier(
+        from source: DataFile, to target: DataFile, index: NeedleIndex
+    ) -> CompactionCopier {
+        var copier = CompactionCopier(
+            source: source, target: target, index: index, pacer: makePacer(),
+            summaries: { [self] key in
+                guard state.withLock({ $0.tally != nil }) else { return nil }
+                return (try? summarizedEntry(key))?.summary
+            }, isOver: { [self] in queue.withLock { $0.isClosed } })
+        if state.withLock({ $0.tally != nil }) { copier.builder.digest = Digest() }
+        return copier
+    }
+
     private func makeCopy(
         _ superBlock: SuperBlock, _ bytes: UInt64
     ) throws(NeedleError) -> (any DiskFile, SuperBlock) {
@@ -180,6 +189,10 @@ extension Volume {
             case .record(let record):
                 try progress.copier.copyLater(record)
             case .damage(let reason):
+                if let behind = try progress.copier.copyLost(at: scanner.position) {
+                    scanner.skip(to: behind)
+                    continue
+                }
                 throw .damaged(
                     id, offset: scanner.position, expected: "a recently written needle",
                     found: reason)
@@ -198,6 +211,7 @@ extension Volume {
         }
         // what is left for the switch is small: everything slow happens before it
         try progress.copier.flush()
+        if digest != nil { try progress.copier.catchUpSummaries() }
         try progress.copier.builder.flush(nil)
         let copied = progress.copier.end
         try disk { () throws(DiskError) in
@@ -228,14 +242,14 @@ extension Volume {
         counts.lastAppend = max(counts.lastAppend, state.withLock { $0.counts.lastAppend })
         // what a gap held is no better known without its bytes
         counts.damagedBytes = state.withLock { $0.counts.damagedBytes }
-        var mark = Checkpoint()
-        mark.revision = target.data.superBlock.revision
-        mark.watermark = progress.copier.end
-        mark.lastRecord = progress.copier.builder.lastRecord
-        mark.counts = counts
-        mark.fingerprint = try Volume.fingerprint(target.data, record: mark.lastRecord)
+        counts.wasRebuiltOverGap = isIncomplete
+        if digest != nil { try progress.copier.catchUpSummaries() }
+        progress.copier.builder.counts = counts
+        var mark = try progress.copier.builder.checkpoint(at: progress.copier.end)
         mark.isComplete = true
-        try progress.copier.builder.flush(mark)
+        let damaged = try progress.copier.stillDamaged()
+        try progress.copier.builder.flush(mark, damaged: damaged)
+        let tally = progress.copier.builder.digest.map(DigestTally.init(complete:))
         try disk { () throws(DiskError) in
             try environment.disk.rename(paths.compaction, to: paths.data)
         }
@@ -252,6 +266,9 @@ extension Volume {
             state.counts = final.counts
             state.isDirty = false
             state.isDamaged = false
+            state.damagedFiles = damaged
+            state.savedDamage = damaged.mapValues(\.offset)
+            if let tally { state.tally = tally } else { state.resetTally() }
             if state.readOnly?.isDamage == true {
                 state.readOnly = nil
             }

@@ -205,6 +205,11 @@ final class DataFile: Sendable {
         }
     }
 
+    /// Has the next read of a large needle verify all of it.
+    func forgetVerified(at record: UInt64) {
+        verified.withLock { $0.blocks -= $0.bodies.removeValue(forKey: record)?.blocks ?? 0 }
+    }
+
     /// CRC-32C of a range of the file, read in pieces.
     ///
     /// A range past the end gives the checksum of what is there.

@@ -37,15 +37,48 @@ public struct NeedleContent: Sendable {
     /// The data is a chunk manifest.
     public var isChunkManifest = false
     /// File name, at most 255 bytes; longer ones are dropped.
-    public var name: String?
+    public var name: String? { didSet { verbatim = nil } }
     /// Content type, at most 255 bytes; longer ones are dropped.
-    public var mime: String?
+    public var mime: String? { didSet { verbatim = nil } }
     /// Unix seconds; `nil` is now.
-    public var lastModified: UInt64?
+    public var lastModified: UInt64? { didSet { verbatim = nil } }
     /// Its own time to live; `none` takes the volume's.
     public var ttl: TimeToLive = .none
     /// JSON object of strings, below 64 KiB; larger ones are dropped.
-    public var pairs: String?
+    public var pairs: String? { didSet { verbatim = nil } }
+    /// Stored instead of `name`, `mime` and `pairs` until a field is changed; see ``init(copying:body:)``.
+    var verbatim: VerbatimFields?
+
+    /// The fields of another record, boxed because few contents have them.
+    final class VerbatimFields: Sendable {
+        let fields: RecordFields
+
+        init(_ fields: RecordFields) { self.fields = fields }
+    }
+
+    var storedName: String? { name.flatMap { $0.utf8.count <= Record.longestText ? $0 : nil } }
+    var storedMime: String? { mime.flatMap { $0.utf8.count <= Record.longestText ? $0 : nil } }
+    var storedPairs: String? {
+        pairs.flatMap { !$0.isEmpty && $0.utf8.count <= Record.longestPairs ? $0 : nil }
+    }
+
+    /// Content that is stored with the same fingerprint and expiry as a needle, even if its text is not UTF-8.
+    package init(copying needle: StoredNeedle, body: Body) {
+        self.init(body: body, fields: RecordFields(of: needle))
+    }
+
+    /// Content with the fields of a record, byte for byte.
+    init(body: Body, fields: RecordFields) {
+        self.init(
+            body: body, name: fields.name.map { String(buffer: $0) },
+            mime: fields.mime.map { String(buffer: $0) })
+        isCompressed = fields.flags.contains(.compressed)
+        isChunkManifest = fields.flags.contains(.chunkManifest)
+        lastModified = fields.lastModified
+        ttl = fields.ttl
+        pairs = fields.pairs.map { String(buffer: $0) }
+        verbatim = VerbatimFields(fields)
+    }
 
     /// Content with a body, and perhaps its name and type.
     public init(body: Body, name: String? = nil, mime: String? = nil) {

@@ -16,6 +16,15 @@ struct RecordFields {
     /// No fields at all.
     init() {}
 
+    /// The fields of a needle that was read; of the flags only those that say more than that a field is there.
+    init(of needle: StoredNeedle) {
+        if needle.isCompressed { flags.insert(.compressed) }
+        if needle.isChunkManifest { flags.insert(.chunkManifest) }
+        if needle.expiresFromLastModified { flags.insert(.expiresFromLastModified) }
+        (name, mime, pairs) = (needle.name, needle.mime, needle.pairs)
+        (lastModified, ttl) = (needle.lastModified, needle.ttl)
+    }
+
     /// Reads the fields in `buffer`, which begins with the flags and ends with the last field.
     ///
     /// A field for which no bytes are left is quietly absent; one that runs past the end is damage

@@ -100,14 +100,11 @@ extension Record {
         var flags = Flags.lastModified
         if content.isCompressed { flags.insert(.compressed) }
         if content.isChunkManifest { flags.insert(.chunkManifest) }
-        let name = content.name.flatMap { $0.utf8.count <= longestText ? $0 : nil }
-        let mime = content.mime.flatMap { $0.utf8.count <= longestText ? $0 : nil }
-        let pairs = content.pairs.flatMap {
-            !$0.isEmpty && $0.utf8.count <= longestPairs ? $0 : nil
-        }
+        let (name, mime, pairs) = (content.storedName, content.storedMime, content.storedPairs)
+        let verbatim = content.verbatim?.fields
         let ttl = content.ttl.isNone ? volumeTTL : content.ttl
-        if name != nil { flags.insert(.name) }
-        if mime != nil { flags.insert(.mime) }
+        if name != nil || verbatim?.name != nil { flags.insert(.name) }
+        if mime != nil || verbatim?.mime != nil { flags.insert(.mime) }
         if !ttl.isNone { flags.insert(.ttl) }
         let second = clock / 1_000_000_000
         let modified = content.lastModified ?? second
@@ -117,22 +114,30 @@ extension Record {
         {
             flags.insert(.expiresFromLastModified)
         }
-        if pairs != nil { flags.insert(.pairs) }
+        if !ttl.isNone, verbatim?.flags.contains(.expiresFromLastModified) == true {
+            flags.insert(.expiresFromLastModified)
+        }
+        if pairs != nil || verbatim?.pairs != nil { flags.insert(.pairs) }
         buffer.writeInteger(flags.rawValue)
-        if let name { put(name, into: &buffer) }
-        if let mime { put(mime, into: &buffer) }
+        put(name, or: verbatim?.name, length: UInt8.self, into: &buffer)
+        put(mime, or: verbatim?.mime, length: UInt8.self, into: &buffer)
         buffer.writeInteger(UInt8(truncatingIfNeeded: modified >> 32))
         buffer.writeInteger(UInt32(truncatingIfNeeded: modified))
         if !ttl.isNone { buffer.writeMultipleIntegers(ttl.count, ttl.unit.rawValue) }
-        if let pairs {
-            buffer.writeInteger(UInt16(pairs.utf8.count))
-            buffer.writeString(pairs)
-        }
+        put(pairs, or: verbatim?.pairs, length: UInt16.self, into: &buffer)
     }
 
-    private static func put(_ text: String, into buffer: inout ByteBuffer) {
-        buffer.writeInteger(UInt8(text.utf8.count))
-        buffer.writeString(text)
+    private static func put<Length: FixedWidthInteger>(
+        _ text: String?, or verbatim: ByteBuffer?, length: Length.Type,
+        into buffer: inout ByteBuffer
+    ) {
+        if let verbatim {
+            buffer.writeInteger(Length(verbatim.readableBytes))
+            buffer.writeImmutableBuffer(verbatim)
+        } else if let text {
+            buffer.writeInteger(Length(text.utf8.count))
+            buffer.writeString(text)
+        }
     }
 
     /// Where the parts of a record that the seal covers lie in a buffer, and the record in its file.

@@ -7,6 +7,8 @@ struct RecordFrame {
     let header: RecordHeader
     /// Where the data lies in the file.
     let data: Range<UInt64>
+    /// `nil` if they run past the size.
+    let fields: RecordFields?
     /// The stored checksum of the data.
     let checksum: UInt32
     /// Append time, unix nanoseconds; 0 before version 3.
@@ -18,6 +20,38 @@ struct RecordFrame {
 
     /// The flags of an envelope: a bit that other records have only together with a TTL.
     static let envelopeFlags: UInt8 = 0x40
+}
+
+/// What surrounds the data of a record that is sealed, and whose checksum is wrong on purpose.
+struct Envelope {
+    let header: RecordHeader
+    /// The bytes before the data.
+    let head: ByteBuffer
+    private let version: UInt8
+
+    init(key: NeedleKey, cookie: UInt32, dataLength: UInt32, version: UInt8) {
+        var header = RecordHeader(buffer: key, size: dataLength + (version >= 2 ? 5 : 0))
+        header.cookie = cookie
+        var head = ByteBuffer()
+        head.writeMultipleIntegers(cookie, key, header.size)
+        if version >= 2 { head.writeInteger(dataLength) }
+        (self.header, self.head, self.version) = (header, head, version)
+    }
+
+    /// The bytes behind the data.
+    func tail(dataChecksum right: UInt32, time: UInt64) -> ByteBuffer {
+        var wrong = ~right
+        while Record.isRight(stored: wrong, for: right) { wrong &+= 1 }
+        var tail = ByteBuffer()
+        if version >= 2 { tail.writeInteger(RecordFrame.envelopeFlags) }
+        tail.writeInteger(wrong)
+        if version == 3 { tail.writeInteger(time) }
+        let crc = CRC32C.checksum(
+            tail.readableBytesSpan, continuing: CRC32C.checksum(head.readableBytesSpan))
+        tail.writeBytes(
+            DataFile.padding(crc: crc, room: Record.padding(size: header.size, version: version)))
+        return tail
+    }
 }
 
 extension DataFile {
@@ -42,14 +76,16 @@ extension DataFile {
         let isSealed = rest.readableBytesView.dropFirst(covered)
             .elementsEqual(DataFile.padding(crc: crc, room: room))
         return RecordFrame(
-            header: header, data: start..<start + UInt64(dataLength), checksum: checksum,
+            header: header, data: start..<start + UInt64(dataLength),
+            fields: rest.getSlice(at: 0, length: fields).flatMap { RecordFields($0) },
+            checksum: checksum,
             appendedAt: version == 3 ? rest.getInteger(at: fields + 4, as: UInt64.self) ?? 0 : 0,
             isSealed: isSealed,
             isEnvelope: isSealed && fields == 1
                 && rest.getInteger(at: 0, as: UInt8.self) == RecordFrame.envelopeFlags)
     }
 
-    private static func padding(crc: UInt32, room: Int) -> [UInt8] {
+    fileprivate static func padding(crc: UInt32, room: Int) -> [UInt8] {
         let seal = Record.seal(crc: crc, isDelete: false, room: room)
         return (0..<room).map { $0 < 4 ? UInt8(truncatingIfNeeded: seal >> (24 - 8 * $0)) : 0 }
     }
@@ -84,11 +120,10 @@ extension DataFile {
         // a record without data would be a delete
         let filler = [UInt8](repeating: 0, count: there == 0 ? 8 : 0)
         let dataLength = there + UInt64(filler.count)
-        var header = RecordHeader(buffer: key, size: UInt32(dataLength) + (version >= 2 ? 5 : 0))
-        header.cookie = try source.header(at: entry.offset)?.cookie ?? 0
-        var head = ByteBuffer()
-        head.writeMultipleIntegers(header.cookie, key, header.size)
-        if version >= 2 { head.writeInteger(UInt32(dataLength)) }
+        let envelope = Envelope(
+            key: key, cookie: try source.header(at: entry.offset)?.cookie ?? 0,
+            dataLength: UInt32(dataLength), version: version)
+        let (header, head) = (envelope.header, envelope.head)
         let start = offset + UInt64(head.readableBytes)
         try disk { () throws(DiskError) in
             try file.write(head.readableBytesSpan, at: offset)
@@ -98,17 +133,8 @@ extension DataFile {
                 try unsafe file.write(filler.span.bytes, at: start)
             }
         }
-        let right = try checksum(at: start, length: dataLength)
-        var wrong = ~right
-        while Record.isRight(stored: wrong, for: right) { wrong &+= 1 }
-        var tail = ByteBuffer()
-        if version >= 2 { tail.writeInteger(RecordFrame.envelopeFlags) }
-        tail.writeInteger(wrong)
-        if version == 3 { tail.writeInteger(time) }
-        let crc = CRC32C.checksum(
-            tail.readableBytesSpan, continuing: CRC32C.checksum(head.readableBytesSpan))
-        tail.writeBytes(
-            DataFile.padding(crc: crc, room: Record.padding(size: header.size, version: version)))
+        let tail = envelope.tail(
+            dataChecksum: try checksum(at: start, length: dataLength), time: time)
         try disk { () throws(DiskError) in
             try file.write(tail.readableBytesSpan, at: start + dataLength)
         }

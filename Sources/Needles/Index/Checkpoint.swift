@@ -33,7 +33,8 @@ struct Checkpoint: Equatable {
             counts.files, counts.deletes, counts.deletedBytes, counts.maxKey,
             counts.lastAppend, counts.lastWrite)
         buffer.writeInteger(counts.damagedBytes)
-        buffer.writeInteger(UInt8((isDamaged ? 1 : 0) | (isComplete ? 2 : 0)))
+        let flags: UInt8 = (isDamaged ? 1 : 0) | (isComplete ? 2 : 0)
+        buffer.writeInteger(flags | (counts.wasRebuiltOverGap ? 4 : 0))
         while buffer.readableBytes < Checkpoint.length - 4 { buffer.writeInteger(UInt8(0)) }
         buffer.writeInteger(CRC32C.checksum(buffer.readableBytesSpan))
         return buffer
@@ -68,7 +69,8 @@ struct Checkpoint: Equatable {
         isComplete = flags & 2 != 0
         counts = Counts(
             files: files, deletes: deletes, deletedBytes: deletedBytes, maxKey: maxKey,
-            lastAppend: lastAppend, lastWrite: lastWrite, damagedBytes: damaged)
+            lastAppend: lastAppend, lastWrite: lastWrite, damagedBytes: damaged,
+            wasRebuiltOverGap: flags & 4 != 0 && damaged > 0)
     }
 }
 
@@ -91,6 +93,8 @@ struct Counts: Equatable {
     var lastWrite: UInt64 = 0
     /// See ``Volume/lostBytes``.
     var damagedBytes: UInt64 = 0
+    /// Whether an index was rebuilt without what some of those bytes held; see ``Volume/isIncomplete``.
+    var wasRebuiltOverGap = false
 
     /// Counts a record: `old` is the entry it replaces, `isDelete` whether it is a delete.
     mutating func count(

@@ -7,10 +7,13 @@ struct IndexBuilder {
     /// Entries that are not in the index yet.
     private(set) var pending: [NeedleKey: IndexEntry] = [:]
     var counts: Counts
+    /// The digest of the index and the pending entries; `nil` when it is not kept, or a summary was missing.
+    var digest: Digest?
     private(set) var lastRecord: UInt64
     /// Whether `index` may hold entries of the keys that come.
     private let indexHasEntries: Bool
-    private var flushed = false
+    /// The largest key when entries were last stored.
+    private var flushedMaxKey: NeedleKey?
 
     init(index: NeedleIndex, data: DataFile, from checkpoint: Checkpoint?) {
         self.index = index
@@ -23,27 +26,87 @@ struct IndexBuilder {
     /// The newest entry of a key.
     func entry(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
         if let entry = pending[key] { return entry }
-        guard indexHasEntries || flushed, key <= counts.maxKey else { return nil }
+        guard indexHasEntries || flushedMaxKey != nil, key <= counts.maxKey else { return nil }
         return try index.lookup(key)
     }
 
+    /// Those damaged files that are still the newest records of live keys.
+    func current(
+        _ damaged: [NeedleKey: Recovery.DamagedFile]
+    ) throws(NeedleError) -> [NeedleKey: Recovery.DamagedFile] {
+        var files: [NeedleKey: Recovery.DamagedFile] = [:]
+        for (key, file) in damaged {
+            guard let entry = try entry(key), entry.offset == file.offset else { continue }
+            if !entry.isDeleted { files[key] = file }
+        }
+        return files
+    }
+
     /// Applies one record.
-    mutating func apply(_ record: ScannedRecord, isDelete: Bool) throws(NeedleError) {
+    mutating func apply(
+        _ record: ScannedRecord, isDelete: Bool, summary: RecordSummary? = nil
+    ) throws(NeedleError) {
         let key = record.header.id
         let old = try entry(key)
         counts.count(
             key: key, old: old, oldLength: old.map { data.length(size: $0.size) } ?? 0,
             ownLength: record.length, isDelete: isDelete, appendedAt: record.appendedAt)
         lastRecord = record.offset
+        var new = IndexEntry(offset: record.offset, size: record.header.size)
+        new.summary = summary
         if isDelete {
-            if var old {
-                old.isDeleted = true
-                pending[key] = old
-            }
-        } else {
-            pending[key] = IndexEntry(offset: record.offset, size: record.header.size)
+            guard let old else { return }
+            (new.offset, new.size, new.isDeleted) = (old.offset, old.size, true)
+            // the first tombstone counts
+            if old.isDeleted { new.summary = try summarized(key)?.summary }
         }
+        try put(key, new)
+    }
+
+    /// Applies a record of `data`, with its summary if the digest is kept.
+    mutating func applySummarizing(_ record: ScannedRecord, isDelete: Bool) throws(NeedleError) {
+        var summary: RecordSummary?
+        if digest != nil {
+            let entry = IndexEntry(offset: record.offset, size: record.header.size)
+            summary =
+                isDelete
+                ? .tombstone(at: record.appendedAt)
+                : try data.summarize(record.header.id, entry).summary
+        }
+        try apply(record, isDelete: isDelete, summary: summary)
+    }
+
+    /// The newest entry of a key with its summary.
+    ///
+    /// Also above `counts.maxKey`: an interrupted recovery leaves entries ahead of the checkpoint, and the stored
+    /// digest includes them.
+    private func summarized(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
+        if let entry = pending[key] { return entry }
+        guard indexHasEntries || flushedMaxKey.map({ key <= $0 }) == true else { return nil }
+        return try index.summarizedEntry(key)
+    }
+
+    private mutating func put(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
+        if let known = digest { digest = known.replacing(key, try summarized(key), with: entry) }
+        pending[key] = entry
         if pending.count >= NeedleIndex.buildBatch { try flush(nil) }
+    }
+
+    /// Gives every entry the summary that `source` has for its key, and computes the digest if none is missing.
+    mutating func summarizeAll(from source: (NeedleKey) -> RecordSummary?) throws(NeedleError) {
+        try flush(nil)
+        var tally = DigestTally()
+        while let first = tally.next {
+            var page = try index.summarizedPage(
+                first...NeedleKey.max, limit: NeedleIndex.buildBatch)
+            for place in page.indices where page[place].entry.summary == nil {
+                guard let summary = source(page[place].key) else { return }
+                page[place].entry.summary = summary
+            }
+            try index.storeSummaries(page)
+            tally.advance(over: page, areLast: page.count < NeedleIndex.buildBatch)
+        }
+        digest = tally.complete
     }
 
     /// Sets an entry without a record: what the original's index knows and the data file does not.
@@ -52,8 +115,7 @@ struct IndexBuilder {
         if old == nil { counts.files += 1 }
         if entry.isDeleted, old?.isDeleted == false { counts.deletes += 1 }
         counts.maxKey = max(counts.maxKey, key)
-        pending[key] = entry
-        if pending.count >= NeedleIndex.buildBatch { try flush(nil) }
+        try put(key, entry)
     }
 
     /// Notes the last record when entries came without a scan.
@@ -71,10 +133,13 @@ struct IndexBuilder {
     }
 
     /// Stores what is pending.
-    mutating func flush(_ checkpoint: Checkpoint?) throws(NeedleError) {
+    mutating func flush(
+        _ checkpoint: Checkpoint?, damaged: [NeedleKey: Recovery.DamagedFile]? = nil
+    ) throws(NeedleError) {
         let sorted = pending.ascending
-        try index.commit(sorted, checkpoint)
-        flushed = true
+        try index.commit(
+            sorted, checkpoint, volumeDigest: digest, damaged: damaged?.mapValues(\.offset))
+        flushedMaxKey = counts.maxKey
         pending.removeAll(keepingCapacity: false)
     }
 }

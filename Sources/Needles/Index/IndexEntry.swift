@@ -1,6 +1,9 @@
 internal import Model
 internal import Platform
 
+/// An index entry with its key.
+typealias KeyedEntry = (key: NeedleKey, entry: IndexEntry)
+
 /// Where the newest record of a needle lies.
 struct IndexEntry: Equatable {
     /// Byte offset of the record in the data file; a multiple of 8.
@@ -9,6 +12,23 @@ struct IndexEntry: Equatable {
     var size: UInt32
     /// Whether a delete followed; offset and size still name what was deleted, until compaction.
     var isDeleted: Bool
+    /// In two parts because an optional would take eight more bytes in each recent entry.
+    private var hasSummary = false
+    private var storedSummary = RecordSummary(fingerprint: 0, stamp: 0)
+
+    /// Its fingerprint and append time; `nil` unless the volume keeps them and they were asked for.
+    var summary: RecordSummary? {
+        get { hasSummary ? storedSummary : nil }
+        set {
+            hasSummary = newValue != nil
+            storedSummary = newValue ?? RecordSummary(fingerprint: 0, stamp: 0)
+        }
+    }
+
+    /// Whether both name the same record in the same state, with or without a summary.
+    func isSameRecord(as other: IndexEntry) -> Bool {
+        offset == other.offset && size == other.size && isDeleted == other.isDeleted
+    }
 
     /// Bytes of data files that entries can address: 2^40 steps of 8.
     static let largestOffset: UInt64 = 1 << 43

@@ -21,6 +21,8 @@ final class NeedleIndex: Sendable {
     let meta: Table
     /// The file's change time when it was last known to be sound.
     let stamped = Mutex<FileTime?>(nil)
+    /// Entries with summaries that could not be stored.
+    let unsavedSummaries = Mutex<[NeedleKey: IndexEntry]>([:])
     /// Keys between two neighbouring entries, and the commits so far, each of which may put one there.
     private let gap = Mutex<(keys: ClosedRange<NeedleKey>?, commits: Int)>((nil, 0))
 
@@ -123,8 +125,12 @@ final class NeedleIndex: Sendable {
     /// Stores entries, ascending by key, and the checkpoint if given, in one durable transaction.
     ///
     /// With a checkpoint the index is complete for a while and takes one descriptor until the next.
+    /// - Parameters:
+    ///   - volumeDigest: the digest of all files in the index after the changes, if it is known.
+    ///   - damaged: the offsets of damaged records by key; `nil` keeps the stored list.
     func commit(
-        _ changes: [(key: NeedleKey, entry: IndexEntry)], _ checkpoint: Checkpoint?
+        _ changes: [KeyedEntry], _ checkpoint: Checkpoint?, volumeDigest: Digest? = nil,
+        damaged: [NeedleKey: UInt64]? = nil
     ) throws(NeedleError) {
         defer {
             if checkpoint != nil { environment.rest() }
@@ -143,12 +149,15 @@ final class NeedleIndex: Sendable {
                     }
                     digest? &+= NeedleIndex.hash(key, words)
                     try transaction.put16(words.0, words.1, for: key, in: entries)
+                    try putSummary(key, entry, transaction)
                 }
                 if let checkpoint {
                     try transaction.put(
                         checkpoint.bytes.readableBytesSpan, for: 0, in: meta)
                 }
                 if let digest { try store(digest: digest, transaction) }
+                try putVolumeDigest(volumeDigest, transaction)
+                if let damaged { try putDamagedRecords(damaged, transaction) }
             }
         }
     }
@@ -213,7 +222,7 @@ final class NeedleIndex: Sendable {
         }
     }
 
-    private static func words(_ value: RawSpan) -> (UInt64, UInt64)? {
+    static func words(_ value: RawSpan) -> (UInt64, UInt64)? {
         guard value.byteCount == 16 else { return nil }
         let high = unsafe value.unsafeLoadUnaligned(fromByteOffset: 0, as: UInt64.self)
         let low = unsafe value.unsafeLoadUnaligned(fromByteOffset: 8, as: UInt64.self)

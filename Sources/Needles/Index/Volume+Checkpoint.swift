@@ -47,7 +47,7 @@ extension Volume {
 
     /// ``checkpoint()`` for a caller that holds `maintenance`.
     func checkpointLocked() throws(NeedleError) {
-        let (generation, sealed, checkpoint, isDirty) = state.withLock { state in
+        let (generation, sealed, checkpoint, isDirty, digest, damaged) = state.withLock { state in
             // an earlier attempt that failed left its needles sealed
             state.sealed = state.unindexed
             state.recent = state.recent.successor
@@ -60,14 +60,18 @@ extension Volume {
             checkpoint.isComplete = state.preparation?.hasForeignIndex != true
             let isDirty = state.isDirty
             state.isDirty = false
-            return (state.generation, state.sealed ?? RecentMap(), checkpoint, isDirty)
+            state.savedDamage = state.damagedFiles.mapValues(\.offset)
+            return (
+                state.generation, state.sealed ?? RecentMap(), checkpoint, isDirty,
+                state.tally?.complete, state.savedDamage
+            )
         }
         var mark = checkpoint
         // unless every batch is synced, one that another thread began may not have returned yet
         if isDirty || environment.sync != .always { try sync(generation.data) }
         mark.fingerprint = try Volume.fingerprint(generation.data, record: checkpoint.lastRecord)
         let sorted = sealed.ascending
-        try generation.index.commit(sorted, mark)
+        try generation.index.commit(sorted, mark, volumeDigest: digest, damaged: damaged)
         state.withLock { state in
             guard state.generation === generation else { return }
             state.sealed = nil
@@ -151,7 +155,7 @@ extension Volume {
                 try self.syncIfDirty()
                 self.giveBackRunway()
             }
-            if state.withLock({ $0.end > $0.watermark }) { try checkpoint() }
+            if state.withLock({ $0.needsCheckpoint }) { try checkpoint() }
         }
         if case .failure(let error) = finished {
             environment.logger.error(

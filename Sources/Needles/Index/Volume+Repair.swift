@@ -37,12 +37,14 @@ extension Volume {
         // the damaged index may not have told all that lay in the gaps
         let lost = max(walk.gapBytes() + tail, lostBytes)
         builder.counts.damagedBytes = lost
+        let isIncomplete = self.isIncomplete || walk.gapBytes() + tail > 0
+        builder.counts.wasRebuiltOverGap = isIncomplete
         var mark = try builder.checkpoint(at: end)
         mark.isDamaged = state.withLock { $0.isDamaged }
         let damagedFiles = try walk.stillDamaged(builder)
         // the index must never be durable ahead of the data
         if environment.sync != .always { try sync(current.data) }
-        try builder.flush(mark)
+        try builder.flush(mark, damaged: damagedFiles)
         let generation = Generation(number: number, data: current.data, index: index)
         let watermark = mark.watermark
         let isCurrent = state.withLock { state in
@@ -51,6 +53,9 @@ extension Volume {
             state.generation = generation
             state.watermark = watermark
             state.counts.damagedBytes = lost
+            state.counts.wasRebuiltOverGap = isIncomplete
+            state.resetTally()
+            state.savedDamage = damagedFiles.mapValues(\.offset)
             for (key, file) in damagedFiles where state.recent[key] == nil {
                 state.damagedFiles[key] = file
             }
@@ -58,6 +63,7 @@ extension Volume {
         }
         guard isCurrent else { return paths.removeIndex(number) }
         paths.removeIndex(current.number)
+        environment.onChange()
         for damage in walk.damages { environment.logger.error("\(damage)") }
         environment.logger.notice(
             "volume \(id): index rebuilt, \(builder.counts.files) needles, \(end) bytes read")

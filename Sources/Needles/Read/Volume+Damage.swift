@@ -5,8 +5,8 @@ extension Volume {
     /// Damaged files that a volume lists; more are found by reading them, or by a scrub.
     static let listedDamagedFiles = 4096
 
-    /// Files that were found damaged when the volume was opened or its index was rebuilt, and have not been
-    /// overwritten or deleted since.
+    /// Files that recovery, a read, a scrub or a compaction found damaged, and that have not been overwritten,
+    /// deleted or read intact since.
     ///
     /// A cookie that was lost with the record is given as 0.
     package var damagedFiles: [FileID: String] {
@@ -17,6 +17,113 @@ extension Volume {
                 + (file.cookie == nil ? "; its cookie is not known" : "")
         }
         return files
+    }
+
+    /// The keys of ``damagedFiles``, ascending; at most ``listedDamagedFiles``.
+    package var damagedKeys: [NeedleKey] { state.withLock { Array($0.damagedFiles.keys) }.sorted() }
+
+    /// How many ``damagedKeys`` there are.
+    package var damagedFileCount: Int { state.withLock { $0.damagedFiles.count } }
+
+    /// Lists a file as damaged, unless its record has been replaced meanwhile.
+    func noteDamage(_ key: NeedleKey, _ file: Recovery.DamagedFile, in data: DataFile) {
+        while true {
+            let (watermark, isListable) = state.withLock { state in
+                let hasRoom = state.damagedFiles.count < Volume.listedDamagedFiles
+                return (state.watermark, hasRoom && state.damagedFiles[key] == nil)
+            }
+            guard isListable, let (generation, entry) = try? locate(key),
+                generation.data === data, entry.offset == file.offset, !entry.isDeleted
+            else { return }
+            let isSettled = state.withLock { state in
+                // a change since the look-up is among the recent entries, unless a checkpoint took it
+                guard state.generation === generation, state.watermark == watermark else {
+                    return false
+                }
+                let newest = state.recent[key] ?? state.sealed?[key] ?? entry
+                if newest.isSameRecord(as: entry) { state.damagedFiles[key] = file }
+                return true
+            }
+            guard isSettled else { continue }
+            mayListDamage.store(true, ordering: .relaxed)
+            return environment.onChange()
+        }
+    }
+
+    /// Stops listing a file whose record was read intact: the fault was transient, or its bytes were restored.
+    func noteIntact(_ key: NeedleKey, at offset: UInt64) {
+        let wasListed = state.withLock { state in
+            guard state.damagedFiles[key]?.offset == offset else { return false }
+            state.damagedFiles[key] = nil
+            return true
+        }
+        if wasListed { environment.onChange() }
+    }
+
+    /// Reads every live record and updates ``damagedKeys``.
+    ///
+    /// Blocks, at the pace of maintenance. Files that are written meanwhile may be left out.
+    package func verifyRecords() throws(NeedleError) {
+        var pacer = makePacer()
+        var next: NeedleKey? = 0
+        while let first = next {
+            let (generation, entries) = try repairingIndex { () throws(NeedleError) in
+                try summarizedPage(first...NeedleKey.max, limit: 4096)
+            }
+            for (key, entry) in entries where !entry.isDeleted {
+                try verifyRecord(key, entry, in: generation.data)
+                try pace(&pacer, generation.data.length(size: entry.size))
+            }
+            next = entries.last.flatMap {
+                entries.count < 4096 || $0.key == .max ? nil : $0.key + 1
+            }
+            // what was read says nothing about the copies that a compaction has made
+            if state.withLock({ $0.generation.data !== generation.data }) { next = 0 }
+        }
+    }
+
+    /// Reads one record and updates ``damagedKeys``; one that the disk cannot read is damaged.
+    func verifyRecord(
+        _ key: NeedleKey, _ entry: IndexEntry, in data: DataFile
+    ) throws(NeedleError) {
+        do throws(NeedleError) {
+            switch try data.verify(key, entry) {
+            case .intact: noteIntact(key, at: entry.offset)
+            case .damaged(let file): noteDamage(key, file, in: data)
+            }
+        } catch .io(let reason) {
+            let file = Recovery.DamagedFile(cookie: nil, offset: entry.offset, found: reason)
+            noteDamage(key, file, in: data)
+        }
+    }
+
+    /// Whether the index was rebuilt over a gap of unknown content, so that files may be missing or outdated.
+    ///
+    /// Until an operator marks the volume writable, or ``markComplete()``.
+    package var isIncomplete: Bool {
+        state.withLock { $0.isDamaged || $0.counts.wasRebuiltOverGap }
+    }
+
+    /// Forgets all gaps and the read-only state that they caused, durably: the volume was made equal to a complete
+    /// replica.
+    ///
+    /// Blocks.
+    package func markComplete() throws(NeedleError) {
+        guard isIncomplete || lostBytes > 0 else { return }
+        try exclusively { () throws(NeedleError) in
+            if let readOnly = self.state.withLock({ $0.readOnly }), !readOnly.allowsReconciling {
+                throw .readOnly(self.id, reason: readOnly.reason)
+            }
+            // else the next start would find a damaged tail again
+            try self.prepareForChange()
+            self.state.withLock { state in
+                state.forgetGaps()
+                state.damagedLast = nil
+                if state.readOnly?.isDamage == true { state.readOnly = nil }
+            }
+        }
+        defer { environment.onChange() }
+        try checkpoint()
     }
 
     /// Bytes of the data file that recovery found unreadable or missing, and could not account for record by
@@ -30,8 +137,7 @@ extension Volume {
         let isChanged = state.withLock { state in
             guard state.readOnly?.isFault != true, state.isDamaged || state.counts.damagedBytes > 0
             else { return false }
-            state.isDamaged = false
-            state.counts.damagedBytes = 0
+            state.forgetGaps()
             state.checkpointQueued = true
             return true
         }
@@ -45,11 +151,52 @@ extension Volume {
 }
 
 extension Volume.State {
-    /// Stops listing files as damaged that were overwritten or deleted.
-    mutating func forgetDamage(of changes: CommitBatch.Changes) {
+    /// Size of the largest listed record that is verified again when the volume is opened.
+    private static let reverifiedBytes: UInt32 = 1 << 20
+
+    /// Stops listing files as damaged that were overwritten or deleted, and lists those recorded as lost.
+    /// - Returns: whether the list changed.
+    mutating func updateDamage(
+        after changes: CommitBatch.Changes, lost: [NeedleKey: Recovery.DamagedFile]
+    ) -> Bool {
         if let key = damagedLast?.file.key, changes[key] != nil { damagedLast = nil }
-        guard !damagedFiles.isEmpty else { return }
-        changes.forEach { key, _ in damagedFiles[key] = nil }
+        guard !damagedFiles.isEmpty || !lost.isEmpty else { return false }
+        var isChanged = !lost.isEmpty
+        changes.forEach { key, needle in
+            if damagedFiles.removeValue(forKey: key) != nil { isChanged = true }
+            guard let file = lost[key], file.offset == needle.entry.offset, !needle.entry.isDeleted,
+                damagedFiles.count < Volume.listedDamagedFiles
+            else { return }
+            damagedFiles[key] = file
+        }
+        return isChanged
+    }
+
+    /// Lists the files again that were damaged at the last checkpoint, and still are.
+    ///
+    /// Best effort: a read or a scrub finds them too.
+    mutating func restoreDamage(_ builder: IndexBuilder) {
+        savedDamage = (try? builder.index.damagedRecords()) ?? [:]
+        for (key, offset) in savedDamage.sorted(by: { $0.key < $1.key }) {
+            guard damagedFiles.count < Volume.listedDamagedFiles,
+                let entry = try? builder.entry(key), entry.offset == offset, !entry.isDeleted
+            else { continue }
+            let isSmall = entry.size <= Self.reverifiedBytes
+            switch isSmall ? try? builder.data.verify(key, entry) : nil {
+            case .intact?: break
+            case .damaged(let file)?: damagedFiles[key] = file
+            case nil:
+                damagedFiles[key] = Recovery.DamagedFile(
+                    cookie: try? builder.data.cookie(key, entry), offset: offset,
+                    found: "damage before the volume was opened")
+            }
+        }
+    }
+
+    mutating func forgetGaps() {
+        isDamaged = false
+        counts.damagedBytes = 0
+        counts.wasRebuiltOverGap = false
     }
 
     /// Makes the volume read-only until it is compacted or marked writable.

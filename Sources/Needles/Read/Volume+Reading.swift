@@ -19,8 +19,14 @@ extension Volume {
         guard let (generation, entry) = located, includeDeleted || !entry.isDeleted else {
             return .notFound
         }
-        guard let needle = try generation.data.readCached(key, entry) else { return .wouldBlock }
-        return try isReadable(needle, cookie, entry) ? .found(needle) : .notFound
+        do throws(NeedleError) {
+            guard let needle = try generation.data.readCached(key, entry) else {
+                return .wouldBlock
+            }
+            return try isReadable(needle, cookie, entry) ? .found(needle) : .notFound
+        } catch {
+            throw noted(error, key, cookie, in: generation.data)
+        }
     }
 
     /// Reads a needle.
@@ -33,8 +39,23 @@ extension Volume {
         guard let (generation, entry) = try locateRepairing(key),
             includeDeleted || !entry.isDeleted
         else { return nil }
-        let needle = try generation.data.read(key, entry)
-        return try isReadable(needle, cookie, entry) ? needle : nil
+        do throws(NeedleError) {
+            let needle = try generation.data.read(key, entry)
+            return try isReadable(needle, cookie, entry) ? needle : nil
+        } catch {
+            throw noted(error, key, cookie, in: generation.data)
+        }
+    }
+
+    /// Lists the file as damaged if that is what the error of a read says, and returns the error.
+    private func noted(
+        _ error: NeedleError, _ key: NeedleKey, _ cookie: UInt32, in data: DataFile
+    ) -> NeedleError {
+        guard case .damaged(_, let offset, let expected, let found) = error else { return error }
+        let file = Recovery.DamagedFile(
+            cookie: cookie, offset: offset, found: "\(found) instead of \(expected)")
+        noteDamage(key, file, in: data)
+        return error
     }
 
     private func isReadable(_ needle: StoredNeedle, _ cookie: UInt32, _ entry: IndexEntry)
@@ -44,6 +65,9 @@ extension Volume {
             throw .damaged(
                 id, offset: entry.offset, expected: "needle \(hex(needle.id))",
                 found: SealFault.text)
+        }
+        if needle.sealedCookie == nil, mayListDamage.load(ordering: .relaxed) {
+            noteIntact(needle.id, at: entry.offset)
         }
         // of such an empty file nobody knows the cookie any more
         let isReplayed = needle.recordSize == 0 && needle.cookie == Record.replayedCookie

@@ -35,6 +35,11 @@ extension Recovery {
         /// Files whose newest record may be damaged.
         var damagedFiles: [NeedleKey: DamagedFile] = [:]
 
+        /// The first damage, and how many there are.
+        var damageSummary: String {
+            "\(damages.first ?? "it is damaged"); \(damages.count) damaged regions in total"
+        }
+
         /// Whether a record at this offset is damaged or missing.
         func isUnreadable(_ offset: UInt64) -> Bool {
             var (low, high) = (0, unreadable.count)
@@ -65,19 +70,15 @@ extension Recovery {
 
         /// The damaged files that were not overwritten or deleted later.
         func stillDamaged(_ builder: IndexBuilder) throws(NeedleError) -> [NeedleKey: DamagedFile] {
-            var files: [NeedleKey: DamagedFile] = [:]
-            for (key, file) in damagedFiles {
-                guard let entry = try builder.entry(key), entry.offset == file.offset else {
-                    continue
-                }
-                if !entry.isDeleted { files[key] = file }
-            }
-            return files
+            try builder.current(damagedFiles)
         }
     }
 
     /// A file whose record does not verify.
     struct DamagedFile: Sendable {
+        /// What is found in place of a file that was recorded as lost.
+        static let lost = "a note that no replica has an intact copy"
+
         /// `nil` when it was lost with the record.
         let cookie: UInt32?
         let offset: UInt64
@@ -231,7 +232,7 @@ extension Recovery {
         let isDelete =
             record.header.size == 0 && !record.isMarkedEmpty
             && !hints.emptyFiles.contains(record.offset)
-        try builder.apply(record, isDelete: isDelete)
+        try builder.applySummarizing(record, isDelete: isDelete)
     }
 
     /// Reads from `.idx`, if there is one, which records without data are files.

@@ -156,6 +156,7 @@ struct Recovery {
         _ generation: Volume.Generation, _ mark: Checkpoint, _ length: UInt64
     ) throws(NeedleError) -> Volume.State {
         var builder = IndexBuilder(index: generation.index, data: generation.data, from: mark)
+        builder.digest = try? generation.index.volumeDigest()
         let hints = mark.watermark < length ? try legacyHints(generation.data) : LegacyHints()
         // files of the original beside ours tell that it, or another program, may have written
         // since
@@ -169,7 +170,7 @@ struct Recovery {
             var noted = mark
             noted.counts.damagedBytes = walk.lostTail
             // stored before that write; a full or read-only disk must not keep the volume closed
-            try? generation.index.commit([], noted)
+            try? generation.index.commit([], noted, volumeDigest: generation.index.volumeDigest())
         }
         builder.counts.damagedBytes += walk.gapBytes()
         if mark.watermark < length { try makeDurable(generation.data, walk) }
@@ -180,7 +181,9 @@ struct Recovery {
             nextGeneration: generation.number + 1)
         for (key, entry) in builder.pending { state.recent.set(key, entry) }
         state.lastRecord = builder.lastRecord
+        state.tally = builder.digest.map(DigestTally.init(complete:))
         state.damagedFiles = try walk.stillDamaged(builder)
+        state.restoreDamage(builder)
         // who wrote since has written to .idx, too
         let isSame = mark.isComplete && walk.end == mark.watermark
         prepare(&state, walk, length, isForeign: !isSame)
@@ -264,8 +267,10 @@ struct Recovery {
         builder.counts.damagedBytes = walk.gapBytes() + (isWholeFile ? walk.unexplainedTail : 0)
         // the next start takes this index and does not read the file again
         var isDamaged = isWholeFile && !walk.gaps.isEmpty
+        builder.counts.wasRebuiltOverGap = builder.counts.damagedBytes > 0 && isWholeFile
         if let outdated, try salvage(outdated.index, &walk, into: &builder) {
             isDamaged = try keepExtent(of: outdated.mark, data, length, &walk, &builder)
+            builder.counts.wasRebuiltOverGap = isDamaged || outdated.mark.counts.wasRebuiltOverGap
         }
         try makeDurable(data, walk)
         var mark = try builder.checkpoint(at: walk.end)
@@ -275,16 +280,16 @@ struct Recovery {
             replication: data.superBlock.replication, nextGeneration: number + 1)
         state.lastRecord = builder.lastRecord
         state.damagedFiles = try walk.stillDamaged(builder)
-        try builder.flush(mark)
+        state.savedDamage = state.damagedFiles.mapValues(\.offset)
+        // a replicated volume has fingerprints from birth
+        if builder.counts.files == 0, state.replication != .single { builder.digest = Digest() }
+        state.tally = builder.digest.map(DigestTally.init(complete:))
+        try builder.flush(mark, damaged: state.damagedFiles)
         if let outdated { paths.removeIndex(outdated.number) }
         // only an index could tell whether it was ever whole
         if isWholeFile { state.damagedLast = try damagedLast(data, walk, length) }
         prepare(&state, walk, length, isForeign: true)
-        if isDamaged {
-            state.freezeForDamage(
-                "\(walk.damages.first ?? "it is damaged"); \(walk.damages.count) damaged regions in total"
-            )
-        }
+        if isDamaged { state.freezeForDamage(walk.damageSummary) }
         return state
     }
 
@@ -355,7 +360,7 @@ struct Recovery {
         } else if info?.readOnly == true {
             state.readOnly = Volume.ReadOnlyState(
                 reason: "\(paths.info) sets readOnly",
-                canDelete: info?.readOnlyCanDelete ?? false)
+                canDelete: info?.readOnlyCanDelete ?? false, isRemembered: true)
         }
     }
 

@@ -50,6 +50,7 @@ extension Volume {
         let damages = isReading ? try damages(generation.data, upTo: end) : []
         var reader = HeaderReader(data: generation.data, length: end)
         var result = ScrubResult()
+        let listed = Set(damagedKeys)
         func check(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
             // an entry behind the last record is that of a file that was cut off
             guard !entry.isDeleted, entry.offset < end || entry.offset >= state.withLock({ $0.end })
@@ -60,11 +61,16 @@ extension Volume {
                 let found =
                     header.map { "needle \(hex($0.id)) of size \($0.size)" }
                     ?? "the end of the file"
+                try verifyRecord(key, entry, in: generation.data)
                 return result.add(
                     "volume \(id): needle \(hex(key)) is damaged: expected it with size \(entry.size) "
                         + "at offset \(entry.offset), found \(found)")
             }
-            guard let damage = Volume.damage(at: entry.offset, damages) else { return }
+            let damage = Volume.damage(at: entry.offset, damages)
+            if damage != nil || isReading && listed.contains(key) {
+                try verifyRecord(key, entry, in: generation.data)
+            }
+            guard let damage else { return }
             let file = FileID(volume: id, key: key, cookie: header.cookie)
             result.add(
                 "volume \(id): file \(file) is damaged: at offset \(entry.offset) expected a needle, "
@@ -97,8 +103,7 @@ extension Volume {
     ) throws(NeedleError) -> [Damage] {
         var found: [Damage] = []
         var scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: end)
-        var pacer = Pacer(
-            environment.maintenance, bytesPerSecond: environment.compactionBytesPerSecond)
+        var pacer = makePacer()
         let isOver = { [self] in state.withLock { $0.isClosed } }
         while true {
             // a server that stops does not wait for it

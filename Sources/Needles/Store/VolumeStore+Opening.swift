@@ -256,7 +256,7 @@ extension Volume {
     func checkpointIfStale() {
         let (due, isIdle) = state.withLock { state in
             guard !state.checkpointQueued, !state.isClosed else { return (false, false) }
-            guard state.end > state.watermark else {
+            guard state.needsCheckpoint else {
                 return (false, state.generation.data.runway.isLaid)
             }
             state.checkpointQueued = true

@@ -137,15 +137,8 @@ public struct RecordReceiver: Sendable {
         guard Record.isRight(stored: stored, for: checksum) else {
             throw damage("checksum \(hex(stored))", hex(checksum))
         }
-        var content = NeedleContent(body: body)
+        var content = NeedleContent(body: body, fields: fields)
         content.checksum = checksum
-        content.isCompressed = fields.flags.contains(.compressed)
-        content.isChunkManifest = fields.flags.contains(.chunkManifest)
-        content.name = fields.name.map { String(buffer: $0) }
-        content.mime = fields.mime.map { String(buffer: $0) }
-        content.lastModified = fields.lastModified
-        content.ttl = fields.ttl
-        content.pairs = fields.pairs.map { String(buffer: $0) }
         return ReceivedRecord(key: header.id, cookie: header.cookie, change: .write(content))
     }
 

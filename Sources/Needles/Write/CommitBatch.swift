@@ -13,41 +13,46 @@ internal import Synchronization
 struct CommitBatch: ~Copyable {
     /// Bytes in memory after which a batch is closed.
     static let bytes = 4 << 20
-    /// Size of the largest record that is read to find out whether a write would change it.
-    private static let comparedBytes: UInt32 = 256 << 10
     /// Bytes of a large body after which the disk begins with them, while the next are copied.
     private static let writebackBytes: UInt64 = 4 << 20
 
     /// Memory that a volume keeps for its next batch.
     private static let keptBytes = 16 << 10
 
-    private let volume: Volume
+    let volume: Volume
     private let generation: Volume.Generation
     private let readOnly: Volume.ReadOnlyState?
     private let start: UInt64
     /// Records not written yet, and where they go.
-    private var buffer = ByteBuffer()
+    var buffer = ByteBuffer()
     private var bufferStart: UInt64
     /// Data that belongs between the bytes of `buffer`, each before the index given.
     private var bodies: [(index: Int, bytes: ByteBuffer)] = []
     private var bodyBytes = 0
     private var isUncached = false
     private var lastRecord: UInt64
-    private var counts: Counts
-    private var staged: Changes
+    private(set) var counts: Counts
+    private(set) var staged: Changes
     private var answers: [Answer] = []
     /// What the clock said for the write that is being staged.
     private var clock: UInt64 = 0
     private var mustSync: Bool
     private var forcesEarlier = false
-    private var failure: NeedleError?
+    private(set) var failure: NeedleError?
+    /// The volume's digest as the batch leaves it; `nil` unless the volume keeps fingerprints.
+    private(set) var tally: DigestTally?
+    /// Files that the batch records as lost.
+    var lost: [NeedleKey: Recovery.DamagedFile] = [:]
+    /// Whether a record has an old append time or a wrong checksum: the scan after a crash expects neither, so
+    /// it counts as durable only once it is in the index.
+    var needsCheckpoint = false
 
     init(volume: Volume, count: Int) {
         self.volume = volume
         let state = volume.state.withLock {
-            ($0.generation, volume.refusesWrites($0), $0.end, $0.lastRecord, $0.counts)
+            ($0.generation, volume.refusesWrites($0), $0.end, $0.lastRecord, $0.counts, $0.tally)
         }
-        (generation, readOnly, start, lastRecord, counts) = state
+        (generation, readOnly, start, lastRecord, counts, tally) = state
         bufferStart = start
         mustSync = volume.environment.sync == .always
         var spare = ByteBuffer()
@@ -58,11 +63,11 @@ struct CommitBatch: ~Copyable {
         staged = Changes(capacity: count)
     }
 
-    private var data: DataFile { generation.data }
-    private var position: UInt64 { bufferStart + UInt64(buffer.readableBytes + bodyBytes) }
+    var data: DataFile { generation.data }
+    var position: UInt64 { bufferStart + UInt64(buffer.readableBytes + bodyBytes) }
 
     /// A time above all earlier ones (`docs/reference/format.md`, append time).
-    private func nextTime(_ clock: UInt64) -> UInt64 { max(clock, counts.lastAppend + 1) }
+    func nextTime(_ clock: UInt64) -> UInt64 { max(clock, counts.lastAppend + 1) }
 
     /// Takes an operation into the batch, or answers it when nothing has to be written.
     mutating func stage(_ operation: Operation) {
@@ -96,8 +101,20 @@ struct CommitBatch: ~Copyable {
                 return
             }
         }
-        clock = volume.environment.now()
-        let now = nextTime(clock)
+        let size = try append(write, replacing: old?.entry)
+        mustSync = mustSync || write.forceSync
+        let receipt = WriteReceipt(
+            recordSize: size, checksum: write.checksum, isUnchanged: false)
+        answers.append(.write(write, receipt))
+    }
+
+    /// Adds the record of a file, with a new append time unless one is given.
+    /// - Returns: its size field S.
+    mutating func append(
+        _ write: Operation.Write, replacing old: IndexEntry?, time kept: UInt64? = nil
+    ) throws(NeedleError) -> UInt32 {
+        clock = kept ?? volume.environment.now()
+        let now = kept ?? nextTime(clock)
         let offset = position
         let size: UInt32
         let time: UInt64
@@ -105,15 +122,16 @@ struct CommitBatch: ~Copyable {
         case .bytes: (size, time) = try stage(write, offset, now)
         case .spool(let spool): (size, time) = try append(write, spool, offset, now)
         }
-        let length = data.length(size: size)
-        mustSync = mustSync || write.forceSync
-        count(write.key, old?.entry, offset, length, isDelete: false, time)
-        staged.set(
-            write.key,
-            Staged(entry: IndexEntry(offset: offset, size: size), cookie: write.cookie))
-        let receipt = WriteReceipt(
-            recordSize: size, checksum: write.checksum, isUnchanged: false)
-        answers.append(.write(write, receipt))
+        count(write.key, old, offset, data.length(size: size), isDelete: false, time)
+        var fingerprint: UInt64 = 0
+        if tally != nil {
+            fingerprint = Volume.fingerprint(
+                key: write.key, cookie: write.cookie, content: write.content,
+                checksum: write.checksum, volumeTTL: data.superBlock.ttl, version: data.version)
+        }
+        let needle = Staged(entry: IndexEntry(offset: offset, size: size), cookie: write.cookie)
+        set(write.key, needle, replacing: old, fingerprint, time: time)
+        return size
     }
 
     /// Adds a record to the buffer.
@@ -143,7 +161,7 @@ struct CommitBatch: ~Copyable {
         return (size, time)
     }
 
-    private func checkRoom(_ offset: UInt64, _ length: UInt64) throws(NeedleError) {
+    func checkRoom(_ offset: UInt64, _ length: UInt64) throws(NeedleError) {
         guard offset + length <= IndexEntry.largestOffset else {
             throw .volumeFull(volume.id, size: offset)
         }
@@ -166,20 +184,40 @@ struct CommitBatch: ~Copyable {
         {
             size = needle.recordSize
         }
+        try appendDelete(delete.key, cookie: delete.cookie, of: old.entry)
+        answers.append(.delete(delete, size))
+    }
+
+    /// Adds the record of a delete; without a live entry it has no effect.
+    mutating func appendDelete(
+        _ key: NeedleKey, cookie: UInt32, of live: IndexEntry?
+    ) throws(NeedleError) {
         let now = nextTime(volume.environment.now())
         let offset = position
         let length = data.length(size: 0)
         try checkRoom(offset, length)
         Record.encodeDelete(
-            key: delete.key, cookie: delete.cookie, version: data.version, now: now, into: &buffer)
-        count(delete.key, old.entry, offset, length, isDelete: true, now)
-        var entry = old.entry
-        entry.isDeleted = true
-        staged.set(delete.key, Staged(entry: entry, cookie: delete.cookie))
-        answers.append(.delete(delete, size))
+            key: key, cookie: cookie, version: data.version, now: now, into: &buffer)
+        count(key, live, offset, length, isDelete: true, now)
+        guard let live else { return }
+        let entry = IndexEntry(offset: live.offset, size: live.size, isDeleted: true)
+        set(key, Staged(entry: entry, cookie: cookie), replacing: live, 0, time: now)
     }
 
-    private mutating func count(
+    /// Notes the new entry of a key, with its summary if the volume keeps fingerprints.
+    mutating func set(
+        _ key: NeedleKey, _ needle: consuming Staged, replacing old: IndexEntry?,
+        _ fingerprint: UInt64, time: UInt64
+    ) {
+        if tally != nil {
+            needle.entry.summary = RecordSummary(
+                fingerprint: fingerprint, stamp: data.version == 3 ? time : 0)
+            tally?.replace(key, old, with: needle.entry)
+        }
+        staged.set(key, needle)
+    }
+
+    mutating func count(
         _ key: NeedleKey, _ old: IndexEntry?, _ offset: UInt64, _ length: UInt64, isDelete: Bool,
         _ now: UInt64
     ) {
@@ -187,72 +225,6 @@ struct CommitBatch: ~Copyable {
             key: key, old: old, oldLength: old.map { data.length(size: $0.size) } ?? 0,
             ownLength: length, isDelete: isDelete, appendedAt: now)
         lastRecord = offset
-    }
-
-    /// The newest entry of a key, and its cookie if that is known.
-    private func existing(
-        _ key: NeedleKey, forWriting: Bool = false
-    ) throws(NeedleError) -> (entry: IndexEntry, cookie: UInt32?)? {
-        if let known = staged[key] { return (known.entry, known.cookie) }
-        guard key <= counts.maxKey,
-            let (_, entry) = try volume.locateRepairing(key, forWriting: forWriting)
-        else {
-            return nil
-        }
-        return (entry, try data.cookie(key, entry))
-    }
-
-    /// Whether a cookie is that of a needle; the seal tells where the stored one is damaged.
-    private func isCookie(
-        _ cookie: UInt32, of key: NeedleKey, _ old: (entry: IndexEntry, cookie: UInt32?)
-    ) -> Bool {
-        guard let stored = old.cookie, stored != cookie else { return true }
-        return staged[key] == nil && data.isCookieDamaged(old.entry, by: stored ^ cookie)
-    }
-
-    /// Asks a condition about the needle that is there.
-    private func check(
-        _ condition: NeedleCondition, _ key: NeedleKey, _ entry: IndexEntry?
-    ) throws(NeedleError) {
-        var needle: StoredNeedle?
-        if let entry, !entry.isDeleted, !isExpired(key, entry) {
-            // what this very batch writes cannot be read yet
-            guard staged[key] == nil else { throw .overloaded(volume.id) }
-            needle = try data.read(key, entry)
-        }
-        guard condition(needle) else { throw .conditionFailed(volume.id, key) }
-    }
-
-    /// The receipt of a write that would change nothing.
-    ///
-    /// Volumes with a ttl append again: it starts anew.
-    private func unchanged(
-        _ write: Operation.Write, _ entry: IndexEntry
-    ) throws(NeedleError) -> WriteReceipt? {
-        guard data.superBlock.ttl.isNone, write.content.ttl.isNone,
-            case .bytes(let bytes) = write.content.body, bytes.readableBytes > 0,
-            entry.size >= bytes.readableBytes,
-            Int(entry.size) - bytes.readableBytes <= Record.longestFields + 4,
-            entry.size <= CommitBatch.comparedBytes,
-            let old = try? data.read(write.key, entry, inMemory: true),
-            old.checksum == write.checksum,
-            case .bytes(let stored) = old.body, stored == bytes, old.ttl.isNone,
-            old.isCompressed == write.content.isCompressed,
-            old.isChunkManifest == write.content.isChunkManifest,
-            old.name.map({ String(buffer: $0) }) == write.content.name,
-            old.mime.map({ String(buffer: $0) }) == write.content.mime,
-            old.pairs.map({ String(buffer: $0) }) == write.content.pairs,
-            write.content.lastModified == nil || write.content.lastModified == old.lastModified
-        else { return nil }
-        return WriteReceipt(
-            recordSize: entry.size, checksum: write.checksum, isUnchanged: true)
-    }
-
-    private func isExpired(_ key: NeedleKey, _ entry: IndexEntry) -> Bool {
-        guard entry.size > 0, entry.size <= CommitBatch.comparedBytes,
-            let needle = try? data.read(key, entry)
-        else { return false }
-        return needle.isExpired(at: volume.environment.now() / 1_000_000_000)
     }
 
     /// Writes a record whose data lies in a spool, after what is buffered.
@@ -383,16 +355,24 @@ struct CommitBatch: ~Copyable {
     private func publish() {
         // each by itself: the closure would copy all of the batch
         let (end, isDirty) = (position, !mustSync)
-        volume.state.withLock { [staged, lastRecord, counts] state in
+        let (isDamageChanged, isDigestLost) = volume.state.withLock {
+            [staged, lastRecord, counts, tally, lost] state in
             staged.forEach { state.recent.set($0, $1.entry) }
-            state.forgetDamage(of: staged)
+            let isDamageChanged = state.updateDamage(after: staged, lost: lost)
             state.end = end
             state.lastRecord = lastRecord
-            let damagedBytes = state.counts.damagedBytes
+            let before = state.counts
             state.counts = counts
             // not the batch's to change, and it may have changed meanwhile
-            state.counts.damagedBytes = damagedBytes
+            state.counts.damagedBytes = before.damagedBytes
+            state.counts.wasRebuiltOverGap = before.wasRebuiltOverGap
             state.isDirty = state.isDirty || isDirty
+            // a tally that was reset meanwhile stays so
+            guard state.tally?.countedThrough != nil else { return (isDamageChanged, false) }
+            state.tally = tally
+            return (isDamageChanged, tally?.countedThrough == nil)
         }
+        if isDigestLost { volume.reportLostDigest() }
+        if isDamageChanged { volume.environment.onChange() }
     }
 }

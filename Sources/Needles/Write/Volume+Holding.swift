@@ -45,7 +45,24 @@ extension Volume {
         try syncIfDirty()
     }
 
-    /// Takes changes again.
+    /// Puts the mark of ``seal()`` on disk without changing ``hold``: the volume opens sealed the next time.
+    ///
+    /// Blocks. Does nothing in a directory that cannot be written.
+    package func mark() throws(NeedleError) {
+        do throws(DiskError) {
+            try VolumeHold.mark(paths, on: environment.disk)
+        } catch {
+            guard error.isPermission else { throw NeedleError(error) }
+        }
+    }
+
+    /// Takes changes again, but leaves the mark on disk.
+    package func releaseHold() {
+        let before = held.exchange(VolumeHold.none.rawValue, ordering: .acquiringAndReleasing)
+        if before != VolumeHold.none.rawValue { environment.onChange() }
+    }
+
+    /// Takes changes again, and removes the mark.
     ///
     /// Blocks.
     public func resume() throws(NeedleError) {
@@ -70,8 +87,8 @@ extension Volume {
 extension VolumeHold {
     /// Puts the mark of a held volume beside its files, durably.
     static func mark(_ paths: VolumePaths, on disk: any Disk) throws(DiskError) {
-        guard !disk.exists(paths.held) else { return }
-        try disk.open(paths.held, .createOrTruncate).sync()
+        if !disk.exists(paths.held) { try disk.open(paths.held, .createOrTruncate).sync() }
+        // also if it exists: an earlier attempt may have failed here
         try disk.syncDirectory(paths.directory)
     }
 }

@@ -80,29 +80,35 @@ extension Volume {
         return record.isMarkedEmpty
     }
 
-    /// Appends marked records for empty files, and delete records for deletes, that only `.idx`
-    /// knows, so that the data file alone says everything.
-    private func writeDownLegacyKnowledge(_ generation: Generation) throws(NeedleError) {
-        let data = generation.data
-        guard
-            let legacy = try LegacyIndex(
-                opening: paths.foundLegacyIndex(environment.disk), on: environment.disk, data: data,
-                declared: nil)
-        else { return }
+    /// The keys whose last row in `.idx` may say more than the data file, ascending.
+    private func keysOnlyInLegacyIndex(
+        _ data: DataFile, end: UInt64
+    ) throws(NeedleError) -> [NeedleKey] {
+        let legacy = try LegacyIndex(
+            opening: paths.foundLegacyIndex(environment.disk), on: environment.disk, data: data,
+            declared: nil)
         var special = Set<NeedleKey>()
-        let end = state.withLock { $0.end }
-        try legacy.forEachRow { (row) throws(NeedleError) in
+        try legacy?.forEachRow { (row) throws(NeedleError) in
             if row.size == 0 || row.offset == 0 || row.isDelete && row.offset >= end {
                 special.insert(row.key)
             } else {
                 special.remove(row.key)
             }
         }
+        return special.sorted()
+    }
+
+    /// Appends marked records for empty files, and delete records for deletes, that only `.idx`
+    /// knows, so that the data file alone says everything.
+    private func writeDownLegacyKnowledge(_ generation: Generation) throws(NeedleError) {
+        let data = generation.data
+        let end = state.withLock { $0.end }
+        let special = try keysOnlyInLegacyIndex(data, end: end)
         var buffer = ByteBuffer()
         var changes: [NeedleKey: IndexEntry] = [:]
-        var counts = state.withLock { $0.counts }
+        var (counts, tally) = state.withLock { ($0.counts, $0.tally) }
         var lastRecord: UInt64?
-        for key in special.sorted() {
+        for key in special {
             guard let (_, entry) = try locateRepairing(key) else { continue }
             guard entry.isDeleted || entry.size == 0, let old = try data.header(at: entry.offset),
                 old.id == key
@@ -115,11 +121,19 @@ extension Volume {
                 Record.encodeDelete(
                     key: key, cookie: old.cookie, version: data.version, now: now, into: &buffer)
             } else {
-                let size = try Record.encode(
+                let (size, _, time) = try Record.encode(
                     (key, old.cookie), NeedleContent(body: .bytes(ByteBuffer())), checksum: 0,
                     version: data.version, volumeTTL: .none, now: now, at: offset, into: &buffer
-                ).size
-                changes[key] = IndexEntry(offset: offset, size: size)
+                )
+                var new = IndexEntry(offset: offset, size: size)
+                if tally != nil {
+                    let empty = FingerprintInput(
+                        key: key, cookie: old.cookie, length: 0, checksum: 0)
+                    new.summary = RecordSummary(
+                        fingerprint: empty.bareFingerprint, stamp: data.version == 3 ? time : 0)
+                    tally?.replace(key, (try? summarizedEntry(key)) ?? entry, with: new)
+                }
+                changes[key] = new
             }
             lastRecord = offset
         }
@@ -128,12 +142,12 @@ extension Volume {
             try data.file.write(buffer.readableBytesSpan, at: end)
         }
         try sync(data)
-        let (newCounts, newLast, newChanges) = (counts, lastRecord ?? 0, changes)
-        state.withLock { state in
+        state.withLock { [counts, lastRecord, changes, tally] state in
             state.end = end + UInt64(buffer.readableBytes)
-            state.counts = newCounts
-            state.lastRecord = newLast
-            for (key, entry) in newChanges { state.recent.set(key, entry) }
+            state.counts = counts
+            state.lastRecord = lastRecord ?? 0
+            for (key, entry) in changes { state.recent.set(key, entry) }
+            if state.tally?.countedThrough != nil { state.tally = tally }
         }
     }
 }

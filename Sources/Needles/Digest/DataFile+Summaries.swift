@@ -1,0 +1,92 @@
+internal import Bytes
+internal import Model
+
+extension DataFile {
+    /// What reading a record for its fingerprint found.
+    struct Reading {
+        let summary: RecordSummary
+        /// Why the record does not verify.
+        var damage: Recovery.DamagedFile?
+        /// Bytes that were read.
+        let bytes: UInt64
+    }
+
+    func summary(of needle: StoredNeedle) -> RecordSummary {
+        let fingerprint = fingerprint(
+            needle.id, needle.cookie, length: needle.length, checksum: needle.checksum,
+            RecordFields(of: needle))
+        return RecordSummary(fingerprint: fingerprint, stamp: needle.appendedAtNanoseconds)
+    }
+
+    /// Computes the summary of a live entry from its record.
+    ///
+    /// A seal vouches for header, fields and stored checksum, so a sealed record has its true fingerprint even if
+    /// its data is damaged. Without one the data is read: the stored checksum may have the legacy form.
+    func summarize(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Reading {
+        if entry.size > UInt32(Volume.largeBodyBytes),
+            Record.padding(size: entry.size, version: version) >= 4,
+            let frame = try sealedFrame(of: key, entry), !frame.isEnvelope,
+            let summary = try summary(of: frame)
+        {
+            return Reading(summary: summary, bytes: 2 * Record.sector)
+        }
+        let bytes = length(size: entry.size)
+        switch try verify(key, entry) {
+        case .intact(let needle): return Reading(summary: summary(of: needle), bytes: bytes)
+        case .damaged(let damage):
+            let frame = try sealedFrame(of: key, entry)
+            var found = RecordSummary(
+                fingerprint: KeyState.unknownFingerprint, stamp: frame?.appendedAt ?? 0)
+            if let frame, let summary = try summary(of: frame) { found = summary }
+            return Reading(summary: found, damage: damage, bytes: bytes)
+        }
+    }
+
+    private func summary(of frame: RecordFrame) throws(NeedleError) -> RecordSummary? {
+        if frame.isEnvelope || version == 1, let lost = try lostFingerprint(in: frame) {
+            return RecordSummary(fingerprint: lost, stamp: frame.appendedAt)
+        }
+        guard !frame.isEnvelope, let fields = frame.fields else { return nil }
+        let isEmptyFile =
+            frame.header.size == Record.emptyFileSize && frame.checksum == Record.emptyFileChecksum
+        let fingerprint = fingerprint(
+            frame.header.id, frame.header.cookie,
+            length: isEmptyFile ? 0 : UInt64(frame.data.count), checksum: frame.checksum, fields)
+        return RecordSummary(fingerprint: fingerprint, stamp: frame.appendedAt)
+    }
+
+    private func fingerprint(
+        _ key: NeedleKey, _ cookie: UInt32, length: UInt64, checksum: UInt32, _ fields: RecordFields
+    ) -> UInt64 {
+        // as a copy of the record would be stored
+        let ttl = fields.ttl.isNone && version >= 2 ? superBlock.ttl : fields.ttl
+        return FingerprintInput(
+            key: key, cookie: cookie, length: length, checksum: checksum, flags: fields.flags,
+            ttl: ttl
+        ).fingerprint(text: fields)
+    }
+
+    /// Whether a record is what was written.
+    enum Verdict {
+        case intact(StoredNeedle)
+        case damaged(Recovery.DamagedFile)
+    }
+
+    /// Reads all of a record, even if it was verified before.
+    func verify(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Verdict {
+        forgetVerified(at: entry.offset)
+        var reason = SealFault.text
+        do throws(NeedleError) {
+            let needle = try read(key, entry)
+            if !SealFault.isZeroed(needle.cookie, of: needle.sealedCookie ?? needle.cookie) {
+                return .intact(needle)
+            }
+        } catch .damaged(_, _, let expected, let found) {
+            reason = "\(found) instead of \(expected)"
+        }
+        return .damaged(
+            Recovery.DamagedFile(
+                cookie: try cookie(key, entry), offset: entry.offset, found: reason)
+        )
+    }
+}

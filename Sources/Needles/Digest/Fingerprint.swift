@@ -1,0 +1,106 @@
+internal import Bytes
+package import Model
+internal import Synchronization
+
+/// Folds words into 64 bits with the SplitMix64 step.
+///
+/// Fingerprints are stored and compared between releases, so this must never change
+/// (`docs/reference/format.md`, fingerprints).
+struct Mixer {
+    private(set) var value: UInt64 = 0
+
+    mutating func add(_ word: UInt64) {
+        var mixed = (value ^ word) &+ 0x9e37_79b9_7f4a_7c15
+        mixed = (mixed ^ mixed >> 30) &* 0xbf58_476d_1ce4_e5b9
+        mixed = (mixed ^ mixed >> 27) &* 0x94d0_49bb_1331_11eb
+        value = mixed ^ mixed >> 31
+    }
+
+    /// Adds the length, then each group of up to eight bytes as a big-endian number.
+    ///
+    /// Absent is the same as empty.
+    mutating func add(text bytes: (some Collection<UInt8>)?) {
+        add(UInt64(bytes?.count ?? 0))
+        guard let bytes else { return }
+        var (word, filled) = (UInt64(0), 0)
+        for byte in bytes {
+            (word, filled) = (word << 8 | UInt64(byte), filled + 1)
+            guard filled == 8 else { continue }
+            add(word)
+            (word, filled) = (0, 0)
+        }
+        if filled > 0 { add(word) }
+    }
+}
+
+/// The parts of a file that its fingerprint covers, except the text fields.
+struct FingerprintInput {
+    var key: NeedleKey
+    var cookie: UInt32
+    var length: UInt64
+    var checksum: UInt32
+    var flags = Record.Flags()
+    var ttl = TimeToLive.none
+
+    /// The fingerprint of a file without name, content type and pairs.
+    var bareFingerprint: UInt64 { fingerprint(name: [UInt8]?.none, mime: nil, pairs: nil) }
+
+    func fingerprint<Text: Collection<UInt8>>(name: Text?, mime: Text?, pairs: Text?) -> UInt64 {
+        // an empty file is stored without fields
+        let isEmpty = length == 0
+        let kind = flags.intersection([.compressed, .chunkManifest]).rawValue
+        var mixer = Mixer()
+        mixer.add(key)
+        mixer.add(UInt64(cookie) << 32 | UInt64(isEmpty ? 0 : checksum))
+        mixer.add(length << 8 | UInt64(isEmpty ? 0 : kind))
+        mixer.add(isEmpty ? 0 : ttl.seconds)
+        mixer.add(text: isEmpty ? nil : name)
+        mixer.add(text: isEmpty ? nil : mime)
+        mixer.add(text: isEmpty ? nil : pairs)
+        return mixer.value == 0 || mixer.value == KeyState.unknownFingerprint ? 1 : mixer.value
+    }
+}
+
+extension Volume {
+    /// The fingerprint that a file has once it is stored; `checksum` is the CRC-32C of its body.
+    ///
+    /// A file without a TTL takes `volumeTTL`, and format version 1 keeps nothing but the body.
+    package static func fingerprint(
+        key: NeedleKey, cookie: UInt32, content: NeedleContent, checksum: UInt32,
+        volumeTTL: TimeToLive = .none, version: UInt8 = 3
+    ) -> UInt64 {
+        var input = FingerprintInput(
+            key: key, cookie: cookie, length: content.body.length, checksum: checksum)
+        guard version >= 2 else { return input.bareFingerprint }
+        if content.isCompressed { input.flags.insert(.compressed) }
+        if content.isChunkManifest { input.flags.insert(.chunkManifest) }
+        input.ttl = content.ttl.isNone ? volumeTTL : content.ttl
+        if let stored = content.verbatim?.fields { return input.fingerprint(text: stored) }
+        return input.fingerprint(
+            name: content.storedName?.utf8, mime: content.storedMime?.utf8,
+            pairs: content.storedPairs?.utf8)
+    }
+
+    /// The fingerprint that a file has once it is stored in this volume.
+    package func fingerprint(key: NeedleKey, cookie: UInt32, content: NeedleContent) -> UInt64 {
+        let block = state.withLock { $0.generation.data.superBlock }
+        return Volume.fingerprint(
+            key: key, cookie: cookie, content: content,
+            checksum: content.checksum ?? content.body.checksum, volumeTTL: block.ttl,
+            version: block.version)
+    }
+
+    /// The fingerprint of a file that was read from this volume.
+    package func fingerprint(of needle: StoredNeedle) -> UInt64 {
+        state.withLock { $0.generation.data }.summary(of: needle).fingerprint
+    }
+}
+
+extension FingerprintInput {
+    /// The fingerprint of a file with the name, content type and pairs of `fields`.
+    func fingerprint(text fields: RecordFields) -> UInt64 {
+        fingerprint(
+            name: fields.name?.readableBytesView, mime: fields.mime?.readableBytesView,
+            pairs: fields.pairs?.readableBytesView)
+    }
+}

@@ -1,0 +1,206 @@
+internal import Bytes
+internal import Log
+internal import Model
+internal import Synchronization
+
+extension Volume {
+    /// Gives every entry a fingerprint, so that ``digest`` is ready; from then on every change maintains it.
+    ///
+    /// Blocks, at the pace of maintenance, while everything else goes on. An interrupted pass resumes without reading
+    /// records again. If the index cannot be written, the fingerprints last until the volume is closed.
+    package func prepareFingerprints() throws(NeedleError) {
+        guard digest == nil else { return }
+        // between batches, so that every later record comes with its fingerprint
+        try exclusively { () throws(NeedleError) in
+            self.state.withLock { $0.tally = $0.tally ?? DigestTally() }
+        }
+        var pass = FingerprintPass(self)
+        try repairingIndex { () throws(NeedleError) in try pass.run() }
+        environment.onChange()
+        let index = state.withLock { $0.generation.index }
+        guard !index.hasUnsavedSummaries else { return }
+        do throws(NeedleError) {
+            try checkpoint()
+        } catch {
+            environment.logger.warning("volume \(id): its digest is not saved yet: \(error)")
+        }
+    }
+}
+
+/// Computes the missing summaries of a volume page by page, and adds each page to its ``DigestTally``.
+private struct FingerprintPass {
+    /// Entries that are stored in one transaction, and summed up while writes wait.
+    private static let pageSize = 4096
+    /// Rounds without progress after which the index is taken to be damaged.
+    private static let maximumStalls = 16
+
+    private let volume: Volume
+    private var pacer: Pacer
+    /// The data file in which tombstones were looked for.
+    private var searched: DataFile?
+
+    init(_ volume: Volume) {
+        self.volume = volume
+        pacer = volume.makePacer()
+    }
+
+    mutating func run() throws(NeedleError) {
+        var stalls = 0
+        while let first = volume.state.withLock({ $0.tally?.next }) {
+            let (generation, entries) = try volume.summarizedPage(
+                first...NeedleKey.max, limit: Self.pageSize)
+            let missing = entries.filter { $0.entry.summary == nil }
+            if searched !== generation.data, missing.contains(where: { $0.entry.isDeleted }) {
+                try stampTombstones(in: generation)
+                searched = generation.data
+                continue
+            }
+            var summarized: [KeyedEntry] = []
+            for (key, entry) in missing {
+                summarized.append((key, try summarize(key, entry, in: generation)))
+            }
+            try store(summarized, in: generation)
+            try volume.exclusively { [volume] () throws(NeedleError) in
+                try FingerprintPass.countPage(of: volume)
+            }
+            stalls = volume.state.withLock { $0.tally?.next } == first ? stalls + 1 : 0
+            guard stalls < Self.maximumStalls else {
+                throw .index(volume.id, "the fingerprints from key \(hex(first)) on are not kept")
+            }
+        }
+    }
+
+    /// On the commit thread.
+    private static func countPage(of volume: Volume) throws(NeedleError) {
+        guard let before = volume.state.withLock({ $0.tally }), let first = before.next else {
+            return
+        }
+        let (generation, entries) = try volume.summarizedPage(
+            first...NeedleKey.max, limit: pageSize)
+        var after = before
+        after.advance(over: entries, areLast: entries.count < pageSize)
+        volume.state.withLock { [after] state in
+            if state.generation === generation, state.tally == before { state.tally = after }
+        }
+    }
+
+    private mutating func summarize(
+        _ key: NeedleKey, _ entry: IndexEntry, in generation: Volume.Generation
+    ) throws(NeedleError) -> IndexEntry {
+        var entry = entry
+        let data = generation.data
+        guard !entry.isDeleted else {
+            // its tombstone was not found: all that is known is that it came after the file
+            let written = try data.frame(at: entry.offset)?.appendedAt ?? 0
+            entry.summary = .tombstone(
+                at: (1..<Counts.latestTime).contains(written) ? written + 1 : 0)
+            return entry
+        }
+        let reading = try data.summarize(key, entry)
+        if let damage = reading.damage { volume.noteDamage(key, damage, in: data) }
+        try volume.pace(&pacer, reading.bytes)
+        entry.summary = reading.summary
+        return entry
+    }
+
+    /// Walks the record headers for the times of deletes: the index names the deleted record, not its tombstone.
+    private mutating func stampTombstones(in generation: Volume.Generation) throws(NeedleError) {
+        let data = generation.data
+        guard data.version == 3,
+            let end = volume.state.withLock({ $0.generation === generation ? $0.end : nil })
+        else { return }
+        var scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: end)
+        var found: [NeedleKey: IndexEntry] = [:]
+        while scanner.position < end {
+            let start = scanner.position
+            if let record = try scanner.nextWithoutData(), found[record.header.id] == nil,
+                var entry = try volume.summarizedEntry(record.header.id), entry.isDeleted,
+                entry.summary == nil, entry.offset < record.offset
+            {
+                entry.summary = .tombstone(at: record.appendedAt)
+                found[record.header.id] = entry
+            }
+            try volume.pace(&pacer, min(scanner.position - start, UInt64(PositionedBuffer.window)))
+            guard found.count == Self.pageSize else { continue }
+            try store(found.ascending, in: generation)
+            found = [:]
+        }
+        try store(found.ascending, in: generation)
+    }
+
+    /// Attaches summaries to the entries that have not changed since they were read.
+    private func store(
+        _ summarized: [KeyedEntry], in generation: Volume.Generation
+    ) throws(NeedleError) {
+        guard !summarized.isEmpty else { return }
+        // no checkpoint may move entries from memory into the index meanwhile
+        let result = volume.maintenance.withLock { _ in
+            Result { () throws(NeedleError) in try storeLocked(summarized, in: generation) }
+        }
+        try result.get()
+    }
+
+    private func storeLocked(
+        _ summarized: [KeyedEntry], in generation: Volume.Generation
+    ) throws(NeedleError) {
+        let indexed = volume.state.withLock { state -> [KeyedEntry] in
+            guard state.generation === generation, !state.isClosed else { return [] }
+            var indexed: [KeyedEntry] = []
+            for (key, entry) in summarized {
+                if let recent = state.recent[key] {
+                    if recent.isSameRecord(as: entry) { state.recent.set(key, entry) }
+                } else if let sealed = state.sealed?[key] {
+                    if sealed.isSameRecord(as: entry) { state.sealed?.set(key, entry) }
+                } else {
+                    indexed.append((key, entry))
+                }
+            }
+            return indexed
+        }
+        guard !indexed.isEmpty else { return }
+        let index = generation.index
+        // the last bytes of a full disk are for deletes and compaction
+        if !index.hasUnsavedSummaries, volume.environment.space.reason == nil {
+            do throws(NeedleError) {
+                return try index.storeSummaries(indexed)
+            } catch {
+                volume.environment.logger.warning(
+                    "volume \(volume.id): keeping fingerprints in memory only: \(error)")
+            }
+        }
+        try index.keepSummaries(indexed)
+    }
+}
+
+extension RecordScanner {
+    /// Moves past one record or damaged region, and returns the record if it has no data.
+    ///
+    /// The data of other records is not verified.
+    fileprivate mutating func nextWithoutData() throws(NeedleError) -> ScannedRecord? {
+        if let header = try header(at: position), header.isPlausible, header.size > 0,
+            let (start, length) = try dataRange(position, header),
+            data.length(size: header.size) <= end - position,
+            try fieldsFit(start + length, header)
+        {
+            skip(to: position + data.length(size: header.size))
+            return nil
+        }
+        switch try next() {
+        case .record(let record): return record.header.size == 0 ? record : nil
+        case .damage: try skipDamage()
+        case .end: break
+        }
+        return nil
+    }
+
+    /// Whether the fields at an offset end where the size field says: a damaged size would skip records.
+    private mutating func fieldsFit(
+        _ fields: UInt64, _ header: RecordHeader
+    ) throws(NeedleError) -> Bool {
+        let count = Int(position + UInt64(RecordHeader.length) + UInt64(header.size) - fields)
+        guard let index = try load(fields, count),
+            let bytes = buffer.getSlice(at: index, length: count)
+        else { return false }
+        return RecordFields(bytes)?.length == count
+    }
+}

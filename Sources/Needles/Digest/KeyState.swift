@@ -1,0 +1,117 @@
+package import Model
+
+/// What a volume holds under one key, in a form that replicas can compare.
+package struct KeyState: Sendable, Hashable {
+    /// The fingerprint of a live key whose record was too damaged to tell when it was first fingerprinted.
+    package static let unknownFingerprint = UInt64.max
+
+    /// The key.
+    package var key: NeedleKey
+    /// The fingerprint of the file; 0 for a deleted key.
+    package var fingerprint: UInt64
+    /// Append time of the newest record or of the tombstone, in unix nanoseconds; 0 before format version 3.
+    package var stamp: UInt64
+    /// Whether the newest record is a tombstone.
+    package var isDeleted: Bool
+
+    /// A state with these values.
+    package init(key: NeedleKey, fingerprint: UInt64, stamp: UInt64, isDeleted: Bool) {
+        self.key = key
+        self.fingerprint = fingerprint
+        self.stamp = stamp
+        self.isDeleted = isDeleted
+    }
+
+    /// What the key adds to the digest of its volume.
+    package var digestTerm: UInt64 {
+        guard !isDeleted else { return 0 }
+        guard fingerprint == KeyState.unknownFingerprint else { return fingerprint }
+        var mixer = Mixer()
+        mixer.add(key)
+        return mixer.value
+    }
+}
+
+extension KeyState {
+    /// `nil` if the entry has no summary.
+    init?(_ key: NeedleKey, _ entry: IndexEntry) {
+        guard let summary = entry.summary else { return nil }
+        self.init(
+            key: key, fingerprint: entry.isDeleted ? 0 : summary.fingerprint, stamp: summary.stamp,
+            isDeleted: entry.isDeleted)
+    }
+}
+
+/// The fingerprint and append time that belong to an index entry.
+struct RecordSummary: Equatable {
+    var fingerprint: UInt64
+    var stamp: UInt64
+
+    static func tombstone(at stamp: UInt64) -> RecordSummary {
+        RecordSummary(fingerprint: 0, stamp: stamp)
+    }
+}
+
+/// The wrapping sum of the fingerprints of some live files, and their number.
+struct Digest: Equatable {
+    var sum: UInt64 = 0
+    var files: UInt64 = 0
+
+    /// The digest after an entry was added or replaced; `nil` if one of them has no summary.
+    func replacing(_ key: NeedleKey, _ old: IndexEntry?, with new: IndexEntry) -> Digest? {
+        guard let added = KeyState(key, new) else { return nil }
+        var next = Digest(sum: sum &+ added.digestTerm, files: files &+ (new.isDeleted ? 0 : 1))
+        guard let old, !old.isDeleted else { return next }
+        guard let removed = KeyState(key, old) else { return nil }
+        next.sum &-= removed.digestTerm
+        next.files &-= 1
+        return next
+    }
+}
+
+/// The digest of a volume as far as it has been summed up, in key order.
+///
+/// Only the commit thread advances or updates it. Any thread may reset it.
+struct DigestTally: Equatable {
+    /// The last key that is included; `nil` when none is.
+    private(set) var countedThrough: NeedleKey?
+    private var digest = Digest()
+
+    /// A tally that includes no key.
+    init() {}
+
+    /// A tally that includes every key.
+    init(complete digest: Digest) {
+        countedThrough = .max
+        self.digest = digest
+    }
+
+    /// The digest, once every key is included.
+    var complete: Digest? { countedThrough == .max ? digest : nil }
+
+    /// The first key that is not included; `nil` when all are.
+    var next: NeedleKey? { countedThrough.map { $0 == .max ? nil : $0 + 1 } ?? 0 }
+
+    func includes(_ key: NeedleKey) -> Bool { countedThrough.map { key <= $0 } ?? false }
+
+    /// Accounts for a change.
+    ///
+    /// Starts over if the old fingerprint is unreadable: no digest is better than a wrong one.
+    mutating func replace(_ key: NeedleKey, _ old: IndexEntry?, with new: IndexEntry) {
+        guard includes(key) else { return }
+        if let next = digest.replacing(key, old, with: new) {
+            digest = next
+        } else {
+            self = DigestTally()
+        }
+    }
+
+    /// Includes the entries that follow, up to the first without a summary.
+    mutating func advance(over entries: [KeyedEntry], areLast: Bool) {
+        for (key, entry) in entries {
+            guard let next = digest.replacing(key, nil, with: entry) else { return }
+            (digest, countedThrough) = (next, key)
+        }
+        if areLast { countedThrough = .max }
+    }
+}

@@ -1,0 +1,119 @@
+internal import Log
+package import Model
+internal import Synchronization
+
+extension Volume {
+    /// The wrapping sum of the fingerprints of the live files, and their number; from memory.
+    ///
+    /// `nil` until ``prepareFingerprints()`` has finished, and again if the index turns out to be damaged. Files whose
+    /// TTL is over count until a compaction drops them.
+    package var digest: (sum: UInt64, files: UInt64)? {
+        state.withLock { $0.tally?.complete }.map { ($0.sum, $0.files) }
+    }
+
+    /// The states of at most `limit` keys in a range, ascending, tombstones included.
+    ///
+    /// Blocks, but reads no data file. Throws while ``digest`` is `nil`.
+    package func keyStates(
+        from first: NeedleKey, through last: NeedleKey, limit: Int
+    ) throws(NeedleError) -> [KeyState] {
+        guard digest != nil else { throw fingerprintsNotReady }
+        guard first <= last, limit > 0 else { return [] }
+        let page = try repairingIndex { () throws(NeedleError) in
+            try summarizedPage(first...last, limit: limit)
+        }
+        let states = page.entries.compactMap { KeyState($0.key, $0.entry) }
+        guard states.count == page.entries.count else { throw resetDigest() }
+        return states
+    }
+
+    /// The state of a key; `nil` if the volume has neither a file nor a tombstone for it.
+    ///
+    /// Blocks, but reads no data file. Throws while ``digest`` is `nil`.
+    package func keyState(_ key: NeedleKey) throws(NeedleError) -> KeyState? {
+        guard digest != nil else { throw fingerprintsNotReady }
+        let entry = try repairingIndex { () throws(NeedleError) in try summarizedEntry(key) }
+        guard let entry else { return nil }
+        guard let found = KeyState(key, entry) else { throw resetDigest() }
+        return found
+    }
+
+    /// The newest entry of a key, with its summary if it has one.
+    func summarizedEntry(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
+        let (generation, entry, isClosed) = state.withLock {
+            ($0.generation, $0.recent[key] ?? $0.sealed?[key], $0.isClosed)
+        }
+        if isClosed { throw .closed(id) }
+        if let entry { return entry }
+        return try generation.index.summarizedEntry(key)
+    }
+
+    /// The newest entries of at most `limit` keys, ascending, and the generation that they belong to.
+    func summarizedPage(
+        _ keys: ClosedRange<NeedleKey>, limit: Int
+    ) throws(NeedleError) -> (generation: Generation, entries: [KeyedEntry]) {
+        // before the index: a checkpoint stores entries there before it forgets them here
+        let (generation, recent, sealed, isClosed) = state.withLock {
+            ($0.generation, $0.recent, $0.sealed, $0.isClosed)
+        }
+        if isClosed { throw .closed(id) }
+        let indexed = try generation.index.summarizedPage(keys, limit: limit)
+        let last = indexed.count == limit ? indexed[limit - 1].key : keys.upperBound
+        let covered = keys.lowerBound...last
+        var newer = recent.entries.filter { covered.contains($0.key) }
+        newer += (sealed?.entries ?? []).filter {
+            covered.contains($0.key) && recent[$0.key] == nil
+        }
+        guard !newer.isEmpty else { return (generation, indexed) }
+        newer.sort { $0.key < $1.key }
+        var merged: [KeyedEntry] = []
+        var rest = indexed[...]
+        for change in newer.prefix(limit) {
+            while let older = rest.first, older.key <= change.key {
+                if older.key < change.key { merged.append(older) }
+                rest.removeFirst()
+            }
+            merged.append(change)
+        }
+        merged += rest
+        return (generation, Array(merged.prefix(limit)))
+    }
+
+    /// Runs `body`, and once more after rebuilding the index if that is damaged.
+    func repairingIndex<R>(_ body: () throws(NeedleError) -> R) throws(NeedleError) -> R {
+        do throws(NeedleError) {
+            return try body()
+        } catch .index(_, let reason) {
+            try repairIndex(reason)
+            return try body()
+        }
+    }
+
+    private var fingerprintsNotReady: NeedleError {
+        .invalid("volume \(id): its fingerprints are not ready; try again later")
+    }
+
+    /// Withdraws the digest because a fingerprint is missing, and returns the error for the caller.
+    private func resetDigest() -> NeedleError {
+        let wasReady = state.withLock { state in
+            defer { state.resetTally() }
+            return state.tally?.complete != nil
+        }
+        if wasReady { reportLostDigest() }
+        return fingerprintsNotReady
+    }
+
+    func reportLostDigest() {
+        environment.logger.warning(
+            "volume \(id): a fingerprint in the index is damaged; the digest must be computed again"
+        )
+        environment.onChange()
+    }
+}
+
+extension Volume.State {
+    /// Starts the digest over, if the volume keeps fingerprints.
+    mutating func resetTally() {
+        if tally != nil { tally = DigestTally() }
+    }
+}

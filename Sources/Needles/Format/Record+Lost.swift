@@ -1,0 +1,43 @@
+internal import Bytes
+internal import Model
+internal import Platform
+
+extension Record {
+    /// "LOST", before and behind the fingerprint: no sector of the record is all zeros, which would look torn.
+    fileprivate static let lostMagic: UInt32 = 0x4c4f_5354
+    fileprivate static let lostLength = 24
+
+    /// Appends an envelope for a file of which no replica has an intact record.
+    ///
+    /// Its data is the file's fingerprint.
+    /// - Returns: the size field S.
+    static func encodeLost(
+        key: NeedleKey, cookie: UInt32, fingerprint: UInt64, version: UInt8, now: UInt64,
+        into buffer: inout ByteBuffer
+    ) -> UInt32 {
+        var data = ByteBuffer()
+        data.writeMultipleIntegers(lostMagic, fingerprint, ~fingerprint, lostMagic)
+        let envelope = Envelope(
+            key: key, cookie: cookie, dataLength: UInt32(lostLength), version: version)
+        buffer.writeImmutableBuffer(envelope.head)
+        buffer.writeImmutableBuffer(data)
+        buffer.writeImmutableBuffer(
+            envelope.tail(dataChecksum: CRC32C.checksum(data.readableBytesSpan), time: now))
+        return envelope.header.size
+    }
+}
+
+extension DataFile {
+    /// The fingerprint in a record of ``Record/encodeLost(key:cookie:fingerprint:version:now:into:)``; `nil` for
+    /// any other.
+    func lostFingerprint(in frame: RecordFrame) throws(NeedleError) -> UInt64? {
+        guard frame.isSealed, frame.data.count == Record.lostLength else { return nil }
+        var data = try readBuffer(file, at: frame.data.lowerBound, count: Record.lostLength)
+        guard
+            let (first, fingerprint, inverse, last) = data.readMultipleIntegers(
+                as: (UInt32, UInt64, UInt64, UInt32).self),
+            first == Record.lostMagic, last == Record.lostMagic, inverse == ~fingerprint
+        else { return nil }
+        return fingerprint
+    }
+}

@@ -1,0 +1,64 @@
+internal import Model
+
+extension CommitBatch {
+    /// Nanoseconds by which a kept append time may be ahead of the clock; recovery distrusts later ones.
+    private static let keptTimeLead: UInt64 = 3_600_000_000_000
+
+    /// Takes changes into the batch without any of the checks that protect clients from one another.
+    mutating func stage(reconciled changes: ArraySlice<ReconciledChange>) throws(NeedleError) {
+        var lostEnd: UInt64?
+        for change in changes {
+            let old = try existing(change.key, forWriting: true)
+            // key 0 with cookie 0 would look like unused space
+            let oldCookie = old?.cookie.flatMap { $0 == 0 ? nil : $0 } ?? Record.replayedCookie
+            switch change {
+            case .write(let key, let cookie, let content, let stamp):
+                if key == 0, cookie == 0 { throw .invalid(Volume.zeroIDRefusal) }
+                let write = Operation.Write(
+                    key: key, cookie: cookie, content: content,
+                    checksum: content.checksum ?? content.body.checksum, forceSync: false,
+                    condition: nil, completion: { _ in })
+                let kept = keptTime(stamp, of: content)
+                _ = try append(write, replacing: old?.entry, time: kept)
+                needsCheckpoint = needsCheckpoint || kept != nil
+            case .delete(let key):
+                guard let old, !old.entry.isDeleted else { continue }
+                try appendDelete(key, cookie: oldCookie, of: old.entry)
+            case .lost(let key, let fingerprint):
+                try appendLost(key, cookie: oldCookie, fingerprint, replacing: old?.entry)
+                lostEnd = position
+            }
+        }
+        guard lostEnd == position else { return }
+        // without an index, a damaged last record cannot be told from an unfinished write
+        var unused: NeedleKey = 0
+        while try existing(unused)?.entry.isDeleted == false { unused += 1 }
+        try appendDelete(unused, cookie: Record.replayedCookie, of: nil)
+    }
+
+    /// The append time that a copied file keeps, so that it expires when its source does.
+    private func keptTime(_ stamp: UInt64, of content: NeedleContent) -> UInt64? {
+        guard data.version == 3, content.body.length > 0,
+            !content.ttl.isNone || !data.superBlock.ttl.isNone, stamp > 0,
+            stamp <= volume.environment.now() + CommitBatch.keptTimeLead
+        else { return nil }
+        return stamp
+    }
+
+    private mutating func appendLost(
+        _ key: NeedleKey, cookie: UInt32, _ fingerprint: UInt64, replacing old: IndexEntry?
+    ) throws(NeedleError) {
+        let (offset, now) = (position, nextTime(volume.environment.now()))
+        try checkRoom(offset, Volume.recordOverhead)
+        let size = Record.encodeLost(
+            key: key, cookie: cookie, fingerprint: fingerprint, version: data.version, now: now,
+            into: &buffer)
+        count(key, old, offset, data.length(size: size), isDelete: false, now)
+        let entry = IndexEntry(offset: offset, size: size)
+        set(key, Staged(entry: entry, cookie: cookie), replacing: old, fingerprint, time: now)
+        lost[key] = Recovery.DamagedFile(
+            cookie: cookie == Record.replayedCookie ? nil : cookie, offset: offset,
+            found: Recovery.DamagedFile.lost)
+        needsCheckpoint = true
+    }
+}

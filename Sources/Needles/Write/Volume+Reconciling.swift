@@ -1,0 +1,111 @@
+package import Model
+internal import Synchronization
+
+/// A change that makes a replica equal to another one.
+package enum ReconciledChange: Sendable {
+    /// Stores a file. `stamp` is its append time at the source, which a file with a TTL keeps.
+    case write(NeedleKey, cookie: UInt32, content: NeedleContent, stamp: UInt64)
+    /// Deletes a file; does nothing if there is none.
+    case delete(NeedleKey)
+    /// Records that a file exists, but that no replica can read it: reading it is an error.
+    case lost(NeedleKey, fingerprint: UInt64)
+
+    /// The key that it changes.
+    package var key: NeedleKey {
+        switch self {
+        case .write(let key, _, _, _), .delete(let key), .lost(let key, _): key
+        }
+    }
+}
+
+extension Volume {
+    /// Applies changes in order; they are durable when it returns, whatever the sync mode.
+    ///
+    /// Blocks. Ignores cookies, read-only marks, the free-space floor and holds, but not a failed disk. If it throws,
+    /// some of the changes may have been applied.
+    package func reconcile(_ changes: [ReconciledChange]) throws(NeedleError) {
+        var rest = changes.map(\.withChecksum)[...]
+        var needsCheckpoint = false
+        repeat {
+            // one batch at a time, so that other writes get their turn
+            var (count, bytes) = (0, 0)
+            while count < rest.count, bytes < CommitBatch.bytes {
+                bytes += rest[rest.startIndex + count].bytes
+                count += 1
+            }
+            let batch = rest.prefix(count)
+            rest = rest.dropFirst(count)
+            if state.withLock({ $0.recent.count >= 2 * Volume.checkpointEntries }) {
+                try checkpoint()
+            }
+            let isUnusual = try exclusively { () throws(NeedleError) in
+                try self.commitReconciled(batch)
+            }
+            needsCheckpoint = needsCheckpoint || isUnusual
+        } while !rest.isEmpty
+        if needsCheckpoint { try checkpoint() }
+    }
+
+    /// Replaces a damaged record with an intact copy, if the key's state is still `expected`.
+    ///
+    /// Blocks; otherwise like a write of ``reconcile(_:)``.
+    /// - Returns: whether it was replaced.
+    package func replaceDamaged(
+        _ key: NeedleKey, cookie: UInt32, content: NeedleContent, stamp: UInt64,
+        ifState expected: KeyState
+    ) throws(NeedleError) -> Bool {
+        let change = ReconciledChange.write(key, cookie: cookie, content: content, stamp: stamp)
+            .withChecksum
+        let isReplaced = try exclusively { () throws(NeedleError) in
+            guard try self.keyState(key) == expected else { return false }
+            _ = try self.commitReconciled([change])
+            return true
+        }
+        // else recovery would come across the damaged record again
+        if isReplaced { try checkpoint() }
+        return isReplaced
+    }
+
+    /// On the commit thread.
+    /// - Returns: whether a record was written that has to be checkpointed; see ``CommitBatch/needsCheckpoint``.
+    private func commitReconciled(
+        _ changes: ArraySlice<ReconciledChange>
+    ) throws(NeedleError) -> Bool {
+        if queue.withLock({ $0.isClosed }) { throw .closed(id) }
+        let readOnly = state.withLock { $0.readOnly }
+        if let readOnly, !readOnly.allowsReconciling, readOnly.isFault || !changes.isEmpty {
+            throw .readOnly(id, reason: readOnly.reason)
+        }
+        var needsCheckpoint = false
+        if !changes.isEmpty {
+            environment.space.makeRoom(for: 0)
+            try prepareForChange()
+            var batch = CommitBatch(volume: self, count: changes.count)
+            let staged = Result { () throws(NeedleError) in try batch.stage(reconciled: changes) }
+            batch.finish()
+            environment.space.spend(changes.reduce(0) { $0 + UInt64($1.bytes) })
+            checkpointIfDue()
+            if let failure = batch.failure { throw failure }
+            try staged.get()
+            needsCheckpoint = batch.needsCheckpoint
+        }
+        // a delete that found nothing to do may rest on one that is not synced yet
+        if environment.sync != .always { try sync(state.withLock { $0.generation.data }) }
+        return needsCheckpoint
+    }
+}
+
+extension ReconciledChange {
+    /// About how many bytes it appends.
+    fileprivate var bytes: Int {
+        guard case .write(_, _, let content, _) = self else { return Int(Volume.recordOverhead) }
+        return Int(content.body.length + Volume.recordOverhead)
+    }
+
+    /// With the checksum computed, which the commit thread has no time for.
+    fileprivate var withChecksum: ReconciledChange {
+        guard case .write(let key, let cookie, var content, let stamp) = self else { return self }
+        content.checksum = content.checksum ?? content.body.checksum
+        return .write(key, cookie: cookie, content: content, stamp: stamp)
+    }
+}
