@@ -76,7 +76,9 @@ package enum ChangeOutcome<Receipt: Sendable>: Sendable {
     case compatibility(Admission)
 }
 
-/// Permission to change a replica. A fence waits for all of them, so end each exactly once.
+/// Permission to change a replica.
+///
+/// A fence waits for all of them, so end each exactly once.
 package struct Admission: Sendable {
     let replica: Replica
 

@@ -29,7 +29,9 @@ final class KeyQueues: Sendable {
         return ahead <= KeyQueues.limit
     }
 
-    /// Ends a turn. The next one starts from the environment, or a run of quick failures would fill the stack.
+    /// Ends a turn.
+    ///
+    /// The next one starts from the environment, or a run of quick failures would fill the stack.
     func leave(_ ref: KeyRef, _ environment: any ReplicaEnvironment) {
         let next = waiting.withLock { waiting -> (@Sendable () -> Void)? in
             guard var queue = waiting.removeValue(forKey: ref), !queue.isEmpty else { return nil }

@@ -78,8 +78,8 @@ extension ReplicaHost {
             if state.isFenced(directive.openID, in: directive.epoch) { return }
             guard state.status.openID == directive.openID, directive.epoch > state.status.epoch
             else { throw state.refusal(directive) }
-            // Whatever took changes until now has all that it acknowledged.
-            if state.status.phase.isServing { state.status.isWitness = true }
+            // The leader takes its content as it is, so it goes on serving reads.
+            if resetsChanges, state.status.phase.isServing { state.status.isWitness = true }
             (state.status.epoch, state.status.phase) = (directive.epoch, .fenced)
             if resetsChanges { state.status.hasUnreplicatedChanges = false }
             state.standby?.reason = ""
@@ -143,7 +143,10 @@ extension ReplicaHost {
             else { throw state.refusal(directive) }
             if state.status.phase.isServing {
                 let isNewer = directive.epoch > state.status.epoch || state.status.epoch == 0
-                guard !standby.isMember, isNewer else { throw state.refusal(directive) }
+                // A disk restored from before the volume had several replicas opens as single.
+                guard !standby.isMember || state.status.phase == .single, isNewer else {
+                    throw state.refusal(directive)
+                }
                 (state.status.epoch, state.status.phase) = (directive.epoch, .inactive)
             }
             if !standby.isMember { state.status.isWitness = false }
@@ -202,9 +205,7 @@ extension Replica.State {
         case .compatibility: status.phase = .compatibility
         }
         status.isWitness = true
-        if activation.replication == nil || activation.replication == status.configured {
-            status.configured = nil
-        }
+        if activation.replication != nil { status.configured = nil }
         (stampEpoch, peers, standby) = (authority &+ status.epoch, activation.peers, nil)
     }
 }

@@ -46,7 +46,9 @@ package final class ReplicaHost: Sendable {
     /// What the last heartbeat response said.
     package var masters: Masters { table.withLock { $0.masters } }
 
-    /// Takes what a heartbeat response says of the masters. Call it from one task at a time.
+    /// Takes what a heartbeat response says of the masters.
+    ///
+    /// Call it from one task at a time.
     package func follow(_ masters: Masters) {
         let (before, replicas) = table.withLock { table in
             defer { table.masters = masters }
@@ -90,7 +92,9 @@ package final class ReplicaHost: Sendable {
 
     // MARK: Changes
 
-    /// Makes a client's change on every member. `completion` is called once, on any thread.
+    /// Makes a client's change on every member.
+    ///
+    /// `completion` is called once, on any thread.
     package func submit<C: Change>(
         _ change: C, to volume: Volume,
         _ completion: @escaping @Sendable (ChangeOutcome<C.Receipt>) -> Void
