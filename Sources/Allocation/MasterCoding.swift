@@ -162,12 +162,6 @@ extension MasterState {
         out.put(holders.expected)
         guard version > MasterState.versionWithoutCatalog else { return out.bytes }
         out.put(catalog.authority)
-        out.put(UInt32(pages.count))
-        for (number, bytes) in pages.sorted(by: { $0.key < $1.key }) {
-            out.put(number)
-            out.put(UInt32(bytes.count))
-            out.put(raw: bytes)
-        }
         return out.bytes
     }
 
@@ -175,7 +169,8 @@ extension MasterState {
     package var pages: [UInt64: [UInt8]] { catalog.encodedPages }
 
     /// Reads a snapshot.
-    package init(decoding bytes: [UInt8]) throws(MasterCodingError) {
+    package init(decoding bytes: [UInt8], pages: [UInt64: [UInt8]] = [:]) throws(MasterCodingError)
+    {
         var input = ByteReader(bytes, faults: MasterFaults())
         let version = try input.integer(UInt8.self)
         guard (MasterState.versionWithoutHolders...MasterState.version).contains(version) else {
@@ -201,19 +196,12 @@ extension MasterState {
         if version > MasterState.versionWithoutCatalog {
             let authority = try input.integer(UInt64.self)
             guard authority != 0 else { throw .contradictory }
-            var pages: [UInt64: [UInt8]] = [:]
-            for _ in 0..<(try input.integer(UInt32.self)) {
-                let (number, length) = (
-                    try input.integer(UInt64.self), try input.integer(UInt32.self)
-                )
-                pages[number] = Array(try input.take(Int(length)))
-            }
             catalog = try Catalog(authority: authority, pages: pages)
         } else if version == MasterState.versionWithoutCatalog, holders == VolumeHolders() {
             throw .contradictory
         }
         try input.end()
-        guard
+        guard catalog.isEnabled || pages.isEmpty,
             let state = MasterState(
                 predecessor: predecessor.isEmpty ? nil : predecessor, maxVolumeID: maxVolumeID,
                 keyCeiling: keyCeiling, allocations: allocations, holders: holders, catalog: catalog

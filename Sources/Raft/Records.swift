@@ -61,6 +61,13 @@ public struct HardState: Sendable, Hashable {
 
 /// The state machine and all else that the entries up to an index led to.
 public struct Snapshot: Sendable, Hashable {
+    /// Page numbers are below this.
+    public static let pageNumberLimit: UInt64 = 1 << 48
+    /// Bytes of one page, at most.
+    public static let pageByteLimit = 8 << 20
+    /// Bytes of all pages, at most.
+    public static let pagesByteLimit = 1 << 30
+
     /// The last entry that is part of it.
     public var index: LogIndex
     /// That entry's term.
@@ -71,18 +78,29 @@ public struct Snapshot: Sendable, Hashable {
     public var membership: Membership
     /// The state machine's bytes; their form is its own affair.
     public var state: [UInt8]
+    /// The bulk of a large state, by page number; pages are stored and sent one by one.
+    public var pages: [UInt64: [UInt8]]
 
     /// A snapshot with these fields.
     public init(
         index: LogIndex, term: Term, identity: ClusterIdentity, membership: Membership,
-        state: [UInt8]
+        state: [UInt8], pages: [UInt64: [UInt8]] = [:]
     ) {
         self.index = index
         self.term = term
         self.identity = identity
         self.membership = membership
         self.state = state
+        self.pages = pages
     }
+
+    /// The pages in ascending order.
+    public var sortedPages: [(number: UInt64, bytes: [UInt8])] {
+        pages.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+    }
+
+    /// Bytes of the pages.
+    public var pageBytes: Int { pages.values.reduce(0) { $0 + $1.count } }
 }
 
 /// Everything a node had made durable when it started.

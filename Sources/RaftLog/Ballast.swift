@@ -4,8 +4,6 @@ import Platform
 /// A file that only takes up room, so that a full disk can be given some back.
 struct Ballast: Sendable {
     static let bytes: UInt64 = 4 << 20
-    /// A disk with less room than this gets none: it would fill what it is to protect.
-    static let minimumSpace = 4 * bytes
     private let path, directory: String
     private let disk = PosixDisk()
 
@@ -15,13 +13,18 @@ struct Ballast: Sendable {
     }
 
     /// Takes up the room unless it does already; best effort.
-    func make() {
-        guard !isHeld, let space = try? disk.space(at: directory),
-            space.available >= Self.minimumSpace
-        else { return }
+    ///
+    /// The next snapshot may change every page, so it grows with their bytes. It takes at most a quarter of
+    /// the free space: it must not fill what it is to protect.
+    func make(for pageBytes: Int = 0) {
+        let held = held
+        let steps = 1 + (UInt64(pageBytes) + Self.bytes / 2) / Self.bytes
+        guard held < steps * Self.bytes, let space = try? disk.space(at: directory) else { return }
+        let length = min(steps, (space.available + held) / 4 / Self.bytes) * Self.bytes
+        guard length > held else { return }
         do throws(DiskError) {
             let file = try disk.open(path, .createOrTruncate)
-            try file.reserve(at: 0, length: Self.bytes)
+            try file.reserve(at: 0, length: length)
         } catch {
             try? disk.remove(path)
         }
@@ -29,7 +32,7 @@ struct Ballast: Sendable {
 
     /// Gives the room back; false when there was none.
     func free() -> Bool {
-        guard isHeld else { return false }
+        guard held >= Self.bytes else { return false }
         do throws(DiskError) {
             try disk.remove(path)
             try disk.syncDirectory(directory)
@@ -39,9 +42,9 @@ struct Ballast: Sendable {
         }
     }
 
-    var isHeld: Bool {
+    /// Bytes that it takes up.
+    private var held: UInt64 {
         var status = stat()
-        guard unsafe stat(path, &status) == 0 else { return false }
-        return UInt64(status.st_blocks) * 512 >= Self.bytes
+        return unsafe stat(path, &status) == 0 ? UInt64(status.st_blocks) * 512 : 0
     }
 }

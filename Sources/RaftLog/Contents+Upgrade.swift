@@ -30,7 +30,7 @@ extension Contents {
                 try putSnapshot(
                     Snapshot(
                         index: state.index, term: term, identity: identity, membership: own,
-                        state: state.bytes), txn)
+                        state: state.bytes), txn, &refuse)
             } else if last.index > 0 || state != nil {
                 throw refuse(
                     "the log of an earlier release has \(last.index) entries but "
@@ -42,7 +42,7 @@ extension Contents {
                     Genesis(identity: identity, membership: own), of: node, txn, &refuse)
             }
             try removeLoneState(txn)
-            try putVersion(txn)
+            try putVersion(Schema.version, txn)
             // What is damaged is refused before anything of it is changed.
             _ = try image(txn.reading, &refuse)
         }

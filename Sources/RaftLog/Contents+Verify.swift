@@ -11,7 +11,7 @@ extension Contents {
             }
             if records == 0 { return nil }
             let version = try version(txn, &refuse)
-            guard version <= Schema.version, version >= Schema.loneVersion else {
+            guard version <= Schema.pagedVersion, version >= Schema.loneVersion else {
                 throw refuse(.unknownVersion(path: path, record: "the log", version: version))
             }
             return version
@@ -53,11 +53,11 @@ extension Contents {
         _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
     ) throws(LMDBError) {
         let names = [
-            (tables.meta, "meta", Schema.Meta.allCases.map(\.rawValue)),
-            (tables.state, "sm", [Schema.snapshotKey]),
+            (tables.meta, "meta", Schema.Meta.allCases.map(\.rawValue), 0),
+            (tables.state, "sm", [Schema.snapshotKey], try pageKeys(txn).count),
         ]
-        for (table, title, known) in names {
-            var found = 0
+        for (table, title, known, pages) in names {
+            var found = pages
             for name in known {
                 let key = Array(name.utf8)
                 if unsafe try txn.withValue(for: key.span.bytes, in: table, { $0 != nil }) {

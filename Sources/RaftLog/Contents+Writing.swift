@@ -166,7 +166,7 @@ extension Contents {
                 Schema.Start(
                     index: snapshot.index + 1, previousTerm: snapshot.term, previousCRC: 0), txn)
         }
-        try putSnapshot(snapshot, txn)
+        try putSnapshot(snapshot, txn, &refuse)
     }
 
     /// Replaces the snapshot by a later one of the log's own; see
@@ -188,7 +188,7 @@ extension Contents {
                 "a snapshot of entry \(snapshot.index) has term \(snapshot.term), the entry has "
                     + "term \(term.map(String.init) ?? "none")")
         }
-        try putSnapshot(snapshot, txn)
+        try putSnapshot(snapshot, txn, &refuse)
     }
 
     private func checkIdentity(

@@ -146,6 +146,14 @@ extension Contents {
     func snapshot(
         _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
     ) throws(LMDBError) -> Snapshot? {
+        guard var record = try snapshotRecord(txn, &refuse) else { return nil }
+        record.snapshot.pages = try pages(record.pages, txn, &refuse)
+        return record.snapshot
+    }
+
+    func snapshotRecord(
+        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+    ) throws(LMDBError) -> (snapshot: Snapshot, pages: [PageReference])? {
         let key = Array(Schema.snapshotKey.utf8)
         guard let value = unsafe try txn.value(for: key.span.bytes, in: tables.state) else {
             return nil
@@ -166,10 +174,10 @@ extension Contents {
     }
 
     func putSnapshot(
-        _ snapshot: Snapshot, _ txn: borrowing WriteTransaction
+        _ snapshot: Snapshot, _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
     ) throws(LMDBError) {
         let key = Array(Schema.snapshotKey.utf8)
-        let value = Schema.encode(snapshot)
+        let value = Schema.encode(snapshot, pages: try putPages(of: snapshot, txn, &refuse))
         unsafe try txn.put(value.span.bytes, for: key.span.bytes, in: tables.state)
     }
 
@@ -177,7 +185,7 @@ extension Contents {
     func begin() throws(RaftLogError) -> NodeID {
         let node = NodeID.random(in: 1 ... .max)
         try transact { (txn, _) throws(LMDBError) in
-            try putVersion(txn)
+            try putVersion(Schema.version, txn)
             var name: [UInt8] = []
             name.append(number: node)
             try put(.nodeID, name, txn)
@@ -188,9 +196,9 @@ extension Contents {
         return node
     }
 
-    func putVersion(_ txn: borrowing WriteTransaction) throws(LMDBError) {
+    func putVersion(_ number: UInt32, _ txn: borrowing WriteTransaction) throws(LMDBError) {
         var version: [UInt8] = []
-        version.append(number: Schema.version)
+        version.append(number: number)
         try put(.version, version, txn)
     }
 }

@@ -44,6 +44,25 @@ extension RaftLog {
         }
     }
 
+    /// Writes a bounded number of a snapshot's changed pages ahead of ``save(_:)``.
+    ///
+    /// Returns the page number to continue from, `nil` at the end. The stored snapshot stays as it is.
+    func stagePages(of snapshot: Snapshot, from first: UInt64) throws(RaftLogError) -> UInt64? {
+        try checkSize(of: snapshot)
+        let contents = contents
+        return try contents.transact { (txn, refuse) throws(LMDBError) in
+            try contents.stagePages(of: snapshot, from: first, txn, &refuse)
+        }
+    }
+
+    /// Whether the stored snapshot is a later one.
+    func supersedes(_ snapshot: Snapshot) throws(RaftLogError) -> Bool {
+        let contents = contents
+        return try contents.inspect { (txn, _) throws(LMDBError) in
+            try contents.snapshotIndex(txn) > snapshot.index
+        }
+    }
+
     /// One bounded round of compaction.
     func compactOnce(
         to index: LogIndex
@@ -73,6 +92,12 @@ extension RaftLog {
             throw .tooLarge(
                 path: environment.path, what: "a state", size: snapshot.state.count,
                 limit: Self.maxStateBytes)
+        }
+        for (number, page) in snapshot.pages
+        where number >= Snapshot.pageNumberLimit || page.count > Snapshot.pageByteLimit {
+            throw .refused(
+                path: environment.path,
+                reason: "snapshot page \(number) of \(page.count) bytes is out of range")
         }
     }
 }

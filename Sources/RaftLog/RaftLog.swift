@@ -13,7 +13,7 @@ import Synchronization
 public final class RaftLog: Sendable {
     /// Bytes of an entry's payload, at most.
     public static let maxPayloadBytes = 1 << 20
-    /// Bytes of the state in a snapshot, at most.
+    /// Bytes of the state in a snapshot, apart from its pages, at most.
     public static let maxStateBytes = 16 << 20
     /// Entries of a batch, at most.
     public static let maxBatchEntries = 4096

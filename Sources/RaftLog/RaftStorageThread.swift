@@ -62,13 +62,32 @@ public final class RaftStorageThread: Sendable {
     public func saveSnapshot(
         _ snapshot: Snapshot, compactTo index: LogIndex, completion: @escaping Completion<LogIndex>
     ) {
+        save(snapshot, stagingFrom: snapshot.pages.isEmpty ? nil : 0, to: index, completion)
+    }
+
+    private func save(
+        _ snapshot: Snapshot, stagingFrom page: UInt64?, to index: LogIndex,
+        _ completion: @escaping Completion<LogIndex>
+    ) {
+        if let page {
+            return run({ log throws(RaftLogError) in try log.stagePages(of: snapshot, from: page) })
+            {
+                [self] result in
+                switch result {
+                case .success(let next): save(snapshot, stagingFrom: next, to: index, completion)
+                case .failure(let error): completion(.failure(error))
+                }
+            }
+        }
         run(
             { log throws(RaftLogError) in
-                try log.save(snapshot)
+                // A leader's snapshot may have been installed between the rounds.
+                let isStale = snapshot.pages.isEmpty ? false : try log.supersedes(snapshot)
+                if !isStale { try log.save(snapshot) }
                 return try log.compactOnce(to: index)
             },
             completion: { [self] result in
-                ballast.make()
+                ballast.make(for: snapshot.pageBytes)
                 goOn(result, to: index, completion)
             })
     }
@@ -203,7 +222,9 @@ extension RaftStorageThread {
 extension PersistBatch {
     /// Bytes that have to be written, about.
     fileprivate var payloadBytes: Int {
-        entries.reduce(snapshot?.state.count ?? 0) { $0 + $1.payload.count }
+        entries.reduce(snapshot.map { $0.state.count + $0.pageBytes } ?? 0) {
+            $0 + $1.payload.count
+        }
     }
 }
 

@@ -11,7 +11,8 @@ import Platform
 /// |--------|--------------|-------|
 /// | `meta` | name         | crc 4, fields; the CRC covers name and fields |
 /// | `log`  | index 8      | crc 4, version 1, type 1, term 8, previous crc 4, payload |
-/// | `sm`   | `snapshot`   | crc 4, version 1, index 8, term 8, identity, members, state |
+/// | `sm`   | `snapshot`   | crc 4, version 1, index 8, term 8, identity, members, state; in version 2 the pages |
+/// | `sm`   | page key 8   | crc 4, bytes; the CRC covers the page's number too; see ``PageReference`` |
 /// | `addr` | node id 8    | crc 4, address hints; the CRC covers the key too |
 ///
 /// An entry's CRC covers its index and everything after the CRC, so also the CRC of the entry
@@ -21,10 +22,13 @@ import Platform
 /// and `advertise` (version 8, date 8, source 1, address).
 enum Schema {
     static let version: UInt32 = 2
+    /// The version while `sm` has pages, which the first release must not open.
+    static let pagedVersion: UInt32 = 3
     /// The version a lone master of an earlier release wrote; see ``Contents/upgrade()``.
     static let loneVersion: UInt32 = 1
     static let entryVersion: UInt8 = 1
     static let snapshotVersion: UInt8 = 1
+    static let pagedSnapshotVersion: UInt8 = 2
     static let entryHeaderBytes = 18
     static let tables = ["meta", "log", "sm", "addr"]
     static let snapshotKey = "snapshot"
@@ -109,34 +113,46 @@ enum Schema {
         return fields
     }
 
-    static func encode(_ snapshot: Snapshot) -> [UInt8] {
+    static func encode(_ snapshot: Snapshot, pages: [PageReference]) -> [UInt8] {
         var body = RaftEncoder()
-        body.put(snapshotVersion)
+        body.put(pages.isEmpty ? snapshotVersion : pagedSnapshotVersion)
         body.put(snapshot.index)
         body.put(snapshot.term)
         body.put(snapshot.identity)
         body.put(snapshot.membership)
         body.put(snapshot.state)
+        if !pages.isEmpty { body.put(UInt32(pages.count)) }
+        for page in pages {
+            body.put(page.key)
+            body.put(page.crc)
+        }
         var value: [UInt8] = []
         value.append(number: body.bytes.crc)
         return value + body.bytes
     }
 
-    static func decodeSnapshot(_ value: [UInt8], path: String) throws(RaftLogError) -> Snapshot {
+    /// The snapshot without its pages, and where those are.
+    static func decodeSnapshot(
+        _ value: [UInt8], path: String
+    ) throws(RaftLogError) -> (snapshot: Snapshot, pages: [PageReference]) {
         let body = try body(of: value, "snapshot", covered: [], path)
-        guard body.first == snapshotVersion else {
+        guard body.first == snapshotVersion || body.first == pagedSnapshotVersion else {
             throw .unknownVersion(
                 path: path, record: "snapshot", version: UInt32(body.first ?? 0))
         }
         do throws(RaftCodingError) {
             var input = RaftDecoder(body, of: "the snapshot")
-            try input.version(snapshotVersion)
+            let hasPages = try input.integer(UInt8.self) == pagedSnapshotVersion
             let snapshot = Snapshot(
                 index: try input.integer(), term: try input.integer(),
                 identity: try input.identity(), membership: try input.membership(),
                 state: try input.block())
+            var pages: [PageReference] = []
+            for _ in 0..<(hasPages ? try input.integer(UInt32.self) : 0) {
+                pages.append(PageReference(key: try input.integer(), crc: try input.integer()))
+            }
             try input.end()
-            return snapshot
+            return (snapshot, pages)
         } catch {
             throw .damaged(
                 path: path, record: "snapshot", expected: "a snapshot", found: error.description)

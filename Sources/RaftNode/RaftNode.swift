@@ -134,18 +134,6 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         driver.post(.call { $0.opening = .init(command: command, done: done) })
     }
 
-    /// Returns when ``state`` includes everything that was committed anywhere before the call.
-    public func barrier() async throws(NodeError) {
-        defer { proposers.wrappingSubtract(1, ordering: .relaxed) }
-        guard proposers.wrappingAdd(1, ordering: .relaxed).newValue <= Self.proposerLimit else {
-            throw .overloaded
-        }
-        let result: Result<Void, NodeError> = await withCheckedContinuation { continuation in
-            driver.post(.barrier { continuation.resume(returning: $0) })
-        }
-        try result.get()
-    }
-
     /// Where the node stands.
     public var leadership: Leadership { driver.shared.withLock { $0.leadership } }
 

@@ -8,12 +8,16 @@ public protocol ReplicatedState: Sendable {
 
     /// The state before the first command.
     init()
-    /// Reads ``encoded``.
+    /// Reads ``encoded`` and ``pages``.
     ///
     /// Throws for bytes of another version; the node then does not start.
-    init(decoding bytes: [UInt8]) throws
+    init(decoding bytes: [UInt8], pages: [UInt64: [UInt8]]) throws
     /// The state's bytes.
     var encoded: [UInt8] { get }
+    /// The bulk of a large state, within the limits of `Snapshot`; only changed pages are written again.
+    ///
+    /// It is asked for on the thread that sends heartbeats, so the bytes should be at hand.
+    var pages: [UInt64: [UInt8]] { get }
     /// Takes one committed command.
     ///
     /// Throws for a command this program does not know; the node then stops, because skipping it

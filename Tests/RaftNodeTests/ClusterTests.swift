@@ -24,7 +24,6 @@ import Testing
             }
             times.sort()
             print("commit p50", times[100].milliseconds, "p99", times[198].milliseconds)
-            try await leader.node.barrier()
             #expect(leader.node.state.sum == sum)
             try await cluster.agreed()
         }

@@ -13,13 +13,21 @@ import Testing
 
 /// Sums numbers and keeps a hash of their order.
 struct Tally: ReplicatedState, Equatable {
+    /// A number with this bit also fills the page that its other bits name, which needs the newer format.
+    static let pageFlag: UInt64 = 1 << 63
+    static let pageBytes = 512 << 10
+    static let newestFormatLevel: UInt8 = 1
+
+    var pages: [UInt64: [UInt8]] = [:]
+    var formatLevel: UInt8 { pages.isEmpty ? 0 : 1 }
     var sum: UInt64 = 0
     var chain: UInt64 = 0
     var count: UInt64 = 0
 
     init() {}
 
-    init(decoding bytes: [UInt8]) throws {
+    init(decoding bytes: [UInt8], pages: [UInt64: [UInt8]]) throws {
+        self.pages = pages
         var input = RaftDecoder(bytes, of: "a tally")
         sum = try input.integer()
         chain = try input.integer()
@@ -44,6 +52,10 @@ struct Tally: ReplicatedState, Equatable {
     mutating func apply(_ command: [UInt8]) throws -> UInt64 {
         var input = RaftDecoder(command, of: "a command")
         let value: UInt64 = try input.integer()
+        if value >= Tally.pageFlag {
+            pages[value - Tally.pageFlag] = Array(
+                repeating: UInt8(truncatingIfNeeded: value), count: Tally.pageBytes)
+        }
         sum &+= value
         count += 1
         chain = (chain ^ value) &* 0x9E37_79B9_7F4A_7C15 &+ count
@@ -81,13 +93,15 @@ final class TestMaster: Sendable {
 
     static func start(
         _ directory: String, port: Int, peers: PeerList = .absent, name: String = "",
-        electionTimeout: Milliseconds = 300, logger: Logger = silent,
+        electionTimeout: Milliseconds = 300, settings: RaftSettings = RaftSettings(),
+        logger: Logger = silent,
         storage: @escaping @Sendable (RaftLog) -> any NodeStorage = { RaftStorageThread($0) }
     ) async throws -> TestMaster {
         if !Files.exist(directory) { try #require(unsafe mkdir(directory, 0o755) == 0) }
         var configuration = RaftNode<Tally>.Configuration(
             directory: directory, advertise: "127.0.0.1:\(port)", advertiseIsExplicit: true,
             peers: peers, admits: { $0.hasPrefix("127.") })
+        configuration.settings = settings
         configuration.settings.electionTimeout = electionTimeout
         var logger = logger
         logger[metadataKey: "port"] = "\(port)"

@@ -81,7 +81,9 @@ import Testing
                 broken.node.leadership.stopped != nil
             }
             #expect(codes.withLock { $0 } == [1])
-            await #expect(throws: NodeError.self) { try await broken.node.barrier() }
+            await #expect(throws: NodeError.self) {
+                try await broken.node.propose(Tally.command(1))
+            }
             try await cluster.add(4)
         }
     }

@@ -6,7 +6,6 @@ struct Chaos {
     var random: SplitMix64
     /// Ids that have been members; they never come back after they were removed.
     private var used: [NodeID]
-    private var nextRead: UInt64 = 1
 
     init(seed: UInt64) throws {
         random = SplitMix64(seed: seed)
@@ -41,7 +40,7 @@ struct Chaos {
         case 958..<966: net.cuts = []
         case 966..<978: change()
         case 978..<983: transfer()
-        case 983..<992: read()
+        case 983..<992: propose()
         case 992..<995: pause()
         case 995..<998: hint()
         default: net.with(anyHost()) { core, _ in core.unreachable(core.id % 7 + 1) }
@@ -142,13 +141,6 @@ struct Chaos {
             (try? core.transfer(to: nil, now: now)) != nil
         }
         if isDone == true { net.oracle.count("transfers") }
-    }
-
-    private mutating func read() {
-        let id = nextRead
-        nextRead += 1
-        net.oracle.willRead(id)
-        net.with(net.leader ?? anyHost()) { core, now in core.read(id: id, now: now) }
     }
 
     private mutating func pause() {

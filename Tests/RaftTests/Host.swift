@@ -52,8 +52,6 @@ struct Host {
     /// The disk waits to be told.
     var isDiskHeld = false
     var machine = Machine()
-    var reads: [(id: UInt64, index: LogIndex)] = []
-    var failedReads: [UInt64] = []
     var error: RaftCodingError?
     /// What was sent, for a look at it.
     var sent: [Message] = []

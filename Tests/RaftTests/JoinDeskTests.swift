@@ -50,6 +50,22 @@ struct JoinDeskTests {
         #expect(office.changes.count == 2)
     }
 
+    @Test func aReleaseThatCannotReadTheStateIsRefused() {
+        let boot = FormatSupport(level: 1, holdsUpgrade: true).boot(random: .max)
+        #expect(FormatSupport(boot: boot) == FormatSupport(level: 1, holdsUpgrade: true))
+        for (boot, isRefused) in [(boot, false), (UInt64.max, true)] {
+            var office = Office()
+            office.desk.formatLevel = 1
+            var hello = Sample.hello(4, .joining)
+            hello.boot = boot
+            office.desk.admin(.add(address: "d:4"), id: 1, now: office.now)
+            office.desk.probed("d:4", .answered(hello), now: office.now)
+            office.run(200)
+            #expect(office.changes.isEmpty == isRefused)
+            #expect("\(office.adminAnswers)".contains("runs an earlier release") == isRefused)
+        }
+    }
+
     @Test func followersRedirect() {
         var office = Office()
         office.leader = 3

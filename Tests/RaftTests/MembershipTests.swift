@@ -266,7 +266,6 @@ import Testing
             run 100
             expect 2 not handover
             transfer 1 3
-            expect 1 not lease
             propose 1 refused transferring
             drain
             expect 3 leader term 3 handover
@@ -321,7 +320,7 @@ import Testing
             run 30
             propose 1
             run 100
-            expect 1 leader lease
+            expect 1 leader
             """)
     }
 

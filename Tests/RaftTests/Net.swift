@@ -175,9 +175,6 @@ struct Net {
             oracle.check(applied: entry, by: hosts[position])
         }
         if let last = ready.apply.last { hosts[position].core?.applied(last.index) }
-        hosts[position].reads += ready.reads
-        oracle.check(reads: ready.reads)
-        hosts[position].failedReads += ready.failedReads
         let machine = hosts[position].machine
         let snapshot = hosts[position].core?.makeSnapshot(
             index: machine.index, state: machine.encoded)

@@ -11,11 +11,8 @@ struct Oracle {
     private var entries: [Key: (entry: Entry, previous: Term)] = [:]
     private var checkedTo: [NodeID: Mark] = [:]
     private var hardStates: [NodeID: HardState] = [:]
-    private var readFloors: [UInt64: LogIndex] = [:]
     /// The highest index that any node knew to be committed.
     private(set) var commit: LogIndex = 0
-    /// Whether a lease must hold: not where a test tells a node falsely that its leader is gone.
-    var checksLeases = true
     var counts: [String: Int] = [:]
 
     private struct Key: Hashable {
@@ -93,14 +90,6 @@ struct Oracle {
                 violated("leader \(core.id) of term \(core.term) lacks \(index)")
             }
         }
-        guard checksLeases else { return }
-        for host in net.hosts where host.id != core.id {
-            if let other = host.core, other.term < core.term, other.leaseUntil > net.now {
-                violated(
-                    "node \(core.id) leads term \(core.term), \(host.id) has a lease of "
-                        + "term \(other.term) for \(other.leaseUntil - net.now) ms more")
-            }
-        }
     }
 
     /// The order law: what a message claims is on the disk when it leaves.
@@ -155,17 +144,6 @@ struct Oracle {
 
     /// A disk was replaced by an older copy of it.
     mutating func forget(_ id: NodeID) { hardStates[id] = nil }
-
-    mutating func willRead(_ id: UInt64) { readFloors[id] = commit }
-
-    mutating func check(reads: [(id: UInt64, index: LogIndex)]) {
-        for read in reads {
-            count("reads")
-            if read.index < readFloors[read.id] ?? 0 {
-                violated("read \(read.id) at \(read.index), \(readFloors[read.id] ?? 0) was known")
-            }
-        }
-    }
 
     /// A vote must survive a restart.
     mutating func check(disk host: Host) {

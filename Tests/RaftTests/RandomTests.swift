@@ -33,7 +33,7 @@ import Testing
             for (name, times) in chaos.net.oracle.counts { totals[name, default: 0] += times }
         }
         print("seeds \(first)..<\(first + count):", totals.sorted { $0.key < $1.key })
-        for name in ["elections", "truncations", "installs", "changes", "transfers", "reads"] {
+        for name in ["elections", "truncations", "installs", "changes", "transfers"] {
             #expect(totals[name, default: 0] > 0, "\(name) never happened")
         }
     }

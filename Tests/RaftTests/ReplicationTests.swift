@@ -96,6 +96,26 @@ import Testing
         #expect(net.oracle.violations == [])
     }
 
+    @Test func largeEntriesAreCompactedByTheirBytes() throws {
+        var net = Net()
+        (net.settings.keptBytes, net.settings.applyBytes) = (5000, 2000)
+        for id in [1, 2, 3] as [NodeID] { net.add(id, disk: Net.disk([1, 2, 3])) }
+        try net.start(1)
+        try net.start(2)
+        net.run(1500) { $0.leader != nil }
+        let leader = try #require(net.leader)
+        for _ in 0..<40 {
+            _ = try net.with(leader) { try $0.propose(Array(repeating: 1, count: 968), now: $1) }
+            net.run(3)
+        }
+        let log = try #require(net[leader].core).log
+        #expect((4...11).contains(log.lastIndex - log.baseIndex))
+        try net.start(3)
+        net.run(300)
+        #expect(net[3].machine == net[leader].machine)
+        #expect(net.oracle.violations == [])
+    }
+
     @Test func aLostSnapshotIsSentAgain() throws {
         var net = Net()
         net.settings.keptEntries = 2

@@ -17,7 +17,7 @@ import Testing
             start
             timeout 2
             drain
-            expect 2 leader term 2 commit 2 leads 2 lease
+            expect 2 leader term 2 commit 2 leads 2
             expect 1 follower term 2 leads 2 vote 2 applied 2
             expect 3 follower term 2 applied 2
             expect same 1 2 3
@@ -114,10 +114,10 @@ import Testing
             timeout 1
             drain
             run 100
-            expect 1 leader lease
+            expect 1 leader
             isolate 1
             run 160
-            expect 1 leader not lease
+            expect 1 leader
             run 160
             expect 1 not leader
             propose 1 refused notLeader
@@ -247,7 +247,7 @@ import Testing
             """
             nodes 1
             start
-            expect 1 leader term 2 commit 2 lease
+            expect 1 leader term 2 commit 2
             hold 1
             propose 1
             expect 1 last 3 commit 2
@@ -258,30 +258,7 @@ import Testing
             """)
     }
 
-    @Test func readsNeedARoundOfTheirOwn() throws {
-        try play(
-            """
-            nodes 1 2 3
-            start
-            timeout 1
-            drain
-            lose heartbeatReply
-            read 1 7
-            drain
-            expect 1 not answered 7
-            lose nothing
-            run 60
-            expect 1 answered 7
-            read 2 8
-            expect 2 failed 8
-            isolate 1
-            read 1 9
-            run 400
-            expect 1 failed 9 not answered 9
-            """)
-    }
-
-    @Test func aPauseVoidsTheLease() throws {
+    @Test func aPauseCountsAsOneTick() throws {
         try play(
             """
             nodes 1 2 3
@@ -289,19 +266,11 @@ import Testing
             timeout 1
             drain
             run 100
-            expect 1 lease
-            wait 30
-            pause 1
-            expect 1 leader not lease  # however short it was
-            run 100
-            expect 1 lease
             wait 2000
             pause 1
-            expect 1 leader not lease
             tick 1
-            expect 1 leader            # the time away counts as one tick
+            expect 1 leader
             drain
-            expect 1 leader lease
             wait 2000
             pause 2
             tick 2

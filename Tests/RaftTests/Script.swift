@@ -14,12 +14,12 @@
 ///     cut 1 2, cut 1 > 2, isolate 1, heal, lose append …, lose nothing
 ///     hold 1, write 1, release 1           a disk waits, writes one batch, writes again by itself
 ///     crash 1, restart 1
-///     propose 1, add 1 4, promote 1 4, remove 1 3, readdress 1 2 3, transfer 1 2, read 1 9,
+///     propose 1, add 1 4, promote 1 4, remove 1 3, readdress 1 2 3, transfer 1 2,
 ///         each may end in `refused` and words of the refusal
 ///     gone 2 1, pause 1, unreachable 1 2
-///     expect 1 leader term 2 commit 5 last 5 durable 5 applied 5 vote 1 leads 1 lease
+///     expect 1 leader term 2 commit 5 last 5 durable 5 applied 5 vote 1 leads 1
 ///         terms 1 1 2 / members 1 2 3? (a learner) / removed / halted / sent vote /
-///         handover / successor 3 / answered 9 / failed 9; `not` in front turns one word round
+///         handover / successor 3; `not` in front turns one word round
 ///     expect some leader, expect no leader, expect same 1 2 3
 struct Script {
     var net = Net()
@@ -118,9 +118,6 @@ struct Script {
                 _ = try core.change(
                     .readdress(id: other, address: "moved:1", version: ids[2]), now: now)
             case "transfer": try core.transfer(to: other == 0 ? nil : other, now: now)
-            case "read":
-                net.oracle.willRead(other)
-                core.read(id: other, now: now)
             default: return fail("no such step")
             }
             net.hosts[position].core = core
@@ -190,7 +187,6 @@ struct Script {
         switch name {
         case "leader", "follower", "candidate", "preCandidate":
             return ("\(status.role)" == name, "\(status.role)")
-        case "lease": return (core.leaseUntil > net.now, "\(core.leaseUntil) at \(net.now)")
         case "handover": return (status.isHandover, "\(status.isHandover)")
         case "removed": return (status.removedAt != nil, "\(status.removedAt ?? 0)")
         case "halted": return (host.error != nil, host.error.map { "\($0)" } ?? "running")
@@ -201,10 +197,6 @@ struct Script {
         case "sent":
             let body = rest.popFirst() ?? ""
             return (host.sent.contains { Net.name(of: $0.body) == body }, "not \(body)")
-        case "answered", "failed":
-            let read = UInt64(rest.popFirst() ?? "") ?? 0
-            let ids = name == "failed" ? host.failedReads : host.reads.map(\.id)
-            return (ids.contains(read), "\(ids)")
         default: return nil
         }
     }

@@ -92,20 +92,6 @@ MUTANTS = {
         CORE + "RaftCore+Leading.swift",
         "if membership.isVoter(id) { matches.append(persistence.durableIndex) }",
         "matches.append(persistence.durableIndex)"),
-    "a read does not wait for the leader's own commit": (
-        CORE + "RaftCore+Proposals.swift",
-        "guard hasCommittedInTerm, leadership.reads.last",
-        "guard leadership.reads.last"),
-    "a read does not ask the others": (
-        CORE + "RaftCore+Leading.swift",
-        "guard let sequence = read.sequence, sequence <= confirmed else { return false }",
-        "guard let sequence = read.sequence, sequence <= confirmed + 1 else { return false }",
-        "readsNeedARoundOfTheirOwn"),
-    "a lease counts from the answer": (
-        CORE + "Leadership.swift",
-        "if first.sequence >= leaseFrom { sent = first.sent }",
-        "if first.sequence >= leaseFrom { sent = first.sent + 2 * lease }",
-        "anIsolatedLeaderStops"),
     "a vote is forgotten with its term": (
         CORE + "RaftCore+Election.swift",
         "let isFree = vote == message.from || vote == 0 && leader == nil\n        guard isFree, isTransfer",
@@ -141,11 +127,6 @@ MUTANTS = {
         CORE + "RaftCore+Leading.swift",
         "if leadership.sequence % Leadership.roundsPerAppend == 0 {",
         "if leadership.sequence == 0 {"),
-    "a lease outlives a pause": (
-        CORE + "RaftCore.swift",
-        "        leadership.voidLease()\n        guard away",
-        "        guard away",
-        "aPauseVoidsTheLease"),
     "a node that has pledged itself does so again": (
         BOOTSTRAP + "Bootstrap.swift",
         "            phase = .pledged\n            identity = genesis.identity",

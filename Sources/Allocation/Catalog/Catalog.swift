@@ -27,6 +27,8 @@ package struct Catalog: Sendable, Hashable {
     /// Rows of volumes, deleted ones included.
     package static let volumeLimit = 1 << 22
     package static let directoryLimit = 1 << 19
+    /// Bytes of all rows: what a snapshot holds.
+    package static let byteLimit = 1 << 30
     /// Volumes lie in pages of 2^8 ids, so that a write after a copy of the catalog copies one small page.
     private static let volumePageBits: UInt64 = 8
     /// Directories lie in 2^10 pages, whose numbers follow those of the volumes.
@@ -38,6 +40,7 @@ package struct Catalog: Sendable, Hashable {
     package private(set) var volumeCount = 0
     package private(set) var replicaCount = 0
     private var pages: [UInt64: RowPage] = [:]
+    private var byteCount = 0
 
     package init() {}
 
@@ -102,7 +105,9 @@ package struct Catalog: Sendable, Hashable {
         authority = new
         (volumeCount, replicaCount) = (0, 0)
         for number in volumePages(from: 0) {
-            guard var input = pages.removeValue(forKey: number)?.reader(at: 0) else { continue }
+            guard let page = pages.removeValue(forKey: number) else { continue }
+            byteCount -= page.bytes.count
+            var input = page.reader(at: 0)
             while !input.isAtEnd, var row = try? input.volume() {
                 guard row.stage == .adopting || row.stage == .established else { continue }
                 row.restartAdoption()
@@ -117,7 +122,7 @@ package struct Catalog: Sendable, Hashable {
         max(1, PlaceID("\(cluster)/\(epoch)").bits)
     }
 
-    /// Sets a row as it is; returns false if its page is full.
+    /// Sets a row as it is; returns false if there is no room.
     @discardableResult
     private mutating func store(
         _ row: VolumeRow?, as id: VolumeID, replacing old: VolumeRow?
@@ -134,9 +139,11 @@ package struct Catalog: Sendable, Hashable {
 
     @discardableResult
     private mutating func set(_ row: [UInt8]?, for key: UInt64, in number: UInt64) -> Bool {
-        let fits = pages[number, default: RowPage()].set(row, for: key)
+        let growth = pages[number, default: RowPage()]
+            .set(row, for: key, room: Catalog.byteLimit - byteCount)
+        byteCount += growth ?? 0
         if pages[number]?.keys.isEmpty == true { pages[number] = nil }
-        return fits
+        return growth != nil
     }
 
     private func volumePages(from first: UInt64) -> [UInt64] {
@@ -164,6 +171,7 @@ extension Catalog {
                 try index(&input, inPage: number)
             }
             pages[number] = page
+            byteCount += bytes.count
         }
     }
 

@@ -48,13 +48,13 @@ struct RowPage: Sendable, Hashable {
         return position < keys.count && keys[position] == key ? reader(at: position) : nil
     }
 
-    /// Stores a row, or removes it; returns false if the page has no room for it.
-    mutating func set(_ row: [UInt8]?, for key: UInt64) -> Bool {
+    /// Stores a row, or removes it; returns the bytes added, or `nil` if they exceed `room` or the page's limit.
+    mutating func set(_ row: [UInt8]?, for key: UInt64, room: Int) -> Int? {
         let position = position(from: key)
         let exists = position < keys.count && keys[position] == key
         let old = start(position)..<start(exists ? position + 1 : position)
         let growth = (row?.count ?? 0) - old.count
-        guard bytes.count + growth <= RowPage.byteLimit else { return false }
+        guard growth <= min(room, RowPage.byteLimit - bytes.count) else { return nil }
         bytes.replaceSubrange(old, with: row ?? [])
         var next = exists ? position + 1 : position
         while growth != 0, next < starts.count {
@@ -68,7 +68,7 @@ struct RowPage: Sendable, Hashable {
             keys.insert(key, at: position)
             starts.insert(UInt32(old.lowerBound), at: position)
         }
-        return true
+        return growth
     }
 
     private func start(_ position: Int) -> Int {

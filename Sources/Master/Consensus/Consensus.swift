@@ -34,6 +34,10 @@ protocol Consensus: Proposer {
     func transfer(to id: NodeID?) async throws(ProposalError)
     /// This machine is reached at a host that it did not have when its address was guessed.
     func found(host: String)
+    /// Calls `body` when this master has stopped in order to join another cluster; `body` does not block.
+    func onDeparture(_ body: @escaping @Sendable (Departure) -> Void)
+    /// What is wrong between this master and others.
+    var peerIssues: [PeerIssue] { get }
     /// How long it took until commands of this master were committed, or given up.
     var commitTimes: Durations { get }
     /// Hands leadership over, if it is here, and ends.
@@ -42,6 +46,8 @@ protocol Consensus: Proposer {
 
 extension Consensus {
     func found(host: String) {}
+    func onDeparture(_ body: @escaping @Sendable (Departure) -> Void) {}
+    var peerIssues: [PeerIssue] { [] }
     var commitTimes: Durations { Durations() }
 }
 

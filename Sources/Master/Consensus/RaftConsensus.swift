@@ -48,6 +48,10 @@ final class RaftConsensus: Consensus {
 
     func found(host: String) { node.found(host: host) }
 
+    func onDeparture(_ body: @escaping @Sendable (Departure) -> Void) { node.onDeparture(body) }
+
+    var peerIssues: [PeerIssue] { node.peerIssues }
+
     func shutdown(grace: Duration) async { await node.shutdown(grace: grace) }
 
     private func asked<R>(

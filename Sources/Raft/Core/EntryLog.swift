@@ -5,6 +5,8 @@ struct EntryLog: Sendable {
     private(set) var baseTerm: Term
     /// `entries[i].index == baseIndex + 1 + i`.
     private var entries: [Entry] = []
+    /// Running totals of the entries' costs: at the base, then after each entry.
+    private var totals = [0]
 
     init(baseIndex: LogIndex = 0, baseTerm: Term = 0) {
         self.baseIndex = baseIndex
@@ -34,22 +36,49 @@ struct EntryLog: Sendable {
         return entries[Int(from - baseIndex) - 1..<Int(last - baseIndex)]
     }
 
+    /// What the entries after one index and through another cost, as far as they are here.
+    func cost(after start: LogIndex, through last: LogIndex) -> Int {
+        total(through: max(start, last)) - total(through: start)
+    }
+
+    /// The first index at which the entries after `start` cost at least so much, else the last one.
+    func firstIndex(costing bytes: Int, after start: LogIndex) -> LogIndex {
+        var (low, high) = (min(start, lastIndex), lastIndex)
+        while low < high {
+            let middle = low + (high - low) / 2
+            if cost(after: start, through: middle) < bytes {
+                low = middle + 1
+            } else {
+                high = middle
+            }
+        }
+        return low
+    }
+
+    private func total(through index: LogIndex) -> Int {
+        totals[Int(min(max(index, baseIndex), lastIndex) - baseIndex)]
+    }
+
     /// Adds an entry; its index must be the next.
     mutating func append(_ entry: Entry) {
         precondition(entry.index == lastIndex + 1, "an entry that leaves a gap in the log")
         entries.append(entry)
+        totals.append(totals[totals.count - 1] + entry.cost)
     }
 
     /// Removes an entry and all after it.
     mutating func truncate(from index: LogIndex) {
         guard index > baseIndex, index <= lastIndex else { return }
-        entries.removeLast(Int(lastIndex - index) + 1)
+        let count = Int(lastIndex - index) + 1
+        entries.removeLast(count)
+        totals.removeLast(count)
     }
 
     /// Forgets the entries up to an index, which becomes the base.
     mutating func compact(to index: LogIndex) {
         guard index > baseIndex, let term = term(at: index) else { return }
         entries.removeFirst(Int(index - baseIndex))
+        totals.removeFirst(Int(index - baseIndex))
         baseIndex = index
         baseTerm = term
     }

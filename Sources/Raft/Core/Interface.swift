@@ -31,6 +31,10 @@ public struct RaftSettings: Sendable, Hashable {
     public var keptEntries = 8192
     /// Entries more than that after which the log is compacted.
     public var compactionInterval = 4096
+    /// Bytes of applied entries that stay in the log; it is compacted at twice as many.
+    public var keptBytes = 16 << 20
+    /// Bytes of entries that are applied in one step, so that a backlog does not hold up heartbeats.
+    public var applyBytes = 256 << 10
     /// Keeps the cluster from moving to a newer format; see ``FormatSupport``.
     public var holdsUpgrade = false
 
@@ -90,10 +94,6 @@ public struct Ready: Sendable, Hashable {
     /// Committed and locally durable entries, in order; acknowledged with
     /// ``RaftCore/applied(_:)``.
     public var apply: [Entry] = []
-    /// Consistent reads that may be answered once the state machine has applied up to `index`.
-    public var reads: [(id: UInt64, index: LogIndex)] = []
-    /// Consistent reads that cannot be answered by this node.
-    public var failedReads: [UInt64] = []
     /// Followers that need a snapshot; the driver calls
     /// ``RaftCore/send(_:to:)`` with the state machine's present state.
     public var wantSnapshot: [NodeID] = []
@@ -115,8 +115,8 @@ public struct Ready: Sendable, Hashable {
     private var hashed: Hashed {
         Hashed(
             persist: persist, send: send, sendAfterPersist: sendAfterPersist, install: install,
-            apply: apply, reads: reads.flatMap { [$0.id, $0.index] }, failedReads: failedReads,
-            wantSnapshot: wantSnapshot, compact: compact, isStatusChanged: isStatusChanged)
+            apply: apply, wantSnapshot: wantSnapshot, compact: compact,
+            isStatusChanged: isStatusChanged)
     }
 
     private struct Hashed: Hashable {
@@ -124,7 +124,6 @@ public struct Ready: Sendable, Hashable {
         var send, sendAfterPersist: [Message]
         var install: Snapshot?
         var apply: [Entry]
-        var reads, failedReads: [UInt64]
         var wantSnapshot: [NodeID]
         var compact: LogIndex?
         var isStatusChanged: Bool

@@ -22,25 +22,12 @@ struct Leadership: Sendable {
     var sequence: UInt64 = 0
     /// The newest round that a quorum has answered.
     var confirmed: UInt64 = 0
-    var leaseUntil: Milliseconds = 0
-    /// Earlier rounds renew no lease.
-    var leaseFrom: UInt64 = 0
+    /// Earlier rounds were sent before a pause, and say nothing about the network.
+    var measuredFrom: UInt64 = 0
 
-    /// Reads that wait for a round.
-    var reads: [PendingRead] = []
     var transfer: Transfer?
-    /// One whom an election was offered in vain; until it answers a later round there is no lease,
-    /// for the offer may still reach it.
-    var offered: (id: NodeID, sequence: UInt64)?
     /// Members that leave with entries that are not committed yet.
     var leaving: [(id: NodeID, index: LogIndex)] = []
-
-    /// A consistent read; `sequence` is `nil` until a round was sent for it.
-    struct PendingRead: Sendable {
-        var id: UInt64
-        var index: LogIndex
-        var sequence: UInt64?
-    }
 
     /// A handing over that is under way.
     struct Transfer: Sendable {
@@ -49,12 +36,10 @@ struct Leadership: Sendable {
         var isOffered: Bool
     }
 
-    /// Rounds on their way; with more, reads wait for the next heartbeat.
+    /// Unanswered rounds that are remembered.
     static let roundLimit = 64
     /// Every so many rounds an append goes along, even if it carries nothing.
     static let roundsPerAppend: UInt64 = 4
-    /// Reads that may wait.
-    static let readLimit = 65_536
 
     func position(of id: NodeID) -> Int? { peers.firstIndex { $0.id == id } }
 
@@ -78,21 +63,15 @@ struct Leadership: Sendable {
         uncommittedBytes = max(uncommittedBytes, 0)
     }
 
-    mutating func voidLease() {
-        leaseUntil = 0
-        leaseFrom = sequence + 1
-    }
-
     /// A quorum has answered a round; returns when it was sent, unless a pause lies between.
-    mutating func confirm(_ round: UInt64, lease: Milliseconds) -> Milliseconds? {
+    mutating func confirm(_ round: UInt64) -> Milliseconds? {
         guard round > confirmed else { return nil }
         confirmed = round
         var sent: Milliseconds?
         while let first = rounds.first, first.sequence <= round {
-            if first.sequence >= leaseFrom { sent = first.sent }
+            if first.sequence >= measuredFrom { sent = first.sent }
             rounds.removeFirst()
         }
-        if let sent, transfer == nil, offered == nil { leaseUntil = max(leaseUntil, sent + lease) }
         return sent
     }
 

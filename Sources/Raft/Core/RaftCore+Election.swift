@@ -11,8 +11,8 @@ extension RaftCore {
         return history.previous?.membership.isVoter(id) ?? false
     }
 
-    /// Whether this node owes its leader, or one from before its start, not to help another: the
-    /// leader's lease relies on it, and a returning node does not depose a leader that works.
+    /// Whether this node owes its leader, or one from before its start, not to help another: a
+    /// returning node does not depose a leader that works.
     func isLoyal(against candidate: NodeID) -> Bool {
         if role == .leader || now < votesHeldUntil { return true }
         guard let leader, leader != candidate else { return false }

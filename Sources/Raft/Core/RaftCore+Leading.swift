@@ -19,10 +19,7 @@ extension RaftCore {
         startRound()
     }
 
-    mutating func endLeadership() {
-        out.failedReads += leadership.reads.map(\.id)
-        leadership = Leadership()
-    }
+    mutating func endLeadership() { leadership = Leadership() }
 
     /// Adds an entry of this term to the leader's log.
     @discardableResult
@@ -45,7 +42,9 @@ extension RaftCore {
             become(.follower, term: term, leader: nil)
             return
         }
-        if let transfer = leadership.transfer, now >= transfer.deadline { endTransfer() }
+        if let transfer = leadership.transfer, now >= transfer.deadline {
+            leadership.transfer = nil
+        }
         if !leadership.peers.isEmpty, !checkDisk() { return }
         giveUpToVoter()
         for position in leadership.peers.indices {
@@ -154,11 +153,6 @@ extension RaftCore {
             if peer.match < log.lastIndex { peer.isAppendDue = true }
         }
         leadership.peers[position] = peer
-        if let offered = leadership.offered, offered.id == peer.id,
-            peer.sequence >= offered.sequence
-        {
-            leadership.offered = nil
-        }
         confirmRounds()
     }
 
@@ -167,14 +161,8 @@ extension RaftCore {
         var sequences = leadership.peers.filter { membership.isVoter($0.id) }.map(\.sequence)
         if membership.isVoter(id) { sequences.append(leadership.sequence) }
         guard let round = Leadership.quorum(sequences, of: membership) else { return }
-        if let sent = leadership.confirm(round, lease: settings.shortTimeout / 2), !wasJustPaused {
+        if let sent = leadership.confirm(round), !wasJustPaused {
             delays.network.record(now - sent, now: now)
-        }
-        let confirmed = leadership.confirmed
-        leadership.reads.removeAll { read in
-            guard let sequence = read.sequence, sequence <= confirmed else { return false }
-            out.reads.append((id: read.id, index: read.index))
-            return true
         }
     }
 
@@ -227,6 +215,8 @@ extension RaftCore {
     mutating func membershipChanged() {
         let membership = history.latest.membership
         leadership.follow(membership, as: id, next: log.lastIndex + 1, now: now)
-        if let target = leadership.transfer?.target, !membership.isVoter(target) { endTransfer() }
+        if let target = leadership.transfer?.target, !membership.isVoter(target) {
+            leadership.transfer = nil
+        }
     }
 }

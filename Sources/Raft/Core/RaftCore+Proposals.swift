@@ -114,7 +114,6 @@ extension RaftCore {
         }
         leadership.transfer = .init(
             target: target, deadline: self.now + timing.transferTimeout, isOffered: false)
-        leadership.voidLease()
         offerElection()
     }
 
@@ -126,44 +125,5 @@ extension RaftCore {
         else { return }
         leadership.transfer?.isOffered = true
         send(.timeoutNow, to: transfer.target)
-    }
-
-    /// The target has not taken over.
-    mutating func endTransfer() {
-        guard let transfer = leadership.transfer else { return }
-        leadership.transfer = nil
-        leadership.voidLease()
-        if transfer.isOffered {
-            leadership.offered = (id: transfer.target, sequence: leadership.sequence + 1)
-        }
-    }
-
-    // MARK: Reading
-
-    /// Asks for a consistent read; the answer is in ``Ready/reads`` or ``Ready/failedReads``.
-    ///
-    /// It costs one round of heartbeats, sent after this call and shared by all that wait.
-    public mutating func read(id: UInt64, now: Milliseconds) {
-        advance(now)
-        guard role == .leader, leadership.reads.count < Leadership.readLimit else {
-            out.failedReads.append(id)
-            return
-        }
-        leadership.reads.append(.init(id: id, index: commit, sequence: nil))
-    }
-
-    /// Sends a round for the reads that have none; before an entry of this term is committed the
-    /// leader does not know what is committed, and they wait.
-    mutating func startReads() {
-        guard hasCommittedInTerm, leadership.reads.last.map({ $0.sequence == nil }) ?? false,
-            leadership.rounds.count < Leadership.roundLimit
-        else { return }
-        let sequence = leadership.sequence + 1
-        for position in leadership.reads.indices.reversed() {
-            guard leadership.reads[position].sequence == nil else { break }
-            leadership.reads[position].sequence = sequence
-            leadership.reads[position].index = commit
-        }
-        startRound()
     }
 }

@@ -12,18 +12,13 @@ extension RaftCore {
 
     /// What is to be done now; `nil` when there is nothing.
     public mutating func ready() -> Ready? {
-        if role == .leader {
-            startReads()
-            pump()
-        }
+        if role == .leader { pump() }
         var ready = Ready()
         let hardState = HardState(term: term, vote: vote, commit: commit)
         ready.persist = persistence.next(
             log: log, hardState: hardState, isProbe: isDiskProbeDue, now: now)
         ready.send = out.send
         ready.sendAfterPersist = out.afterPersist
-        ready.reads = out.reads
-        ready.failedReads = out.failedReads
         ready.wantSnapshot = out.wantSnapshot
         out = Outbox()
         if let snapshot = install {
@@ -35,8 +30,10 @@ extension RaftCore {
         let end = min(commit, persistence.durableIndex)
         catchUp.reached(end, now: now)
         if applying < end, applying >= log.baseIndex {
-            ready.apply = Array(log.slice(applying + 1, through: end))
-            applying = end
+            let full = log.firstIndex(costing: settings.applyBytes, after: applying)
+            let last = min(end, max(full, applying + 1))
+            ready.apply = Array(log.slice(applying + 1, through: last))
+            applying = last
         }
         ready.compact = compaction()
         let shown = Shown(
@@ -51,10 +48,14 @@ extension RaftCore {
     /// Where the log may be cut; asked for once per interval.
     private mutating func compaction() -> LogIndex? {
         let kept = LogIndex(max(settings.keptEntries, 0))
-        guard appliedIndex > kept else { return nil }
-        let target = appliedIndex - kept
+        var target = appliedIndex - min(appliedIndex, kept)
         let done = max(log.baseIndex, compactAsked)
-        guard target > done + LogIndex(max(settings.compactionInterval, 0)) else { return nil }
+        let surplus = log.cost(after: done, through: appliedIndex) - settings.keptBytes
+        if surplus > settings.keptBytes {
+            target = max(target, log.firstIndex(costing: surplus, after: done))
+        } else if target <= done + LogIndex(max(settings.compactionInterval, 0)) {
+            return nil
+        }
         compactAsked = target
         return target
     }

@@ -75,7 +75,7 @@ extension RaftCore {
         out.wantSnapshot.append(peer.id)
     }
 
-    /// Sends a follower a snapshot that ``makeSnapshot(index:state:)`` has made, after
+    /// Sends a follower a snapshot that ``makeSnapshot(index:state:pages:)`` has made, after
     /// ``Ready/wantSnapshot`` named it.
     public mutating func send(_ snapshot: Snapshot, to peer: NodeID) {
         guard role == .leader, let position = leadership.position(of: peer),

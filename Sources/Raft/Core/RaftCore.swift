@@ -25,7 +25,7 @@ public struct RaftCore: Sendable {
     /// When the leader was heard of last.
     var leaderHeard: Milliseconds = 0
     var electionDeadline: Milliseconds = 0
-    /// A restarted node may have answered a heartbeat, which is a promise not to vote for a while.
+    /// A restarted node waits for its leader's heartbeat before it helps to depose it.
     var votesHeldUntil: Milliseconds = 0
     /// Whether a leader that gave up had this term begun.
     var isHandover = false
@@ -60,8 +60,6 @@ public struct RaftCore: Sendable {
     struct Outbox: Sendable {
         var send: [Message] = []
         var afterPersist: [Message] = []
-        var reads: [(id: UInt64, index: LogIndex)] = []
-        var failedReads: [UInt64] = []
         var wantSnapshot: [NodeID] = []
     }
 
@@ -162,8 +160,7 @@ public struct RaftCore: Sendable {
         }
     }
 
-    /// The caller has been away for more than two ticks: no lease holds, and of the time it was
-    /// away one tick counts.
+    /// The caller has been away for more than two ticks: of the time it was away one tick counts.
     ///
     /// To be called before what arrived meanwhile is given to ``receive(_:now:)``, and before
     /// ``tick(now:)``.
@@ -172,7 +169,7 @@ public struct RaftCore: Sendable {
         let away = self.now - lastTick
         if away > Delays.pause { delays.resumedAt = self.now }
         lastTick = self.now
-        leadership.voidLease()
+        leadership.measuredFrom = leadership.sequence + 1
         guard away > settings.tick else { return }
         let gap = away - settings.tick
         let latest = self.now + 2 * max(electionTimeout, retryTimeout)
@@ -214,13 +211,15 @@ public struct RaftCore: Sendable {
 
     /// Around the state machine's bytes: term, identity and members as of `index`, which must be
     /// applied and still in the log; otherwise `nil`.
-    public func makeSnapshot(index: LogIndex, state: [UInt8]) -> Snapshot? {
+    public func makeSnapshot(
+        index: LogIndex, state: [UInt8], pages: [UInt64: [UInt8]] = [:]
+    ) -> Snapshot? {
         guard index > 0, index <= appliedIndex, let term = log.term(at: index) else { return nil }
         let record = history.asOf(index)
         guard let identity = record.identity else { return nil }
         return Snapshot(
             index: index, term: term, identity: identity, membership: record.membership,
-            state: state)
+            state: state, pages: pages)
     }
 
     /// A snapshot at this index or a later one is durable: entries up to here may be forgotten.
@@ -229,10 +228,6 @@ public struct RaftCore: Sendable {
         log.compact(to: index)
         history.compact(to: index)
     }
-
-    /// Monotonic time until which a quorum is known not to elect another leader, in ms; 0 when this
-    /// node does not lead or does not know.
-    public var leaseUntil: Milliseconds { role == .leader ? leadership.leaseUntil : 0 }
 
     /// The term that this node leads.
     public var ledTerm: Term? { role == .leader ? term : nil }

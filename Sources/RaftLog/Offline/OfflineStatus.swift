@@ -40,12 +40,14 @@ public struct OfflineStatus: Sendable {
         public let hints: [RecordedHint]
         /// How much room it takes.
         public let sizes: LogSizes
+        /// The snapshot and the entries.
+        public let image: LogImage
     }
 }
 
 extension OfflineStatus.Contents {
     init(_ log: RaftLog) throws(RaftLogError) {
-        let image = try log.load()
+        image = try log.load()
         standing = log.standing
         hardState = image.hardState
         firstIndex = try log.firstIndex

@@ -118,8 +118,8 @@ extension RaftOffline {
     }
 
     private static func makeParents(of directory: String) throws(RaftLogError) {
-        var path = directory.hasPrefix("/") ? "/" : ""
-        for part in directory.split(separator: "/").dropLast() {
+        var path = directory.utf8.first == UInt8(ascii: "/") ? "/" : ""
+        for part in PathText.components(directory).dropLast() {
             path += "\(part)/"
             guard unsafe mkdir(path, 0o755) == 0 || errno == EEXIST else {
                 throw RaftLogError(DiskError(call: "mkdir", path: path, code: errno))
@@ -204,6 +204,7 @@ extension Contents {
     ) throws(LMDBError) {
         try txn.removeAll(in: tables.log)
         try txn.removeAll(in: tables.state)
+        try putVersion(Schema.version, txn)
         try putStart(Schema.Start(), txn)
         try putHardState(HardState(), txn)
         try putStanding(Standing(phase: .joining, identity: identity), txn)

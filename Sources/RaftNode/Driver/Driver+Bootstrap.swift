@@ -112,7 +112,7 @@ extension Driver {
         do {
             let image = try storage.log.load()
             if let snapshot = image.snapshot {
-                state = try State(decoding: snapshot.state)
+                state = try State(decoding: snapshot.state, pages: snapshot.pages)
                 applied = snapshot.index
                 hasCommands = true
             }

@@ -13,7 +13,6 @@ extension Driver {
         }
         openTerm(time)
         propose(time)
-        startReads(time)
         guard var ready = core?.ready() else { return false }
         if let batch = ready.persist { persist(batch) }
         for message in ready.send { send(message) }
@@ -32,9 +31,7 @@ extension Driver {
             return true
         }
         ready.apply = []
-        for read in ready.reads { grant(read.id, read.index) }
-        for id in ready.failedReads { failRead(id) }
-        for id in ready.wantSnapshot {
+        for id in ready.wantSnapshot where !transfers.contains(where: { $0.follower == id }) {
             if let snapshot = snapshot() { core?.send(snapshot, to: id) }
         }
         if let index = ready.compact { compact(to: index) }
@@ -42,7 +39,10 @@ extension Driver {
     }
 
     private func send(_ message: Message) {
-        guard !transport.send(message), !unreached.contains(message.to) else { return }
+        let isSent =
+            SnapshotSplitter(message).map { startSending($0, of: message) }
+            ?? transport.send(message)
+        guard !isSent, !unreached.contains(message.to) else { return }
         // Once for a while: the core may answer with the next message to the same node.
         unreached.append(message.to)
         core?.unreachable(message.to)
@@ -51,6 +51,7 @@ extension Driver {
     // MARK: Storage
 
     private func persist(_ batch: PersistBatch) {
+        if let snapshot = batch.snapshot { decodeAhead(snapshot) }
         outstanding.append(batch.number)
         let number = batch.number
         storage.submit(batch) { [weak self] result in
@@ -71,53 +72,7 @@ extension Driver {
         }
     }
 
-    func snapshot() -> Snapshot? { core?.makeSnapshot(index: applied, state: state.encoded) }
-
-    private func compact(to index: LogIndex) {
-        guard !isSaving, let snapshot = snapshot() else { return }
-        isSaving = true
-        storage.saveSnapshot(snapshot, compactTo: index) { [weak self] result in
-            self?.post(
-                .call { driver in
-                    driver.isSaving = false
-                    switch result {
-                    case .success(let first):
-                        if first > 1 { driver.core?.compacted(to: first - 1) }
-                        driver.watchSize()
-                    case .failure(let error):
-                        driver.halt("cannot write the Raft log: \(error)")
-                    }
-                })
-        }
-    }
-
-    /// Says so when the log fills its map although it was just compacted.
-    private func watchSize() {
-        storage.run({ (log) throws(RaftLogError) in try log.sizes() }) { [logger] result in
-            guard case .success(let sizes) = result, sizes.isAlarming else { return }
-            logger.warning(
-                "the Raft log is still large after compaction: make sure the disk has room for twice its size",
-                metadata: [
-                    "bytes": "\(sizes.usedBytes)", "limit": "\(sizes.mapBytes)",
-                    "entries": "\(sizes.entries)",
-                ])
-        }
-    }
-
     // MARK: State machine
-
-    private func install(_ snapshot: Snapshot) throws {
-        state = try State(decoding: snapshot.state)
-        applied = snapshot.index
-        isStateNew = true
-        hasCommands = true
-        // Their fate is within the snapshot, unknown here.
-        while let first = waiting.first, first.index <= snapshot.index {
-            _ = waiting.popFirst()
-            answers.append { first.answer(.failure(.leadershipLost)) }
-        }
-        core?.applied(snapshot.index)
-    }
 
     private func apply(_ entries: [Entry]) throws {
         guard let last = entries.last else { return }
@@ -136,10 +91,6 @@ extension Driver {
             answer(entry, output)
         }
         core?.applied(last.index)
-        for index in reads.indices.reversed() {
-            guard let wanted = reads[index].index, wanted <= applied else { continue }
-            complete(reads.remove(at: index).waiters, .success(()))
-        }
     }
 
     private func answer(_ entry: Entry, _ output: State.Output?) {
@@ -223,42 +174,6 @@ extension Driver {
         for proposal in proposals.removeAll() {
             answers.append { proposal.answer(.failure(refusal)) }
         }
-        complete(barriers, .failure(refusal))
-        barriers = []
-        for read in reads { complete(read.waiters, .failure(refusal)) }
-        reads = []
-    }
-
-    // MARK: Reads
-
-    private func startReads(_ time: Milliseconds) {
-        guard !barriers.isEmpty else { return }
-        readNumber += 1
-        reads.append((readNumber, nil, barriers))
-        barriers = []
-        core?.read(id: readNumber, now: time)
-    }
-
-    private func grant(_ id: UInt64, _ index: LogIndex) {
-        guard let position = reads.firstIndex(where: { $0.id == id }) else { return }
-        if index <= applied {
-            complete(reads.remove(at: position).waiters, .success(()))
-        } else {
-            reads[position].index = index
-        }
-    }
-
-    private func failRead(_ id: UInt64) {
-        guard let position = reads.firstIndex(where: { $0.id == id }) else { return }
-        let leader = core?.status.leader.flatMap { $0 == node ? nil : member($0) }
-        complete(reads.remove(at: position).waiters, .failure(.notLeader(leader: leader)))
-    }
-
-    private func complete(
-        _ waiters: [@Sendable (Result<Void, NodeError>) -> Void], _ result: Result<Void, NodeError>
-    ) {
-        guard !waiters.isEmpty else { return }
-        answers.append { for waiter in waiters { waiter(result) } }
     }
 
     // MARK: Leadership

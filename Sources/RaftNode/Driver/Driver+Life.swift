@@ -47,7 +47,7 @@ extension Driver {
         stored.removedAt = standing.removedAt ?? 0
         stored.hasAllocated = image.hasCommands
         if let snapshot = image.snapshot, !stored.hasAllocated {
-            let state = try State(decoding: snapshot.state)
+            let state = try State(decoding: snapshot.state, pages: snapshot.pages)
             stored.hasAllocated = isUntouched.map { !$0(state) } ?? true
         }
         return stored
@@ -150,8 +150,11 @@ extension Driver {
         guard !isClosed else { return done() }
         if saving, stopped == nil, !isSaving, let snapshot = snapshot(), applied > 0 {
             let kept = LogIndex(settings.keptEntries)
-            storage.saveSnapshot(snapshot, compactTo: applied > kept ? applied - kept : 0) {
-                [logger] result in
+            let index = applied > kept ? applied - kept : 0
+            // In one call: the storage takes no further one.
+            storage.run({ (log) throws(RaftLogError) in
+                try log.saveSnapshot(snapshot, compactTo: index)
+            }) { [logger] result in
                 if case .failure(let error) = result {
                     logger.error("state not saved", metadata: ["error": "\(error)"])
                 }
@@ -179,7 +182,6 @@ extension Driver {
         switch event {
         case .received(let connection, _): connection.close()
         case .proposal(let proposal): proposal.answer(.failure(refusal))
-        case .barrier(let answer): answer(.failure(refusal))
         case .admin(_, let answer): answer(.refused(reason: "\(refusal)"))
         case .end(_, let done): done()
         case .call: break

@@ -45,11 +45,18 @@ extension Driver {
         case .greeting(let hello, let isProbe):
             heard(hello, isProbe: isProbe, on: connection, time)
         case .message(let message): take(message, from: connection, time)
+        case .snapshotPart(let part):
+            guard let identity = bootstrap?.identity,
+                transport.hello(of: connection)?.identity == identity,
+                let message = assembler.add(part, from: connection.number)
+            else { return }
+            take(message, from: connection, time)
         case .frame(let frame): take(frame, from: connection, time)
         case .refused(let other, let otherBoot):
             guard let address = connection.dialed else { return }
             bootstrap?.refused(by: other, boot: otherBoot, at: address, now: time)
         case .closed(let reason):
+            if assembler.connection == connection.number { assembler = SnapshotAssembler() }
             let link = transport.link(of: connection)
             transport.closed(connection, reason: reason)
             guard let link, !link.isProbe, let hello = link.hello else { return }
@@ -173,7 +180,8 @@ extension Driver {
                             driver.transport.write(frame, to: number)
                         })
                 }
-            case .hello, .probe, .message, .joinAnswer, .readdressAnswer, .adminAnswer, .goodbye:
+            case .hello, .probe, .message, .joinAnswer, .readdressAnswer, .adminAnswer, .goodbye,
+                .snapshotPart:
                 break
             }
         } catch {

@@ -15,7 +15,6 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     enum Event: Sendable {
         case received(PeerConnection, Received)
         case proposal(Proposal)
-        case barrier(@Sendable (Result<Void, NodeError>) -> Void)
         case admin(AdminRequest, @Sendable (AdminAnswer) -> Void)
         case end(End, @Sendable () -> Void)
         case call(@Sendable (Driver) -> Void)
@@ -64,6 +63,8 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     static var heldLimit: Int { 8192 }
     /// Batches handed off in one turn.
     static var roundsPerTurn: Int { 16 }
+    /// After so long a turn begins no further round, and timers and connections get theirs.
+    static var turnLimit: Milliseconds { 20 }
 
     let loop: Loop
     let storage: any NodeStorage
@@ -96,13 +97,6 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// The last term that began with ``opening``.
     var openedTerm: Term = 0
     var waiting = Queue<Waiting>()
-    /// Barriers asked for since the last turn.
-    var barriers: [@Sendable (Result<Void, NodeError>) -> Void] = []
-    /// Barriers by the number of their read.
-    var reads:
-        [(id: UInt64, index: LogIndex?, waiters: [@Sendable (Result<Void, NodeError>) -> Void])] =
-            []
-    var readNumber: UInt64 = 0
     /// When hosts were last said to be refused.
     var refusals: [String: Milliseconds] = [:]
     /// What to tell others at the end of the turn.
@@ -123,6 +117,10 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// Nodes the core was told of, since the last slow tick, that messages to them were dropped.
     var unreached: [NodeID] = []
     var isSaving = false
+    var transfers: [SnapshotTransfer] = []
+    var assembler = SnapshotAssembler()
+    /// A snapshot that is being written, ready to be installed.
+    var decoded: (index: LogIndex, state: State)?
     var isStateNew = false
     /// Why it serves no more.
     var stopped: String?
@@ -198,7 +196,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         let event = Event.received(connection, received)
         switch received {
         case .opened, .refused, .closed: return post(event)
-        case .message, .greeting, .frame: break
+        case .message, .snapshotPart, .greeting, .frame: break
         }
         switch inbox.put(event, limit: Self.inboxLimit) {
         case .first: loop.execute { self.turn() }
@@ -230,9 +228,6 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         case .proposal(let proposal):
             if let refusal { return proposal.answer(.failure(refusal)) }
             proposals.append(proposal)
-        case .barrier(let answer):
-            if let refusal { return answer(.failure(refusal)) }
-            barriers.append(answer)
         case .admin(let request, let answer): admin(request, mayForward: true, answer)
         case .end(.handOver(let limit), let done): handOver(limit: limit, done)
         case .end(.close(let saving), let done): close(saving: saving, done)
@@ -290,7 +285,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
             let informed = tellStatus(time)
             let changed = runDesk(time)
             guard acted || stepped || informed || changed else { break }
-            guard round < Self.roundsPerTurn else {
+            guard round < Self.roundsPerTurn, now - time < Self.turnLimit else {
                 post(.call { _ in })
                 break
             }
@@ -298,6 +293,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         seeOff(time)
         publish(time)
         connect()
+        continueTransfers()
         transport.flush()
     }
 

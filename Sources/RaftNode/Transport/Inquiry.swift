@@ -99,7 +99,7 @@ final class Inquiry: ConnectionEvents {
         case .joinAnswer, .readdressAnswer, .adminAnswer:
             guard let hello else { throw ProtocolFault.notGreeted }
             end(.success(Finding(hello: hello, answer: frame)))
-        case .message, .joinRequest, .readdressRequest, .adminRequest: break
+        case .message, .snapshotPart, .joinRequest, .readdressRequest, .adminRequest: break
         }
     }
 

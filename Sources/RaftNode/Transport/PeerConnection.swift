@@ -10,6 +10,7 @@ enum Received: Sendable {
     /// Who is there; `isProbe` when it only asks and takes no raft messages.
     case greeting(Hello, isProbe: Bool)
     case message(Message)
+    case snapshotPart(SnapshotPart)
     /// A request or an answer.
     case frame(Frame)
     /// This node, in this process, wants nothing of it.
@@ -176,6 +177,9 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         case .message:
             guard hasGreeting else { throw ProtocolFault.notGreeted }
             deliver(self, .message(try Message(decoding: frame.payload)))
+        case .snapshotPart:
+            guard hasGreeting else { throw ProtocolFault.notGreeted }
+            deliver(self, .snapshotPart(try SnapshotPart(decoding: frame.payload)))
         default:
             guard hasGreeting else { throw ProtocolFault.notGreeted }
             let length = frame.payload.count

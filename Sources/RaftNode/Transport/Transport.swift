@@ -139,6 +139,17 @@ final class Transport {
         return found
     }
 
+    /// The number of the connection for a node's messages.
+    func connection(to node: NodeID) -> UInt64? {
+        route(to: node).map { links[$0].connection.number }
+    }
+
+    /// Bytes that wait in the connection with this number; `nil` if it is gone.
+    func queuedBytes(in number: UInt64) -> Int? {
+        links.first { $0.connection.number == number }
+            .map { $0.connection.queuedBytes + $0.buffer.readableBytes }
+    }
+
     /// Whether any connection leads to a node.
     func reaches(_ node: NodeID) -> Bool { route(to: node) != nil }
 

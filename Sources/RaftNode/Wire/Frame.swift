@@ -52,7 +52,7 @@ enum Hex {
 struct Frame: Sendable, Hashable {
     static let version: UInt8 = 1
     static let headerBytes = 10
-    /// Payload, at most: a snapshot fits.
+    /// Payload, at most: a snapshot without its pages fits.
     static let limit = 17 << 20
     /// Payload, at most, of a connection that has not said who it is.
     static let greetingLimit = 64 << 10
@@ -73,6 +73,8 @@ struct Frame: Sendable, Hashable {
         case adminAnswer = 9
         /// Why the sender closes the connection.
         case goodbye = 10
+        /// A `SnapshotPart`; the first release does not know it.
+        case snapshotPart = 11
     }
 
     var kind: Kind

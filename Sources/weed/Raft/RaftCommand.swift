@@ -128,10 +128,14 @@ extension RaftCommand {
         }
 
         func run() throws {
-            try refuseLiving()
+            let log = try CommandFailure.passing { () throws(RaftLogError) in
+                try RaftOffline.status(master.raft).log
+            }
+            try refuseLiving(log)
+            let drains = log.flatMap { try? StoredState($0.image) }?.drainCommands ?? []
             let report = try CommandFailure.passing { () throws(RaftLogError) in
                 try RaftOffline.recover(
-                    master.raft, keep: keep.ids, commands: RescueMargins.recovery)
+                    master.raft, keep: keep.ids, commands: RescueMargins.recovery + drains)
             }
             let own = NodeName(id: report.node)
             Terminal.out(
@@ -149,11 +153,8 @@ extension RaftCommand {
         /// Fails when the cluster has a leader: then most of its masters live, and need no rescue.
         ///
         /// One of a later epoch is what an earlier recovery made; this directory is to follow it.
-        private func refuseLiving() throws {
-            let status = try CommandFailure.passing { () throws(RaftLogError) in
-                try RaftOffline.status(master.raft)
-            }
-            guard let log = status.log, let identity = log.standing.identity else { return }
+        private func refuseLiving(_ log: OfflineStatus.Contents?) throws {
+            guard let log, let identity = log.standing.identity else { return }
             let addresses =
                 log.membership.members.map(\.address) + log.hints.map(\.address)
             let living = try MasterStatus.first(of: addresses) {

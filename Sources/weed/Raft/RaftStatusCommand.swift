@@ -1,5 +1,6 @@
 internal import Flags
 internal import Glibc
+internal import Master
 internal import Raft
 internal import RaftLog
 
@@ -25,9 +26,17 @@ extension RaftCommand {
                 "  cluster   \(status.cluster ?? "unknown")",
                 "  created   \(status.created ?? "unknown")",
             ]
-            if let log = status.log { lines += RaftStatusText.lines(log) }
+            var problem = status.problem?.description
+            if let log = status.log {
+                do {
+                    lines.append("  catalog   \(try StoredState(log.image).catalogSummary)")
+                } catch {
+                    problem = "\(status.directory): \(error)"
+                }
+                lines += RaftStatusText.lines(log)
+            }
             Terminal.out(lines.joined(separator: "\n"))
-            if let problem = status.problem { throw CommandFailure.state(problem.description) }
+            if let problem { throw CommandFailure.state(problem) }
         }
     }
 }

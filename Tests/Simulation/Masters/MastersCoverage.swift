@@ -10,8 +10,6 @@ struct MastersCoverage: CustomStringConvertible {
     var windows = 0
     var volumesAllocated = 0
     var repeatedRequests = 0
-    var reads = 0
-    var leaseReads = 0
     var crashes = 0
     var inFlightKept = 0
     var inFlightLost = 0
@@ -83,7 +81,7 @@ struct MastersCoverage: CustomStringConvertible {
     private static var counts: [WritableKeyPath<MastersCoverage, Int>] {
         [
             \.runs, \.elections, \.stepDowns, \.commands, \.acknowledged, \.uncertain, \.keysGiven,
-            \.windows, \.volumesAllocated, \.repeatedRequests, \.reads, \.leaseReads, \.crashes,
+            \.windows, \.volumesAllocated, \.repeatedRequests, \.crashes,
             \.inFlightKept, \.inFlightLost, \.pauses, \.partitions, \.oneWayPartitions,
             \.slowDisks, \.truncations, \.membershipsReverted, \.changes, \.changesRefused,
             \.promotions, \.removals, \.transfers, \.snapshotsSent, \.snapshotsInstalled,

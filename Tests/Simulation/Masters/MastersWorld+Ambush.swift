@@ -31,7 +31,7 @@ extension MastersWorld {
             try changeHastily(node, 1 + dice.below(3))
         case 5:
             isolate(node, with: 0)
-            try askForRead(node)
+            try askForVolumes(node)
         case 6: pause(node)
         default:
             coverage.slowDisks += 1
@@ -50,7 +50,7 @@ extension MastersWorld {
         isolate(node, with: dice.below(2))
         try proposeIdly(node, dice.below(4))
         if dice.oneIn(2) { try changeHastily(node, 1 + dice.below(3)) }
-        if dice.oneIn(2) { try askForRead(node) }
+        if dice.oneIn(2) { try askForVolumes(node) }
     }
 
     /// Cuts a node and some companions off from all others, for a while.

@@ -4,12 +4,8 @@ import Raft
 
 /// Something a client wants, from its first attempt to its answer.
 struct Operation {
-    enum Kind {
-        case allocate(count: UInt32, RequestID)
-        case read
-    }
-
-    let kind: Kind
+    let count: UInt32
+    let request: RequestID
     let client: Int
     /// The largest volume id that had been answered when it began.
     let floor: VolumeID
@@ -29,31 +25,29 @@ extension MastersWorld {
         let leaders = running.filter { masters[$0].process?.status.role == .leader }
         let node = leaders.isEmpty || dice.oneIn(5) ? dice.pick(running) : dice.pick(leaders)
         if dice.oneIn(2) { try takeKeys(node) }
-        if dice.oneIn(4) { try leaseRead(node) }
         if let current = clients[client], !operations[current].isDone {
             if !operations[current].isOpen { try attempt(current, node) }
             return
         }
-        let kind: Operation.Kind =
-            dice.oneIn(3)
-            ? .read
-            : .allocate(
-                count: UInt32(1 + dice.below(3)),
-                RequestID(high: dice.next(), low: dice.next()))
-        operations.append(
-            Operation(kind: kind, client: client, floor: history.largestVolume))
+        operations.append(newOperation(of: client))
         clients[client] = operations.count - 1
         try attempt(operations.count - 1, node)
     }
 
     private func pause() -> UInt64 { UInt64(5000 + dice.below(weather.clientPause)) }
 
-    /// An idle client reads here.
-    func askForRead(_ node: Int) throws {
+    private func newOperation(of client: Int) -> Operation {
+        Operation(
+            count: UInt32(1 + dice.below(3)),
+            request: RequestID(high: dice.next(), low: dice.next()),
+            client: client, floor: history.largestVolume)
+    }
+
+    /// An idle client asks for volume ids here.
+    func askForVolumes(_ node: Int) throws {
         for client in clients.indices {
             if let current = clients[client], !operations[current].isDone { continue }
-            operations.append(
-                Operation(kind: .read, client: client, floor: history.largestVolume))
+            operations.append(newOperation(of: client))
             clients[client] = operations.count - 1
             return try attempt(operations.count - 1, node)
         }
@@ -62,18 +56,14 @@ extension MastersWorld {
     private func attempt(_ number: Int, _ node: Int) throws {
         operations[number].attempts += 1
         let time = masters[node].clock(now)
-        switch operations[number].kind {
-        case .read:
-            operations[number].isOpen = true
-            masters[node].process?.core.read(id: UInt64(number), now: time)
-        case .allocate(let count, let request):
-            if operations[number].attempts > 1 { coverage.repeatedRequests += 1 }
-            var command = MasterCommand.allocateVolumeIDs(count: count, request: request)
-            if mutant == .idComputedAtProposal, let state = masters[node].process?.state {
-                command = .raiseMaxVolumeID(state.maxVolumeID + count)
-            }
-            try propose(command, for: number, node, time)
+        let count = operations[number].count
+        if operations[number].attempts > 1 { coverage.repeatedRequests += 1 }
+        var command = MasterCommand.allocateVolumeIDs(
+            count: count, request: operations[number].request)
+        if mutant == .idComputedAtProposal, let state = masters[node].process?.state {
+            command = .raiseMaxVolumeID(state.maxVolumeID + count)
         }
+        try propose(command, for: number, node, time)
         events.add(
             .giveUp(operation: number, attempt: operations[number].attempts),
             at: now + UInt64(200_000 + dice.below(800_000)))
@@ -112,7 +102,7 @@ extension MastersWorld {
         guard !operations[number].isDone else { return }
         operations[number].isDone = true
         coverage.acknowledged += 1
-        guard case .allocate(let count, _) = operations[number].kind else { return }
+        let count = operations[number].count
         switch result {
         case .volumeIDs(let ids): try allocated(ids, number)
         case .maxVolumeID(let last): try allocated(last - count + 1..<last + 1, number)
@@ -129,30 +119,6 @@ extension MastersWorld {
                     + "had been given out")
         }
         try history.got(ids, operation: number)
-    }
-
-    func answerRead(_ number: Int, _ value: VolumeID) throws {
-        guard !operations[number].isDone, operations[number].isOpen else { return }
-        operations[number].isDone = true
-        coverage.reads += 1
-        guard value >= operations[number].floor else {
-            throw MastersViolation(
-                "a read saw \(value), but \(operations[number].floor) was given out before it began"
-            )
-        }
-    }
-
-    /// A read that trusts the lease: what was answered by anybody must be there.
-    func leaseRead(_ node: Int) throws {
-        guard let process = masters[node].process, process.isServing,
-            masters[node].clock(now) < process.core.leaseUntil, now >= leasesDoubtedUntil
-        else { return }
-        coverage.leaseReads += 1
-        guard process.state.maxVolumeID >= history.largestVolume else {
-            throw MastersViolation(
-                "a leader with a lease has volume \(process.state.maxVolumeID), "
-                    + "\(history.largestVolume) was given out")
-        }
     }
 
     // MARK: Keys

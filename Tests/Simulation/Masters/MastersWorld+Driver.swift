@@ -25,11 +25,8 @@ extension MastersWorld {
             if let snapshot = ready.install { try install(snapshot, node) }
             for entry in ready.apply { try apply(entry, node) }
             if let last = ready.apply.last?.index { master.process?.core.applied(last) }
-            for read in ready.reads { master.process?.dueReads.append(read) }
-            for id in ready.failedReads { lose(Int(id)) }
             for follower in ready.wantSnapshot { sendSnapshot(node, to: follower) }
             if let index = ready.compact { try compact(node, upTo: index) }
-            try answerReads(node)
         }
         if isWhole, isChanged { try inform(node) }
     }
@@ -246,14 +243,6 @@ extension MastersWorld {
                 lose(one.operation)
             }
         }
-    }
-
-    private func answerReads(_ node: Int) throws {
-        guard let process = masters[node].process else { return }
-        let due = process.dueReads.filter { $0.index <= process.applied }
-        guard !due.isEmpty else { return }
-        masters[node].process?.dueReads.removeAll { $0.index <= process.applied }
-        for read in due { try answerRead(Int(read.id), process.state.maxVolumeID) }
     }
 
     // MARK: Snapshots

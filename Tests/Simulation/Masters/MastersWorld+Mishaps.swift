@@ -23,7 +23,6 @@ extension MastersWorld {
         case 6:
             coverage.clocksJumped += 1
             master.clockOffset += UInt64(1 + dice.below(dice.pick([100, 1000, 100_000])))
-            leasesDoubtedUntil = now + 3 * settings.electionTimeout * 1000
         default: try invite()
         }
     }

@@ -81,8 +81,6 @@ final class MastersWorld {
     var callers: [Caller] = []
     /// What went wrong where nothing can be thrown.
     var failure: (any Error)?
-    /// A clock has jumped: until then a lease says nothing.
-    var leasesDoubtedUntil: UInt64 = 0
     /// A number for all that happened; equal for equal seeds.
     private(set) var trace: UInt64 = 0xCBF2_9CE4_8422_2325
 
@@ -97,6 +95,8 @@ final class MastersWorld {
         if mutant == .fixedTimeouts { settings.delayLimit = 0 }
         settings.keptEntries = dice.pick([4, 16, 64, 8192])
         settings.compactionInterval = dice.pick([4, 16, 64])
+        settings.keptBytes = dice.pick([1000, settings.keptBytes])
+        settings.applyBytes = dice.pick([100, settings.applyBytes])
         settings.tick = UInt64(dice.pick([10, 30, 50]))
         settings.heartbeat = UInt64(dice.pick([50, 100]))
         settings.appendEntries = dice.pick([1, 1, 4, 128])
@@ -273,9 +273,8 @@ final class MastersWorld {
         master.process?.core.pause(now: master.clock(now))
         if dice.oneIn(2) {
             // somebody asks before it has read what came meanwhile
-            try leaseRead(node)
             try takeKeys(node)
-            try askForRead(node)
+            try askForVolumes(node)
         }
         let inbox = master.inbox
         master.inbox = []

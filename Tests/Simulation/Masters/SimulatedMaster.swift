@@ -92,8 +92,6 @@ final class SimulatedMaster: Station {
         var ends: [(batch: UInt64, index: LogIndex, term: Term)] = []
         /// Who waits for which entry.
         var waiting: [(index: LogIndex, term: Term, operation: Int)] = []
-        /// Consistent reads that wait for the state machine.
-        var dueReads: [(id: UInt64, index: LogIndex)] = []
         var keys = KeyWindows()
         /// The term in which the windows were reserved.
         var keysTerm: Term = 0

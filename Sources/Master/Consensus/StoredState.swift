@@ -1,0 +1,34 @@
+import Allocation
+import Model
+public import Raft
+
+/// The state that a stopped master's log leads to, uncommitted entries included.
+public struct StoredState: Sendable {
+    let state: MasterState
+
+    /// Applies a log to its snapshot; throws for a record that this release cannot read.
+    public init(_ image: LogImage) throws {
+        var state =
+            try image.snapshot.map { try MasterState(decoding: $0.state, pages: $0.pages) }
+            ?? MasterState()
+        for entry in image.entries
+        where entry.index > image.snapshot?.index ?? 0 && entry.type == EntryType.command.rawValue {
+            _ = state.apply(try MasterCommand(decoding: entry.payload))
+        }
+        self.state = state
+    }
+
+    /// Whether the catalog is on, and its size.
+    public var catalogSummary: String {
+        let catalog = state.catalog
+        guard catalog.isEnabled else { return "off" }
+        return "on: \(catalog.volumeCount) volumes, \(catalog.replicaCount) replicas, "
+            + "\(catalog.directories.count) directories"
+    }
+
+    /// Commands that restore the drains after ``RescueMargins/recovery``, which clears them with the replica sets.
+    public var drainCommands: [[UInt8]] {
+        guard let marks = state.holders.marks[VolumeHolders.drained] else { return [] }
+        return [MasterCommand.setHolders(VolumeHolders.drained, marks).encoded]
+    }
+}

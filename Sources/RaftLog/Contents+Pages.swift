@@ -1,0 +1,127 @@
+import Raft
+import Glibc
+import LMDB
+import Platform
+
+/// Where a page of the snapshot is stored, and its checksum.
+///
+/// Every page has two slots. A new version goes to the one that the stored snapshot does not use, so
+/// pages can be written in many small transactions before one transaction switches to all of them.
+struct PageReference: Equatable {
+    /// The key in `sm`: twice the page's number, plus the slot.
+    var key: UInt64
+    var crc: UInt32
+
+    var number: UInt64 { key >> 1 }
+}
+
+// The pages of snapshots.
+extension Contents {
+    /// Bytes that one round of ``stagePages(of:from:_:_:)`` writes, about.
+    static let stagingBytes = 4 << 20
+
+    /// Reads and verifies pages.
+    func pages(
+        _ references: [PageReference], _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+    ) throws(LMDBError) -> [UInt64: [UInt8]] {
+        var pages: [UInt64: [UInt8]] = [:]
+        for reference in references {
+            let record = "snapshot page \(reference.number)"
+            guard let value = try txn.value(for: reference.key, in: tables.state) else {
+                throw refuse(damage(record, "a value", "none"))
+            }
+            var covered: [UInt8] = []
+            covered.append(number: reference.number)
+            pages[reference.number] = try refuse.passing { () throws(RaftLogError) in
+                try Schema.body(of: value, record, covered: covered, path)
+            }
+            guard value.number(at: 0) == reference.crc else {
+                throw refuse(damage(record, "the page of this snapshot", "one of another"))
+            }
+        }
+        return pages
+    }
+
+    /// Writes some changed pages of a snapshot that is not saved yet; returns the number to continue from.
+    func stagePages(
+        of snapshot: Snapshot, from first: UInt64, _ txn: borrowing WriteTransaction,
+        _ refuse: inout Refusals
+    ) throws(LMDBError) -> UInt64? {
+        let used = try usedKeys(txn.reading, &refuse)
+        var written = 0
+        for (number, bytes) in snapshot.sortedPages where number >= first {
+            guard written < Self.stagingBytes else { return number }
+            if try putPage(bytes, number, used: used[number], txn).isWritten {
+                if written == 0 { try putVersion(Schema.pagedVersion, txn) }
+                written += 1 + bytes.count
+            }
+        }
+        return nil
+    }
+
+    /// Writes the pages that are not there yet, and removes all that the snapshot does not have.
+    func putPages(
+        of snapshot: Snapshot, _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
+    ) throws(LMDBError) -> [PageReference] {
+        let stored = try pageKeys(txn.reading)
+        guard !stored.isEmpty || !snapshot.pages.isEmpty else { return [] }
+        let used = try usedKeys(txn.reading, &refuse)
+        var references: [PageReference] = []
+        for (number, bytes) in snapshot.sortedPages {
+            references.append(try putPage(bytes, number, used: used[number], txn).reference)
+        }
+        let kept = Set(references.map(\.key))
+        for key in stored where !kept.contains(key) { try txn.delete(key, in: tables.state) }
+        try putVersion(references.isEmpty ? Schema.version : Schema.pagedVersion, txn)
+        return references
+    }
+
+    /// The keys of all pages, those of an unfinished snapshot included.
+    func pageKeys(_ txn: borrowing ReadTransaction) throws(LMDBError) -> [UInt64] {
+        var keys: [UInt64] = []
+        try txn.withCursor(in: tables.state) { cursor throws(LMDBError) in
+            var position = try cursor.first()
+            while let record = position {
+                if let key = try? record.key, key >> 1 < Snapshot.pageNumberLimit {
+                    keys.append(key)
+                }
+                position = try cursor.next()
+            }
+        }
+        return keys
+    }
+
+    /// The keys that the stored snapshot uses, by page number.
+    private func usedKeys(
+        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+    ) throws(LMDBError) -> [UInt64: UInt64] {
+        var keys: [UInt64: UInt64] = [:]
+        for page in try snapshotRecord(txn, &refuse)?.pages ?? [] { keys[page.number] = page.key }
+        return keys
+    }
+
+    private func putPage(
+        _ bytes: [UInt8], _ number: UInt64, used: UInt64?, _ txn: borrowing WriteTransaction
+    ) throws(LMDBError) -> (reference: PageReference, isWritten: Bool) {
+        var covered: [UInt8] = []
+        covered.append(number: number)
+        let crc = unsafe CRC32C.checksum(bytes.span.bytes, continuing: covered.crc)
+        var value: [UInt8] = []
+        value.append(number: crc)
+        value += bytes
+        if let used, try holds(value, at: used, txn.reading) {
+            return (PageReference(key: used, crc: crc), false)
+        }
+        let free = used.map { $0 ^ 1 } ?? number << 1
+        let isStaged = try holds(value, at: free, txn.reading)
+        if !isStaged { unsafe try txn.put(value.span.bytes, for: free, in: tables.state) }
+        return (PageReference(key: free, crc: crc), !isStaged)
+    }
+
+    private func holds(
+        _ value: [UInt8], at key: UInt64, _ txn: borrowing ReadTransaction
+    ) throws(LMDBError) -> Bool {
+        guard let stored = try txn.value(for: key, in: tables.state) else { return false }
+        return unsafe stored.count == value.count && memcmp(stored, value, value.count) == 0
+    }
+}

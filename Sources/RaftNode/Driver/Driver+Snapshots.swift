@@ -1,0 +1,117 @@
+import Log
+import Raft
+import RaftLog
+
+/// A snapshot on its way to a follower.
+struct SnapshotTransfer {
+    /// Bytes that may wait in the connection before the next part: heartbeats queue behind them.
+    static let window = 512 << 10
+
+    let follower: NodeID
+    let connection: UInt64
+    let term: Term
+    /// What the follower had at the start; once it has more, an earlier transfer has arrived.
+    let match: LogIndex?
+    var parts: SnapshotSplitter
+}
+
+extension Driver {
+    // MARK: Saving
+
+    func snapshot() -> Snapshot? {
+        core?.makeSnapshot(index: applied, state: state.encoded, pages: state.pages)
+    }
+
+    func compact(to index: LogIndex) {
+        guard !isSaving, let snapshot = snapshot() else { return }
+        isSaving = true
+        storage.saveSnapshot(snapshot, compactTo: index) { [weak self] result in
+            self?.post(
+                .call { driver in
+                    driver.isSaving = false
+                    switch result {
+                    case .success(let first):
+                        if first > 1 { driver.core?.compacted(to: first - 1) }
+                        driver.watchSize()
+                    case .failure(let error):
+                        driver.halt("cannot write the Raft log: \(error)")
+                    }
+                })
+        }
+    }
+
+    /// Says so when the log fills its map although it was just compacted.
+    private func watchSize() {
+        storage.run({ (log) throws(RaftLogError) in try log.sizes() }) { [logger] result in
+            guard case .success(let sizes) = result, sizes.isAlarming else { return }
+            logger.warning(
+                "the Raft log is still large after compaction: make sure the disk has room for twice its size",
+                metadata: [
+                    "bytes": "\(sizes.usedBytes)", "limit": "\(sizes.mapBytes)",
+                    "entries": "\(sizes.entries)",
+                ])
+        }
+    }
+
+    // MARK: Sending
+
+    /// Starts to send a message in parts; false when there is no way.
+    func startSending(_ parts: SnapshotSplitter, of message: Message) -> Bool {
+        guard let connection = transport.connection(to: message.to) else { return false }
+        transfers.append(
+            SnapshotTransfer(
+                follower: message.to, connection: connection, term: message.term,
+                match: core?.status.progress.first { $0.id == message.to }?.match, parts: parts))
+        return true
+    }
+
+    /// Queues the parts that their connections have room for, and drops transfers that are over.
+    func continueTransfers() {
+        guard !transfers.isEmpty else { return }
+        let status = stopped == nil ? core?.status : nil
+        transfers = transfers.compactMap { transfer in
+            guard let status, status.role == .leader, status.term == transfer.term,
+                status.progress.first(where: { $0.id == transfer.follower })?.match
+                    == transfer.match
+            else { return nil }
+            var transfer = transfer
+            while let queued = transport.queuedBytes(in: transfer.connection) {
+                guard queued < SnapshotTransfer.window else { return transfer }
+                guard let part = transfer.parts.next() else { break }
+                transport.write(
+                    Frame(kind: .snapshotPart, payload: part.encoded), to: transfer.connection)
+            }
+            return nil
+        }
+    }
+
+    // MARK: Installing
+
+    /// Has the storage thread decode a large snapshot before it writes it, so that heartbeats do not wait.
+    func decodeAhead(_ snapshot: Snapshot) {
+        guard !snapshot.pages.isEmpty else { return }
+        storage.run({ _ in try? State(decoding: snapshot.state, pages: snapshot.pages) }) {
+            [weak self] result in
+            // A failure is reported when the snapshot is installed.
+            guard case .success(let state?) = result else { return }
+            self?.post(.call { $0.decoded = (snapshot.index, state) })
+        }
+    }
+
+    func install(_ snapshot: Snapshot) throws {
+        if let decoded = decoded.take(), decoded.index == snapshot.index {
+            state = decoded.state
+        } else {
+            state = try State(decoding: snapshot.state, pages: snapshot.pages)
+        }
+        applied = snapshot.index
+        isStateNew = true
+        hasCommands = true
+        // Their fate is within the snapshot, unknown here.
+        while let first = waiting.first, first.index <= snapshot.index {
+            _ = waiting.popFirst()
+            answers.append { first.answer(.failure(.leadershipLost)) }
+        }
+        core?.applied(snapshot.index)
+    }
+}

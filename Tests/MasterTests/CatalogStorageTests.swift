@@ -1,0 +1,192 @@
+import Allocation
+import Model
+import Raft
+import RaftLog
+import ReplicaControl
+import TestSupport
+import Testing
+
+@testable import Master
+
+@Suite("The catalog in the masters' state") struct CatalogStorageTests {
+    private typealias VolumeRow = Allocation.VolumeRow
+
+    private static func row(_ id: VolumeID, _ directories: [String]) -> VolumeRow {
+        var row = VolumeRow(VolumeInfo(id: id), stage: .established, mode: .epochs)
+        row.replicas = directories.map { CatalogReplica(PlaceID($0), .member) }
+        return row
+    }
+
+    private static func randomRow(_ id: VolumeID, _ random: inout Seed) -> VolumeRow {
+        var row = row(id, [])
+        row.collection = ["", "é", String(repeating: "c", count: 200)][Int(random.next() % 3)]
+        row.diskType = random.next() % 2 == 0 ? "" : "ssd"
+        row.replication = ReplicaPlacement(stored: UInt8(random.next() % 256))
+        row.ttl = TimeToLive(stored: UInt8(random.next() % 256), UInt8(random.next() % 7))
+        row.stage = VolumeRow.Stage.allCases[Int(random.next() % 4)]
+        row.mode = VolumeMode.allCases[Int(random.next() % 3)]
+        (row.epoch, row.memberEpoch) = (random.next() >> (random.next() % 64), random.next())
+        (row.isResizing, row.hasDiverged) = (random.next() % 2 == 0, random.next() % 2 == 0)
+        row.replicas = (0..<random.next() % 5).map { _ in
+            CatalogReplica(
+                PlaceID(bits: random.next()), CatalogReplica.Role.allCases[Int(random.next() % 5)])
+        }
+        return row
+    }
+
+    @Test func itActsLikeADictionaryThroughCommandsAndSnapshots() throws {
+        var random = Seed("catalog")
+        var state = MasterState()
+        _ = state.apply(.enableCatalog(authority: 7))
+        var rows: [VolumeID: VolumeRow] = [:]
+        var directories: [PlaceID: DirectoryRow] = [:]
+        for step in 0..<3000 {
+            let id = [0, 230, VolumeID.max - 59][step % 3] + VolumeID(random.next() % 60)
+            let revision = (rows[id]?.revision ?? 0) + (random.next() % 8 == 0 ? 1 : 0)
+            var expected = CatalogOutcome.applied
+            let change: CatalogChange
+            switch random.next() % 6 {
+            case 0:
+                change = .drop(id, revision: revision)
+                if rows[id]?.revision == revision { rows[id] = nil } else { expected = .conflict }
+            case 1:
+                var row = DirectoryRow(name: "d\(id)", serverID: "s", url: "h:\(step)")
+                (row.path, row.dataCenter, row.rack, row.lastSeen) = (
+                    "/é", "dc", "r", random.next()
+                )
+                (change, directories[row.id]) = (.putDirectory(row), row)
+            case 2:
+                (change, directories[PlaceID("d\(id)")]) = (.dropDirectory(PlaceID("d\(id)")), nil)
+            default:
+                var row = Self.randomRow(id, &random)
+                row.revision = revision
+                change = .put(row)
+                row.revision += 1
+                if rows[id]?.revision ?? 0 == revision {
+                    rows[id] = row
+                } else {
+                    expected = .conflict
+                }
+            }
+            let command = MasterCommand.changeCatalog([change])
+            #expect(try MasterCommand(decoding: command.encoded) == command)
+            #expect(state.apply(command) == .catalogChanged([expected]))
+            #expect(state.catalog[id] == rows[id])
+            guard step % 100 == 99 else { continue }
+            #expect(try MasterState(decoding: state.encoded, pages: state.pages) == state)
+            let sorted = rows.values.sorted { $0.id < $1.id }
+            #expect(state.catalog.rows() == sorted && state.catalog.volumeCount == rows.count)
+            #expect(
+                state.catalog.rows(from: id, limit: 9)
+                    == Array(sorted.drop { $0.id < id }.prefix(9)))
+            #expect(
+                state.catalog.replicaCount
+                    == sorted.flatMap(\.replicas).count { $0.role != .retired })
+            #expect(state.catalog.directories == directories)
+        }
+    }
+
+    @Test func whileItIsOffTheStateIsTheFirstReleases() {
+        var state = MasterState()
+        #expect(state.apply(.changeCatalog([.put(Self.row(1, ["a"]))])) == .refused(.catalogOff))
+        #expect(state.apply(.enableCatalog(authority: 0)) == .refused(.catalogOff))
+        #expect(state == MasterState() && state.encoded.first == 1 && state.pages.isEmpty)
+        _ = state.apply(.setHolders(1, [PlaceID("a")]))
+        #expect(state.encoded.first == 2)
+    }
+
+    @Test func aNewAuthorityVoidsWhatMayBeOutOfDate() throws {
+        var (kept, deleted) = (Self.row(1, ["a", "b"]), Self.row(999, ["a"]))
+        kept[PlaceID("c")] = .redundant
+        deleted.stage = .deleted
+        var state = MasterState()
+        _ = state.apply(.enableCatalog(authority: 7))
+        _ = state.apply(.changeCatalog([.put(kept), .put(deleted)]))
+        let before = state
+        #expect(state.apply(.enableCatalog(authority: 7)) == .catalogEnabled && state == before)
+        _ = state.apply(.enableCatalog(authority: 8))
+        var expected = Self.row(1, ["a", "b"])
+        (expected.stage, expected.mode, expected.revision) = (.adopting, .compatibility, 2)
+        #expect(state.catalog.rows() == [expected] && state.catalog.replicaCount == 2)
+        #expect(try MasterState(decoding: state.encoded, pages: state.pages) == state)
+    }
+
+    @Test func batchesKeepTheOrderAndFitIntoAnEntry() {
+        let changes = (1...9000).map { CatalogChange.put(Self.row($0, ["a", "b", "c"])) }
+        let batches = CatalogChange.batches(changes)
+        #expect(batches.count > 1 && batches.flatMap(\.self) == changes)
+        for batch in batches {
+            #expect(
+                MasterCommand.changeCatalog(batch).encoded.count <= CatalogChange.batchBytes + 6)
+        }
+    }
+
+    @Test func damagedPagesAreAnErrorOrRowsThatCanBeRead() throws {
+        var random = Seed("pages")
+        var state = MasterState()
+        _ = state.apply(.enableCatalog(authority: 7))
+        _ = state.apply(.changeCatalog((1...4).map { .put(Self.randomRow($0, &random)) }))
+        let page = try #require(state.pages[0])
+        #expect(throws: MasterCodingError.self) {
+            try MasterState(decoding: state.encoded, pages: [1: page])
+        }
+        for _ in 0..<3000 {
+            var bytes = page
+            bytes[Int(random.next() % UInt64(bytes.count))] = UInt8(random.next() % 256)
+            guard let read = try? MasterState(decoding: state.encoded, pages: [0: bytes]) else {
+                continue
+            }
+            #expect(read.catalog.rows().count == read.catalog.volumeCount)
+        }
+    }
+
+    // MARK: The fixture; see its README
+
+    private func unpack() throws -> TemporaryDirectory {
+        let root = try TemporaryDirectory("catalog")
+        let archive = Repository.fixtures + "/catalog/master.tar.gz"
+        let tar = try ChildProcess(
+            "/usr/bin/env", ["tar", "-xzf", archive, "-C", root.path],
+            environment: ["PATH=/usr/bin:/bin"], output: root.file("tar.log"))
+        try #require(tar.waitForExit(seconds: 60) == .code(0))
+        return root
+    }
+
+    private func stored(_ root: TemporaryDirectory) throws -> StoredState {
+        try StoredState(try #require(try RaftOffline.status(root.file("raft")).log).image)
+    }
+
+    @Test func theFixtureOpensWhole() throws {
+        let stored = try stored(try unpack())
+        #expect(stored.catalogSummary == "on: 600 volumes, 1201 replicas, 1 directories")
+        let catalog = stored.state.catalog
+        #expect(catalog.authority == 0x0123_4567_89ab_cdef)
+        var expected = Self.row(300, ["a", "b"])
+        expected.revision = 1
+        #expect(catalog[300] == expected && catalog[2] == nil)
+        expected = Self.row(70_000, ["a", "b"])
+        (expected.collection, expected.diskType) = ("photos", "ssd")
+        (expected.replication, expected.ttl) = (try .init(parsing: "010"), try .init(parsing: "3d"))
+        (expected.revision, expected.epoch, expected.memberEpoch) = (1, 500, 499)
+        expected.isResizing = true
+        (expected[PlaceID("c")], expected[PlaceID("d")]) = (.joining, .retired)
+        #expect(catalog[70_000] == expected)
+        var directory = DirectoryRow(name: "a", serverID: "s", url: "10.0.0.5:8080")
+        (directory.path, directory.dataCenter, directory.rack) = ("/data", "dc1", "rack1")
+        directory.lastSeen = 1_800_000_000
+        #expect(catalog.directories == [directory.id: directory])
+    }
+
+    @Test func aRecoveryKeepsRowsAndDrains() throws {
+        let root = try unpack()
+        let before = try stored(root)
+        #expect(before.state.holders.marks.count == 2)
+        let members = try #require(try RaftOffline.status(root.file("raft")).log).membership
+        _ = try RaftOffline.recover(
+            root.file("raft"), keep: members.voters,
+            commands: RescueMargins.recovery + before.drainCommands)
+        let after = try stored(root).state
+        #expect(after.catalog == before.state.catalog)
+        #expect(after.holders.marks == [VolumeHolders.drained: [PlaceID("server s")]])
+    }
+}
