@@ -126,6 +126,12 @@ let package = Package(
                 "Volume", "HTTPServer", "HTTPClient", "Needles", "Wire", "WireMessages", "RPC",
                 "Model", "Platform", "Bytes", "Sockets", "Log", "Digests", "TestSupport",
             ]),
+        tests(
+            "ReplicationTests",
+            [
+                "Replication", "ReplicaControl", "Needles", "Model", "Platform", "Bytes", "Log",
+                "TestSupport",
+            ]),
         tests("RaftTests", ["Raft", "RaftSupport", "Model"]),
         tests("RaftLogTests", ["Raft", "RaftLog", "LMDB", "TestSupport"]),
         .testTarget(

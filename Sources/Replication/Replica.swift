@@ -59,7 +59,7 @@ final class Replica: Sendable {
     }
 
     /// Changes the state, and wakes whoever waits for that.
-    func update<R>(_ body: (inout State) throws(StepError) -> R) throws(StepError) -> R {
+    func update<R: Sendable>(_ body: (inout State) throws(StepError) -> R) throws(StepError) -> R {
         var woken: [@Sendable () -> Void] = []
         let result: Result<R, StepError> = state.withLock { state in
             let result = Result { () throws(StepError) in try body(&state) }

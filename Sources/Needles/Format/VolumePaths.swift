@@ -58,6 +58,9 @@ struct VolumePaths: Sendable, Equatable {
     /// Where cut-off bytes are kept.
     func torn(at offset: UInt64) -> String { "\(base).torn-\(offset)-\(WallClock.seconds)" }
 
+    /// Where records are kept that a reconciliation replaced or deleted; `time` is in unix nanoseconds.
+    func displaced(at time: UInt64) -> String { "\(base).displaced-\(time)" }
+
     /// The index file of a generation: a number that only grows, so that no name is used twice
     /// while a reader may still have the old file open.
     func index(_ generation: UInt64) -> String {
@@ -83,7 +86,7 @@ struct VolumePaths: Sendable, Equatable {
         return found.mapValues { $0.sorted(by: >) }
     }
 
-    /// Removes the volume from disk; bytes cut off by a repair stay.
+    /// Removes the volume from disk; bytes cut off by a repair and displaced records stay.
     ///
     /// Blocks. With `butNote` the one stays that marks an unfinished copy.
     func removeFiles(_ disk: any Disk, butNote: Bool = false) throws(NeedleError) {

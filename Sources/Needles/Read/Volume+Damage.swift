@@ -3,7 +3,7 @@ internal import Synchronization
 
 extension Volume {
     /// Damaged files that a volume lists; more are found by reading them, or by a scrub.
-    static let listedDamagedFiles = 4096
+    package static let listedDamagedFiles = 4096
 
     /// Files that recovery, a read, a scrub or a compaction found damaged, and that have not been overwritten,
     /// deleted or read intact since.

@@ -192,7 +192,7 @@ struct CopyCheck {
         var scanner = RecordScanner(data, from: place, to: place + UInt64(bytes.count))
         guard case .record(let record) = try scanner.next(), record.header.id == key,
             record.header.size > 0, record.seal != .broken, record.length == bytes.count,
-            try isSameVersion(record, as: entry)
+            try data.remains(of: entry).fit(length: record.length, checksum: record.checksum)
         else { return false }
         try appended(
             ScannedRecord(
@@ -200,21 +200,6 @@ struct CopyCheck {
                 isMarkedEmpty: false))
         damaged[key] = nil
         return true
-    }
-
-    /// Whether what is left of a damaged record fits an intact one: its checksum if that is certain, else its
-    /// length.
-    private func isSameVersion(
-        _ record: ScannedRecord, as entry: IndexEntry
-    ) throws(NeedleError) -> Bool {
-        let isSameLength = record.length == data.length(size: entry.size)
-        guard let frame = try data.frame(at: entry.offset) else { return isSameLength }
-        if frame.isEnvelope { return frame.data.count == record.length }
-        let crc = try data.checksum(at: frame.data.lowerBound, length: UInt64(frame.data.count))
-        if [crc, frame.checksum].contains(where: { VolumeContents.isSame($0, record.checksum) }) {
-            return true
-        }
-        return isSameLength && !frame.isSealed && !Record.isRight(stored: frame.checksum, for: crc)
     }
 
     /// Records which files stay damaged, and makes the data file and the new index durable.

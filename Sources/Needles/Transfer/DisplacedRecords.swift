@@ -1,0 +1,69 @@
+package import Model
+internal import Log
+internal import Platform
+internal import Synchronization
+
+/// The records that one reconciliation replaces or deletes, in a file beside the volume.
+///
+/// The file is a data file of its own, so an operator gets the content back by serving it as a volume. Nothing
+/// removes it, not even deleting the volume.
+package final class DisplacedRecords: Sendable {
+    private let volume: Volume
+    private let saved = Mutex<(file: (any DiskFile)?, end: UInt64)>((nil, 0))
+
+    /// The file is created with the first record.
+    package init(_ volume: Volume) { self.volume = volume }
+
+    /// Saves the live records of keys, durably; one whose header or length is lost is left out.
+    ///
+    /// Blocks.
+    /// - Returns: how many were saved.
+    package func save(_ keys: [NeedleKey]) throws(NeedleError) -> Int {
+        try saved.withLock { (saved) throws(NeedleError) -> Int in
+            var count = 0
+            for key in keys {
+                guard let (generation, entry) = try volume.locateRepairing(key), !entry.isDeleted,
+                    let header = try generation.data.header(at: entry.offset), header.id == key,
+                    header.size == entry.size
+                else { continue }
+                let (source, length) = (generation.data, generation.data.length(size: entry.size))
+                try disk { () throws(DiskError) in
+                    let file =
+                        if let file = saved.file { file } else { try create(source.superBlock) }
+                    let start = max(saved.end, UInt64(SuperBlock.length))
+                    saved.file = file
+                    // the last record of a data file may lack its end
+                    let there = try min(length, source.file.length() - entry.offset)
+                    try file.copy(from: source.file, at: entry.offset, to: start, length: there)
+                    saved.end = start + length
+                }
+                count += 1
+            }
+            guard count > 0, let file = saved.file else { return 0 }
+            try disk { () throws(DiskError) in try file.sync() }
+            return count
+        }
+    }
+
+    private func create(_ original: SuperBlock) throws(DiskError) -> any DiskFile {
+        let environment = volume.environment
+        var time = environment.now()
+        while environment.disk.exists(volume.paths.displaced(at: time)) { time += 1 }
+        let path = volume.paths.displaced(at: time)
+        var block = SuperBlock(replication: .single, ttl: .none)
+        block.version = original.version
+        // as after a compaction, the records are in the order of their keys and not of their times
+        block.revision = 1
+        let bytes = block.bytes
+        let file = try environment.disk.open(path, .createOrTruncate)
+        try unsafe file.write(bytes.span.bytes, at: 0)
+        try environment.disk.syncDirectory(volume.paths.directory)
+        environment.logger.warning(
+            """
+            volume \(volume.id): files that differ from those of other replicas are saved to \(path) \
+            before they are replaced or deleted; to read them, copy it to an empty directory as \
+            \(volume.paths.name).dat and run weed server there
+            """)
+        return file
+    }
+}

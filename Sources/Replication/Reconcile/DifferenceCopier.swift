@@ -1,0 +1,151 @@
+internal import Model
+internal import Needles
+internal import ReplicaControl
+
+/// Chooses the version of each key that differs, and gives it to this replica.
+struct DifferenceCopier {
+    private typealias Key = PeerReadReply.Key
+
+    private let reconciler: Reconciler
+    private let sources: [ReplicaPeer]
+    private let savesDisplaced: Bool
+    private let saved: DisplacedRecords
+    /// Files that were written, deleted or recorded as lost.
+    private(set) var files: UInt64 = 0
+    /// Records that were saved aside.
+    private(set) var displaced: UInt64 = 0
+
+    private var access: ReplicaAccess { reconciler.access }
+
+    init(_ reconciler: Reconciler, _ reconciliation: Reconciliation) {
+        self.reconciler = reconciler
+        sources = reconciliation.sources
+        savesDisplaced = reconciliation.savesDisplaced
+        saved = DisplacedRecords(reconciler.access.volume)
+    }
+
+    /// With `takesLatest` the latest version or tombstone wins, else whatever the first source has.
+    mutating func copy(_ rows: [ReplicaDiff.Row], takesLatest: Bool) async throws(StepError) {
+        var deleted: [NeedleKey] = []
+        var wanted = [[Key]](repeating: [], count: sources.count)
+        for row in rows {
+            guard let source = takesLatest ? DifferenceCopier.latest(row) : 0,
+                row.others[source]?.content != row.own?.content
+            else { continue }
+            if let version = row.others[source], !version.isDeleted {
+                wanted[source].append(version)
+            } else {
+                deleted.append(row.key)
+            }
+        }
+        try await delete(deleted)
+        for (source, versions) in wanted.enumerated() { try await fetch(versions, from: source) }
+    }
+
+    /// The source with the latest version; `nil` if this replica has it.
+    ///
+    /// Equal stamps are decided by content, so that every replica would choose the same.
+    private static func latest(_ row: ReplicaDiff.Row) -> Int? {
+        func rank(_ state: Key) -> (UInt64, Int, UInt64) {
+            (state.stamp, state.isDeleted ? 1 : 0, state.content ?? 0)
+        }
+        var (best, source) = (row.own, Int?.none)
+        for case (let position, let state?) in row.others.enumerated()
+        where best.map({ rank($0) < rank(state) }) ?? true {
+            (best, source) = (state, position)
+        }
+        return source
+    }
+
+    private mutating func fetch(_ versions: [Key], from source: Int) async throws(StepError) {
+        let peer = sources[source]
+        let fingerprints = Dictionary(
+            uniqueKeysWithValues: versions.map { ($0.key, $0.fingerprint) })
+        var fetcher = RecordFetcher(versions.map(\.key), from: peer, access)
+        var damaged: [DamagedVersion] = []
+        while let outcomes = try await fetcher.next() {
+            var records: [FetchedRecord] = []
+            var absent: [NeedleKey] = []
+            for (key, outcome) in outcomes {
+                let fingerprint = fingerprints[key] ?? KeyState.unknownFingerprint
+                switch outcome {
+                case .intact(let record)
+                where [record.fingerprint, KeyState.unknownFingerprint].contains(fingerprint):
+                    records.append(record)
+                case .intact: try tolerate("it has another fingerprint", key, from: peer)
+                case .garbled(let reason): try tolerate(reason, key, from: peer)
+                case .absent: absent.append(key)
+                case .damaged(let remains):
+                    damaged.append(
+                        DamagedVersion(key: key, fingerprint: fingerprint, remains: remains))
+                }
+            }
+            try await store(records)
+            // it has expired or was deleted meanwhile, and the version here must not outlive it
+            try await delete(absent)
+        }
+        guard !damaged.isEmpty else { return }
+        var others = sources
+        others.remove(at: source)
+        try await recover(damaged, from: others)
+    }
+
+    /// A source that takes changes may have replaced a record since it listed it; a fenced one has not.
+    private func tolerate(
+        _ problem: String, _ key: NeedleKey, from peer: ReplicaPeer
+    ) throws(StepError) {
+        guard peer.fence != nil else { return }
+        throw StepError(
+            .failed,
+            "volume \(access.volume.id): needle \(String(key, radix: 16)) from \(peer.address) did "
+                + "not arrive intact: \(problem)")
+    }
+
+    /// Finds versions that are damaged at their source here or elsewhere, or else records them as lost.
+    private mutating func recover(
+        _ versions: [DamagedVersion], from others: [ReplicaPeer]
+    ) async throws(StepError) {
+        // a known fingerprint was already found to differ from the one here
+        let wanted = try await access.run(isLong: true) { volume in
+            try versions.filter { version in
+                guard version.fingerprint == KeyState.unknownFingerprint,
+                    let own = try volume.storedRecord(version.key).intact
+                else { return true }
+                return version.remains?.fit(length: own.length, checksum: own.checksum) != true
+            }
+        }
+        let reconciler = reconciler
+        let lost = try await reconciler.fetch(wanted, from: others) { records throws(StepError) in
+            try await store(records)
+        }.missing
+        // always saved: an older version may be all that is left of the file
+        try await apply(
+            lost.map { .lost($0.key, fingerprint: $0.fingerprint) }, saving: lost.map(\.key))
+    }
+
+    private mutating func store(_ records: [FetchedRecord]) async throws(StepError) {
+        try await apply(
+            records.map { .write($0.key, cookie: $0.cookie, content: $0.content, stamp: $0.stamp) },
+            saving: savesDisplaced ? records.map(\.key) : [])
+    }
+
+    /// Deletes those of the files that are here and have not expired.
+    private mutating func delete(_ keys: [NeedleKey]) async throws(StepError) {
+        guard !keys.isEmpty else { return }
+        let live = try await access.run { volume in try keys.filter(volume.isUnexpired) }
+        try await apply(live.map { .delete($0) }, saving: savesDisplaced ? live : [])
+    }
+
+    private mutating func apply(
+        _ changes: [ReconciledChange], saving keys: [NeedleKey]
+    ) async throws(StepError) {
+        guard !changes.isEmpty else { return }
+        if !keys.isEmpty {
+            displaced += try await access.run(isLong: true) { [saved] volume in
+                UInt64(try saved.save(keys.filter(volume.isUnexpired)))
+            }
+        }
+        try await reconciler.write { [volume = access.volume] in try volume.reconcile(changes) }
+        files += UInt64(changes.count)
+    }
+}

@@ -1,0 +1,123 @@
+internal import Model
+internal import Needles
+internal import ReplicaControl
+internal import Synchronization
+
+/// A version of a file whose record is damaged where it should have been read.
+struct DamagedVersion: Sendable {
+    let key: NeedleKey
+    let fingerprint: UInt64
+    /// Tells the version if the fingerprint is unknown.
+    let remains: RecordRemains?
+
+    func matches(_ record: FetchedRecord) -> Bool {
+        guard fingerprint == KeyState.unknownFingerprint else {
+            return record.fingerprint == fingerprint
+        }
+        return remains?.fit(length: record.length, checksum: record.checksum) ?? false
+    }
+}
+
+extension Reconciler {
+    /// Replaces the records that are known to be damaged with intact ones of the same version.
+    ///
+    /// The peers need no fingerprints; this replica computes its own if it has damage. With `readsAll`, every record
+    /// is verified first.
+    /// - Returns: the files that were repaired, and those still damaged for which not every peer answered.
+    func heal(
+        from peers: [ReplicaPeer], readsAll: Bool
+    ) async throws(StepError) -> (files: UInt64, unresolved: UInt64) {
+        var (files, readsAll) = (UInt64(0), readsAll)
+        while true {
+            if readsAll { try await access.run(isLong: true) { try $0.verifyRecords() } }
+            guard !peers.isEmpty, access.volume.damagedFileCount > 0 else { return (files, 0) }
+            try await access.run(isLong: true) { try $0.prepareFingerprints() }
+            let keys = access.volume.damagedKeys
+            let (repaired, unanswered) = try await heal(keys, from: peers)
+            files += repaired
+            guard keys.count >= Volume.listedDamagedFiles, repaired > 0 else {
+                return (files, UInt64(unanswered.intersection(access.volume.damagedKeys).count))
+            }
+            // the list was full, so it may have left some out
+            readsAll = true
+        }
+    }
+
+    private func heal(
+        _ keys: [NeedleKey], from peers: [ReplicaPeer]
+    ) async throws(StepError) -> (repaired: UInt64, unanswered: Set<NeedleKey>) {
+        let (volume, repaired) = (access.volume, Counter())
+        let (states, versions) = try await access.run(isLong: true) {
+            try Reconciler.versions(of: keys, in: $0)
+        }
+        let result = try await fetch(versions, from: peers) { records throws(StepError) in
+            try await write {
+                for record in records {
+                    guard let state = states[record.key],
+                        try volume.replaceDamaged(
+                            record.key, cookie: record.cookie, content: record.content,
+                            stamp: record.stamp, ifState: state)
+                    else { continue }
+                    repaired.value.add(1, ordering: .relaxed)
+                }
+            }
+        }
+        return (repaired.value.load(ordering: .relaxed), result.unanswered)
+    }
+
+    private static func versions(
+        of keys: [NeedleKey], in volume: Volume
+    ) throws(NeedleError) -> ([NeedleKey: KeyState], [DamagedVersion]) {
+        var states: [NeedleKey: KeyState] = [:]
+        var versions: [DamagedVersion] = []
+        for key in keys {
+            guard let state = try volume.keyState(key), !state.isDeleted else { continue }
+            var remains: RecordRemains?
+            if state.fingerprint == KeyState.unknownFingerprint,
+                case .damaged(let found) = try volume.storedRecord(key)
+            {
+                remains = found
+            }
+            states[key] = state
+            versions.append(
+                DamagedVersion(key: key, fingerprint: state.fingerprint, remains: remains))
+        }
+        return (states, versions)
+    }
+
+    /// Asks one peer after the other for intact records of these versions, and hands them to `store`.
+    ///
+    /// A peer that fails is passed over.
+    /// - Returns: the versions that were not found, and the keys about which some peer did not answer.
+    func fetch(
+        _ versions: [DamagedVersion], from peers: [ReplicaPeer],
+        store: ([FetchedRecord]) async throws(StepError) -> Void
+    ) async throws(StepError) -> (missing: [DamagedVersion], unanswered: Set<NeedleKey>) {
+        var missing = Dictionary(uniqueKeysWithValues: versions.map { ($0.key, $0) })
+        var unanswered = Set<NeedleKey>()
+        for peer in peers {
+            var open = Set(missing.keys)
+            var fetcher = RecordFetcher(open.sorted(), from: peer, access)
+            while let outcomes = try? await fetcher.next() {
+                var found: [FetchedRecord] = []
+                for (key, outcome) in outcomes {
+                    if case .garbled = outcome { continue }
+                    open.remove(key)
+                    guard case .intact(let record) = outcome, missing[key]?.matches(record) == true
+                    else { continue }
+                    missing[key] = nil
+                    found.append(record)
+                }
+                if !found.isEmpty { try await store(found) }
+            }
+            try access.checkCancellation()
+            unanswered.formUnion(open)
+        }
+        return (versions.filter { missing[$0.key] != nil }, unanswered)
+    }
+}
+
+/// Counts across the threads on which changes run.
+private final class Counter: Sendable {
+    let value = Atomic<UInt64>(0)
+}

@@ -1,0 +1,66 @@
+internal import Model
+internal import Needles
+internal import ReplicaControl
+
+/// Gives a replica the content of others, repairs its damaged files from them, or compares it with them.
+///
+/// Every step can be repeated, so work that was interrupted is simply started again.
+struct Reconciler {
+    /// Runs a change of the volume on a thread that may block; throws if the replica may no longer be changed.
+    typealias Write =
+        @Sendable (@escaping @Sendable () throws -> Void) async throws(StepError) -> Void
+
+    let access: ReplicaAccess
+    let write: Write
+
+    init(volume: Volume, environment: any ReplicaEnvironment, write: @escaping Write) {
+        access = ReplicaAccess(volume: volume, environment: environment)
+        self.write = write
+    }
+
+    /// Mirrors or merges the sources.
+    ///
+    /// A source that is not fenced may change meanwhile; its changes may then be missed.
+    /// - Returns: the files that were written, deleted or repaired, and how many records were saved aside.
+    func run(
+        _ reconciliation: Reconciliation
+    ) async throws(StepError) -> (files: UInt64, displaced: UInt64) {
+        let (rule, sources) = (reconciliation.rule, reconciliation.sources)
+        guard rule == .merge || !sources.isEmpty else {
+            throw StepError(.refused, "volume \(access.volume.id): there is no replica to mirror")
+        }
+        try await access.run(isLong: true) { try $0.prepareFingerprints() }
+        var diff = ReplicaDiff(access, peers: rule == .mirror ? [sources[0]] : sources)
+        var copier = DifferenceCopier(self, reconciliation)
+        while let rows = try await diff.next() {
+            // what an incomplete replica lacks, or has in an older version, may only have been lost there
+            try await copier.copy(rows, takesLatest: rule == .merge || diff.hasIncompletePeer)
+        }
+        let healed = try await heal(from: sources, readsAll: false).files
+        let volume = access.volume
+        if rule == .mirror, sources[0].fence != nil, !diff.hasIncompletePeer {
+            try await write { try volume.markComplete() }
+        }
+        return (copier.files + healed, copier.displaced)
+    }
+
+    /// Counts the live, unexpired, intact files of which no peer has the same content.
+    ///
+    /// A record that a peer knows to be damaged does not count as content.
+    func compare(with peers: [ReplicaPeer]) async throws(StepError) -> UInt64 {
+        try await access.run(isLong: true) { try $0.prepareFingerprints() }
+        var diff = ReplicaDiff(access, peers: peers)
+        var count: UInt64 = 0
+        while let rows = try await diff.next() {
+            let lone = rows.filter { row in
+                guard let content = row.own?.content else { return false }
+                return !row.others.contains { $0?.content == content && $0?.isDamaged == false }
+            }
+            guard !lone.isEmpty else { continue }
+            count += try await access.run(isLong: true) { volume in
+                UInt64(try lone.count { try volume.storedRecord($0.key).intact != nil })
+            }
+        }
+        return count
+    }
+}

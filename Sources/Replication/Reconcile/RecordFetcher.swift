@@ -1,0 +1,124 @@
+internal import Model
+internal import Needles
+internal import ReplicaControl
+
+/// A file of another replica whose data matches its checksum.
+struct FetchedRecord: Sendable {
+    let key: NeedleKey
+    let cookie: UInt32
+    let content: NeedleContent
+    /// The fingerprint that it has once it is stored here.
+    let fingerprint: UInt64
+    /// Bytes of its record there, and when that was appended.
+    let length, stamp: UInt64
+
+    var checksum: UInt32 { content.checksum ?? 0 }
+
+    init(
+        _ record: ReceivedRecord, length: UInt64, stamp: UInt64, for volume: Volume
+    ) throws(NeedleError) {
+        // the peer sends only live files, so a record without data is an empty one
+        let change =
+            if case .deleteOrEmpty = record.change { record.emptied.change } else { record.change }
+        guard case .write(let content) = change else { throw .invalid("it is a delete") }
+        (key, cookie, self.content) = (record.key, record.cookie, content)
+        (self.length, self.stamp) = (length, stamp)
+        fingerprint = volume.fingerprint(key: key, cookie: cookie, content: content)
+    }
+}
+
+/// Fetches the records of some keys from one peer, a message at a time, and verifies their checksums.
+///
+/// The data of a large record goes to a spool file, not to memory.
+struct RecordFetcher {
+    enum Outcome: Sendable {
+        case intact(FetchedRecord)
+        /// Unknown, deleted or expired.
+        case absent
+        case damaged(RecordRemains)
+        /// The peer has an intact record, but something else arrived: it changed meanwhile, or on the way.
+        case garbled(String)
+    }
+
+    /// The record that is arriving.
+    private struct Partial: Sendable {
+        var receiver: RecordReceiver
+        let length, stamp: UInt64
+        var received: UInt64 = 0
+    }
+
+    private let access: ReplicaAccess
+    private let peer: ReplicaPeer
+    private var keys: ArraySlice<NeedleKey>
+    private var partial: Partial?
+
+    init(_ keys: [NeedleKey], from peer: ReplicaPeer, _ access: ReplicaAccess) {
+        self.keys = keys[...]
+        self.peer = peer
+        self.access = access
+    }
+
+    /// The next records in the order of the keys, which may be none; `nil` behind the last.
+    mutating func next() async throws(StepError) -> [(key: NeedleKey, outcome: Outcome)]? {
+        guard !keys.isEmpty else { return nil }
+        let asked = Array(keys.prefix(partial == nil ? PeerRead.keyLimit : 1))
+        let query = PeerRead.Query.records(asked, offset: partial?.received ?? 0)
+        let pieces = try await access.read(query, from: peer).pieces
+        guard !pieces.isEmpty, asked.starts(with: pieces.map(\.key)) else {
+            throw StepError(.failed, "\(peer.address) did not send the records that were asked for")
+        }
+        let (outcomes, rest) = try await access.run { [partial] volume in
+            var partial = partial
+            var outcomes: [(key: NeedleKey, outcome: Outcome)] = []
+            for piece in pieces {
+                guard let outcome = try RecordFetcher.take(piece, &partial, volume) else { break }
+                outcomes.append((piece.key, outcome))
+                partial = nil
+            }
+            return (outcomes, partial)
+        }
+        partial = rest
+        keys = keys.dropFirst(outcomes.count)
+        return outcomes
+    }
+
+    /// Adds a piece to its record; `nil` while more is to come.
+    private static func take(
+        _ piece: PeerReadReply.Piece, _ partial: inout Partial?, _ volume: Volume
+    ) throws(NeedleError) -> Outcome? {
+        switch piece.condition {
+        case .absent: return .absent
+        case .damaged:
+            return .damaged(RecordRemains(checksums: piece.checksums, length: piece.length))
+        case .present: break
+        }
+        do throws(NeedleError) {
+            let header = partial == nil ? DataSnapshot.headerBytes : 0
+            var record =
+                if let partial {
+                    partial
+                } else {
+                    Partial(
+                        receiver: try RecordReceiver(
+                            header: Array(piece.bytes.prefix(header)),
+                            version: UInt32(piece.version), for: volume), length: piece.length,
+                        stamp: piece.stamp)
+                }
+            guard record.length == piece.length, !piece.bytes.isEmpty else {
+                return .garbled("it was replaced while it was read")
+            }
+            partial = nil
+            try record.receiver.take(Array(piece.bytes.dropFirst(header)))
+            record.received += UInt64(piece.bytes.count)
+            guard record.received >= record.length else {
+                partial = record
+                return nil
+            }
+            let fetched = try FetchedRecord(
+                record.receiver.finish(), length: record.length, stamp: record.stamp, for: volume)
+            return fetched.key == piece.key ? .intact(fetched) : .garbled("it has another key")
+        } catch .invalid(let reason) {
+            return .garbled(reason)
+        }
+    }
+}

@@ -1,0 +1,139 @@
+internal import Model
+internal import Needles
+internal import ReplicaControl
+
+/// Finds, in key order, where other replicas differ from this one; reads no data, and holds a page of keys at a time.
+struct ReplicaDiff {
+    /// A key that not all replicas have intact and with the same content.
+    struct Row: Sendable {
+        let key: NeedleKey
+        var own: PeerReadReply.Key?
+        /// In the order of the peers.
+        var others: [PeerReadReply.Key?]
+    }
+
+    /// Keys of this replica that share a digest.
+    static let keysPerRange = 1024
+
+    private let access: ReplicaAccess
+    private let peers: [ReplicaPeer]
+    /// The keys whose digests were not compared yet.
+    private var uncompared: ClosedRange<NeedleKey>? = 0...NeedleKey.max
+    /// Ranges that differ and were not listed yet, ascending.
+    private var differing: [ClosedRange<NeedleKey>] = []
+    /// Whether a peer has said that it is incomplete.
+    private(set) var hasIncompletePeer = false
+
+    /// Without peers every live file differs.
+    init(_ access: ReplicaAccess, peers: [ReplicaPeer]) {
+        self.access = access
+        self.peers = peers
+    }
+
+    /// The next differences, which may be none; `nil` behind the last.
+    mutating func next() async throws(StepError) -> [Row]? {
+        guard differing.isEmpty else { return try await list(differing.removeFirst()) }
+        guard let keys = uncompared else { return nil }
+        try await compareDigests(from: keys)
+        return []
+    }
+
+    private mutating func compareDigests(
+        from keys: ClosedRange<NeedleKey>
+    ) async throws(StepError) {
+        let ranges = try await access.run { volume in
+            var ranges: [RangeDigest] = []
+            var rest: ClosedRange<NeedleKey>? = keys
+            while let keys = rest, ranges.count < PeerRead.rangeLimit {
+                let range = try ReplicaSource(volume: volume)
+                    .digest(of: keys, limit: ReplicaDiff.keysPerRange)
+                ranges.append(range)
+                rest = keys.after(range.keys.upperBound)
+            }
+            return ranges
+        }
+        uncompared = keys.after(ranges[ranges.count - 1].keys.upperBound)
+        var positions = Set<UInt32>()
+        for peer in peers {
+            positions.formUnion(try await read(.differences(ranges), from: peer).differences)
+        }
+        for (position, range) in ranges.map(\.keys).enumerated()
+        where peers.isEmpty || positions.contains(UInt32(position)) {
+            if let last = differing.last, last.upperBound + 1 == range.lowerBound {
+                differing[differing.count - 1] = last.lowerBound...range.upperBound
+            } else {
+                differing.append(range)
+            }
+        }
+    }
+
+    /// Lists a range as far as one page of every replica reaches, and puts the rest back.
+    private mutating func list(_ range: ClosedRange<NeedleKey>) async throws(StepError) -> [Row] {
+        let own = try await access.run { try ReplicaSource(volume: $0).keys(in: range) }
+        var others: [[PeerReadReply.Key]] = []
+        for peer in peers {
+            let keys = try await read(.keys(range), from: peer).keys
+            guard keys.allSatisfy({ range.contains($0.key) }) else {
+                throw StepError(.failed, "\(peer.address) listed keys that were not asked for")
+            }
+            others.append(keys)
+        }
+        let ends = ([own] + others).filter { $0.count >= PeerRead.keyLimit }.compactMap(\.last?.key)
+        let last = ends.min() ?? range.upperBound
+        if let rest = range.after(last) { differing.insert(rest, at: 0) }
+        let none = [PeerReadReply.Key?](repeating: nil, count: peers.count)
+        var rows: [NeedleKey: Row] = [:]
+        for state in own where state.key <= last {
+            rows[state.key] = Row(key: state.key, own: state, others: none)
+        }
+        for (position, states) in others.enumerated() {
+            for state in states where state.key <= last {
+                rows[state.key, default: Row(key: state.key, others: none)].others[position] = state
+            }
+        }
+        return rows.values.filter { row in
+            row.others.isEmpty
+                || row.others.contains { $0?.content != row.own?.content || $0?.isDamaged == true }
+        }.sorted { $0.key < $1.key }
+    }
+
+    private mutating func read(
+        _ query: PeerRead.Query, from peer: ReplicaPeer
+    ) async throws(StepError) -> PeerReadReply {
+        let reply = try await access.read(query, from: peer)
+        if reply.isIncomplete { hasIncompletePeer = true }
+        return reply
+    }
+}
+
+extension PeerReadReply.Key {
+    /// The fingerprint of a file; `nil` for a tombstone.
+    var content: UInt64? { isDeleted ? nil : fingerprint }
+}
+
+/// A replica and the way to its peers, for work that stops when its task is cancelled.
+struct ReplicaAccess: Sendable {
+    let volume: Volume
+    let environment: any ReplicaEnvironment
+
+    /// Runs work that may block.
+    func run<R: Sendable>(
+        isLong: Bool = false, _ work: @escaping @Sendable (Volume) throws -> R
+    ) async throws(StepError) -> R {
+        try checkCancellation()
+        return try await environment.run(isLong: isLong) { [volume] in try work(volume) }
+    }
+
+    func read(
+        _ query: PeerRead.Query, from peer: ReplicaPeer
+    ) async throws(StepError) -> PeerReadReply {
+        try checkCancellation()
+        let read = PeerRead(volume: volume.id, openID: peer.openID, fence: peer.fence, query: query)
+        return try await environment.read(read, from: peer.address)
+    }
+
+    func checkCancellation() throws(StepError) {
+        guard Task.isCancelled else { return }
+        throw StepError(.cancelled, "volume \(volume.id): the comparison of replicas was stopped")
+    }
+}

@@ -1,0 +1,120 @@
+internal import Model
+internal import Needles
+internal import ReplicaControl
+
+/// Answers what other replicas ask of this one.
+struct ReplicaSource {
+    let volume: Volume
+
+    /// Blocks.
+    func answer(_ query: PeerRead.Query) throws(NeedleError) -> PeerReadReply {
+        var reply = PeerReadReply()
+        reply.isIncomplete = volume.isIncomplete
+        switch query {
+        case .differences(let ranges):
+            try check(ranges.count, atMost: PeerRead.rangeLimit, "ranges")
+            let damaged = volume.damagedKeys
+            for (position, range) in ranges.enumerated() {
+                if !damaged.contains(where: range.keys.contains), try !differs(range) { continue }
+                reply.differences.append(UInt32(position))
+            }
+        case .keys(let range): reply.keys = try keys(in: range)
+        case .records(let keys, let offset):
+            try check(keys.count, atMost: PeerRead.keyLimit, "keys")
+            reply.pieces = try pieces(of: keys, from: offset)
+        }
+        // a read may have rebuilt the index
+        if volume.isIncomplete { reply.isIncomplete = true }
+        return reply
+    }
+
+    private func check(_ count: Int, atMost limit: Int, _ what: String) throws(NeedleError) {
+        guard count > limit else { return }
+        throw .invalid(
+            "volume \(volume.id): expected at most \(limit) \(what) in a read, found \(count)")
+    }
+
+    /// The first ``PeerRead/keyLimit`` files and tombstones of a range.
+    func keys(in range: ClosedRange<NeedleKey>) throws(NeedleError) -> [PeerReadReply.Key] {
+        let damaged = Set(volume.damagedKeys)
+        return try volume.keyStates(
+            from: range.lowerBound, through: range.upperBound, limit: PeerRead.keyLimit
+        ).map {
+            PeerReadReply.Key(
+                key: $0.key, fingerprint: $0.fingerprint, stamp: $0.stamp, isDeleted: $0.isDeleted,
+                isDamaged: damaged.contains($0.key))
+        }
+    }
+
+    /// The digest of the first `limit` keys of a range, and the part of the range that it covers.
+    func digest(of range: ClosedRange<NeedleKey>, limit: Int) throws(NeedleError) -> RangeDigest {
+        let states = try volume.keyStates(
+            from: range.lowerBound, through: range.upperBound, limit: limit)
+        var digest = ReplicaDigest()
+        for state in states where !state.isDeleted {
+            digest.sum &+= state.digestTerm
+            digest.files += 1
+        }
+        let last = states.count == limit ? states[limit - 1].key : range.upperBound
+        return RangeDigest(keys: range.lowerBound...last, digest: digest)
+    }
+
+    /// Stops at the first surplus of files, so an empty reader does not cost a pass over the index.
+    private func differs(_ range: RangeDigest) throws(NeedleError) -> Bool {
+        var total = ReplicaDigest()
+        var rest: ClosedRange<NeedleKey>? = range.keys
+        while let keys = rest, total.files <= range.digest.files {
+            let part = try digest(of: keys, limit: PeerRead.keyLimit)
+            total.sum &+= part.digest.sum
+            total.files += part.digest.files
+            rest = keys.after(part.keys.upperBound)
+        }
+        return total != range.digest
+    }
+
+    private func pieces(
+        of keys: [NeedleKey], from offset: UInt64
+    ) throws(NeedleError) -> [PeerReadReply.Piece] {
+        var pieces: [PeerReadReply.Piece] = []
+        var room = PeerRead.byteLimit
+        for key in keys {
+            // only the first record is cut, so that no piece ends within a header
+            let length = try volume.unverifiedRecord(key)?.length ?? 0
+            guard pieces.isEmpty || length <= room else { break }
+            let piece = try piece(of: key, from: pieces.isEmpty ? offset : 0)
+            // it may have been replaced just now
+            let isWhole = piece.condition != .present || piece.length <= room
+            guard pieces.isEmpty || isWhole else { break }
+            pieces.append(piece)
+            room -= piece.bytes.count
+        }
+        return pieces
+    }
+
+    /// A record is verified with its first piece; the reader notices if it changes afterwards.
+    private func piece(
+        of key: NeedleKey, from offset: UInt64
+    ) throws(NeedleError) -> PeerReadReply.Piece {
+        var piece = PeerReadReply.Piece(key: key, condition: .absent)
+        let found: StoredRecord.Lookup =
+            try offset == 0
+            ? volume.storedRecord(key) : volume.unverifiedRecord(key).map { .intact($0) } ?? .absent
+        switch found {
+        case .absent: break
+        case .damaged(let remains):
+            piece.condition = .damaged
+            (piece.length, piece.checksums) = (remains.length, remains.checksums)
+        case .intact(let record):
+            piece.condition = .present
+            (piece.version, piece.stamp) = (record.version, record.stamp)
+            piece.length = record.length
+            piece.bytes = try record.bytes(from: offset, limit: PeerRead.byteLimit)
+        }
+        return piece
+    }
+}
+
+extension ClosedRange<NeedleKey> {
+    /// The keys behind one of them; `nil` behind the last.
+    func after(_ key: NeedleKey) -> Self? { key < upperBound ? key + 1...upperBound : nil }
+}
