@@ -70,6 +70,7 @@ let package = Package(
                 "CGzip", "Bytes", "Sockets", "Log", "Digests", "Pages", "RPC", "WireMessages",
             ], swiftSettings: strict),
         library("Replication", ["Model", "Needles", "ReplicaControl"]),
+        library("Cluster", ["Allocation", "Model", "ReplicaControl"]),
         library("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library("RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
         .target(

@@ -1,0 +1,272 @@
+internal import Allocation
+package import Model
+internal import ReplicaControl
+
+/// Carries out what the scheduler decides, for one leader term.
+package struct Executor: Sendable {
+    /// Vacuum jobs that one request keeps in the queue.
+    private static let vacuumWindow = 32
+
+    let environment: any ClusterEnvironment
+
+    package init(_ environment: any ClusterEnvironment) { self.environment = environment }
+
+    /// Runs until the term ends or the task is cancelled.
+    ///
+    /// The owner has marked every row of the catalog dirty, and marks a volume again whenever a replica changes.
+    package func run() async {
+        await withDiscardingTaskGroup { group in
+            group.addTask { try? await keepDirectories() }
+            group.addTask { try? await vacuumPeriodically() }
+            while !Task.isCancelled {
+                let state = try? environment.withState { scheduler, map, conditions in
+                    let endedBefore = scheduler.waiting.count
+                    let next = scheduler.next(map, conditions)
+                    return (next, conditions, scheduler.waiting.count != endedBefore)
+                }
+                guard let (next, conditions, hasTakenRequests) = state else { break }
+                if hasTakenRequests { environment.wake() }
+                for job in next.jobs { group.addTask { await run(job) } }
+                if next.wakeAt > conditions.now {
+                    await environment.waitForNews(
+                        after: conditions.news, within: next.wakeAt - conditions.now)
+                } else {
+                    await Task.yield()
+                }
+            }
+            group.cancelAll()
+        }
+    }
+
+    private func run(_ job: Job) async {
+        var failure: StepError?
+        if job.load == .light, job.kind != .expire {
+            failure = await JobRun.run(job, environment)
+        } else {
+            await withTaskGroup(of: StepError?.self) { group in
+                group.addTask { await JobRun.run(job, environment) }
+                group.addTask {
+                    _ = try? await environment.wait(within: .seconds(Int32.max)) {
+                        scheduler, _, _ in
+                        scheduler.running[job.volume]?.isStopping == true ? true : nil
+                    }
+                    return StepError(.cancelled, "stopped")
+                }
+                failure = await group.next() ?? nil
+                group.cancelAll()
+            }
+        }
+        try? environment.withState { [failure] in $0.finish(job, failure, $2) }
+        environment.wake()
+    }
+
+    // MARK: Requests
+
+    /// Queues a request, and returns its job at once.
+    package func submit(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
+        try submit(request, for: id, isAwaited: false)
+    }
+
+    private func submit(
+        _ request: JobRequest, for id: VolumeID, isAwaited: Bool
+    ) throws(Obstacle) -> Job {
+        let result = try? environment.withState { scheduler, map, conditions in
+            Result { () throws(Obstacle) in
+                let job = try scheduler.submit(request, for: id, map, conditions)
+                if isAwaited { scheduler.awaited[job.id] = .some(nil) }
+                return job
+            }
+        }
+        environment.wake()
+        guard let result else { throw Executor.lostLeadership }
+        return try result.get()
+    }
+
+    private static let lostLeadership = Obstacle(.busy, "this master lost leadership: try again")
+
+    /// Queues a request, and returns its job when that has ended.
+    ///
+    /// A job that has not started after `queueTimeout` is withdrawn. One that has started goes on without the caller.
+    package func perform(
+        _ request: JobRequest, for id: VolumeID, queueTimeout: Duration = .seconds(600)
+    ) async throws(Obstacle) -> Job {
+        let job = try submit(request, for: id, isAwaited: true)
+        defer {
+            _ = try? environment.withState { scheduler, _, _ in scheduler.awaited[job.id] = nil }
+        }
+        let ended = { (scheduler: inout Scheduler, _: any ClusterMap, _: Conditions) in
+            scheduler.awaited[job.id] ?? nil
+        }
+        if let done = try? await environment.wait(within: queueTimeout, for: ended) { return done }
+        let withdrawn = try? environment.withState { scheduler, _, conditions -> String? in
+            guard let queued = scheduler.waiting.first(where: { $0.id == job.id }) else {
+                return nil
+            }
+            _ = try? scheduler.stop(job.id, conditions)
+            return queued.error
+        }
+        if let withdrawn { throw Obstacle(.busy, "volume \(id): \(withdrawn): try again later") }
+        guard let done = try? await environment.wait(within: .seconds(Int32.max), for: ended) else {
+            throw Executor.lostLeadership
+        }
+        return done
+    }
+
+    /// Gives up a job that has changed no membership yet.
+    package func stop(_ id: Int) throws(Obstacle) -> Job {
+        let result = try? environment.withState { scheduler, _, conditions in
+            Result { () throws(Obstacle) in try scheduler.stop(id, conditions) }
+        }
+        environment.wake()
+        guard let result else { throw Executor.lostLeadership }
+        return try result.get()
+    }
+
+    // MARK: Vacuum
+
+    /// Compacts those of these volumes that have more than `threshold` of garbage.
+    ///
+    /// Returns how many it compacted, and those whose servers stayed busy for `queueTimeout`.
+    package func vacuum(
+        _ ids: [VolumeID], threshold: Double, isAutomatic: Bool = false,
+        queueTimeout: Duration = .seconds(600)
+    ) async -> (compacted: Int, busy: [VolumeID]) {
+        // Least live data first: on a full disk they make the room that the others need.
+        let ordered = try? environment.withState { _, map, _ in
+            ids.map { id in
+                let sizes = map.replicas(of: id).map {
+                    $0.info.size - min($0.info.deletedByteCount, $0.info.size)
+                }
+                return (sizes.max() ?? 0, id)
+            }.sorted { $0 < $1 }.map(\.1)
+        }
+        var pending = (ordered ?? [])[...]
+        var result = (compacted: 0, busy: [VolumeID]())
+        await withTaskGroup(of: (VolumeID, Bool?).self) { group in
+            var count = 0
+            while true {
+                while count < Executor.vacuumWindow, !Task.isCancelled, let id = pending.popFirst()
+                {
+                    count += 1
+                    group.addTask {
+                        do throws(Obstacle) {
+                            let request = JobRequest.vacuum(
+                                threshold: threshold, isAutomatic: isAutomatic)
+                            let job = try await perform(
+                                request, for: id, queueTimeout: queueTimeout)
+                            return (id, job.hasCompacted)
+                        } catch {
+                            return (
+                                id, error.kind == .busy || error.kind == .overloaded ? nil : false
+                            )
+                        }
+                    }
+                }
+                guard let (id, hasCompacted) = await group.next() else { break }
+                count -= 1
+                if hasCompacted == nil { result.busy.append(id) }
+                if hasCompacted == true { result.compacted += 1 }
+            }
+        }
+        return (result.compacted, result.busy.sorted())
+    }
+
+    private func vacuumPeriodically() async throws(StepError) {
+        let settings = try environment.withState { scheduler, _, _ in scheduler.settings }
+        guard let interval = settings.vacuumInterval else { return }
+        while true {
+            try await environment.sleep(interval)
+            var (ids, first) = ([VolumeID](), VolumeID?(0))
+            while let from = first {
+                let page = try environment.withState { scheduler, map, conditions in
+                    scheduler.vacuumCandidates(from: from, map, conditions)
+                }
+                (ids, first) = (ids + page.ids, page.next)
+                await Task.yield()
+            }
+            _ = await vacuum(
+                ids, threshold: settings.garbageThreshold, isAutomatic: true, queueTimeout: interval
+            )
+        }
+    }
+
+    // MARK: Directories
+
+    /// Keeps the catalog's directories in line with the connected servers.
+    private func keepDirectories() async throws(StepError) {
+        while true {
+            let changes = try environment.withState { _, map, conditions in
+                map.directoryChanges(conditions)
+            }
+            _ = await changes.inParallel { [environment] change throws(StepError) in
+                try await environment.commit(change)
+            }
+            let count = try environment.withState { _, map, _ in map.catalog.directories.count }
+            try await environment.sleep(.milliseconds(min(200 + count / 10, 5000)))
+        }
+    }
+
+    /// Drops a disconnected server from the catalog; it must have no member of any volume.
+    package func forgetServer(_ url: String) async throws(Obstacle) {
+        let found = try? environment.withState { _, map, _ in
+            let gone = map.catalog.directories.values
+                .filter { $0.url == url && map.server(holding: $0.id) == nil }.map(\.id).sorted()
+            let held = map.catalog.rows().filter {
+                $0.stage != .deleted && $0.members.contains(where: gone.contains)
+            }
+            return (gone, held.map(\.id))
+        }
+        guard let (directories, volumes) = found else { throw Executor.lostLeadership }
+        guard !directories.isEmpty else {
+            throw Obstacle(.notFound, "\(url) has no disconnected directory in the catalog")
+        }
+        guard volumes.isEmpty else {
+            throw Obstacle(
+                .refused,
+                "\(url) is still a member of volume \(volumes.listed(8)): repair or forget those first"
+            )
+        }
+        for directory in directories {
+            guard (try? await environment.commit(.dropDirectory(directory))) != nil else {
+                throw Executor.lostLeadership
+            }
+        }
+    }
+}
+
+extension ClusterEnvironment {
+    func sleep(_ duration: Duration) async throws(StepError) {
+        _ = try await wait(within: duration) { _, _, _ in Bool?.none }
+    }
+}
+
+extension ClusterMap {
+    fileprivate func directoryChanges(_ conditions: Conditions) -> [CatalogChange] {
+        let known = catalog.directories
+        var rows = connectedServers.flatMap(\.directories).filter { known[$0.id] != $0 }
+        if !conditions.isWarmingUp {
+            for var row in known.values where row.lastSeen == 0 && server(holding: row.id) == nil {
+                row.lastSeen = max(1, conditions.wallSeconds)
+                rows.append(row)
+            }
+        }
+        return rows.sorted { $0.id < $1.id }.prefix(Scheduler.checkLimit).map { .putDirectory($0) }
+    }
+}
+
+extension Scheduler {
+    /// A page of the volumes that report more garbage than the threshold, and where the next page begins.
+    fileprivate func vacuumCandidates(
+        from first: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
+    ) -> (ids: [VolumeID], next: VolumeID?) {
+        guard !isVacuumDisabled else { return ([], nil) }
+        let rows = map.catalog.rows(from: first, limit: Scheduler.checkLimit)
+        let ids = rows.map(\.id).filter { id in
+            notes[id]?.backOffs[.vacuum]?.retryAt ?? .zero <= conditions.now
+                && map.replicas(of: id).contains {
+                    $0.info.garbageRatio > settings.garbageThreshold
+                }
+        }
+        return (ids, rows.count < Scheduler.checkLimit ? nil : rows.last.map { $0.id + 1 })
+    }
+}

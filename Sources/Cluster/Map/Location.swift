@@ -1,0 +1,46 @@
+package import Model
+
+/// Where a server stands.
+package struct Location: Sendable, Hashable {
+    package var dataCenter: String
+    package var rack: String
+
+    package init(dataCenter: String, rack: String) {
+        self.dataCenter = dataCenter
+        self.rack = rack
+    }
+}
+
+extension ReplicaPlacement {
+    /// How many of the wanted places these servers fill at best; ``copies`` if they fill all.
+    ///
+    /// Unlike a yes or no, it shows progress, so a volume can pass through misplaced states.
+    package func fit(_ servers: [Location]) -> Int {
+        servers.map { fit(servers, main: $0) }.max() ?? 0
+    }
+
+    /// The same if the first replica is to be in the rack `main`.
+    func fit(_ servers: [Location], main: Location) -> Int {
+        var (inRack, racks, centers) = (0, Set<String>(), Set<String>())
+        for server in servers {
+            if server.dataCenter != main.dataCenter {
+                centers.insert(server.dataCenter)
+            } else if server.rack != main.rack {
+                racks.insert(server.rack)
+            } else {
+                inRack += 1
+            }
+        }
+        return min(inRack, Int(sameRack) + 1) + min(racks.count, Int(otherRacks))
+            + min(centers.count, Int(otherDataCenters))
+    }
+
+    /// Whether servers of `pool` can fill the remaining places without making any of `chosen` useless.
+    func canComplete(_ chosen: [Location], from pool: [Location]) -> Bool {
+        let best = fit(chosen)
+        if best == copies { return true }
+        return Set(chosen + pool).contains {
+            fit(chosen, main: $0) == best && fit(chosen + pool, main: $0) == copies
+        }
+    }
+}

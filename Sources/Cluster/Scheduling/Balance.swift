@@ -1,0 +1,199 @@
+internal import Allocation
+internal import Model
+
+/// What a server has, and what it should have, of one disk type.
+package struct ServerShare: Sendable {
+    package let server: ServerFacts
+    package let diskType: String
+    /// Bytes of its volumes, when all moves under way are over.
+    package var bytes: Double
+    /// Bytes that it could have.
+    package let capacity: Double
+    /// Its part of the bytes of its data center, by what it could have.
+    package var wanted: Double = 0
+
+    var excess: Double { bytes - wanted }
+
+    /// The largest difference of a server from what it should have, as a share of that.
+    package static func spread(_ shares: [ServerShare]) -> Double {
+        shares.map { $0.wanted > 0 ? abs($0.excess) / $0.wanted : 0 }.max() ?? 0
+    }
+
+    /// The shares of the servers that take volumes of a disk type.
+    package static func all(
+        _ diskType: String, _ map: some ClusterMap, _ scheduler: Scheduler
+    ) -> [ServerShare] {
+        var shares = map.connectedServers.compactMap { server -> ServerShare? in
+            let capacity = map.capacity(of: server.key, diskType: diskType)
+            guard !capacity.isClosed, capacity.maxVolumes > 0 else { return nil }
+            let bytes = Double(capacity.usedBytes)
+            return ServerShare(
+                server: server, diskType: diskType, bytes: bytes,
+                capacity: max(1, bytes + capacity.room(map.volumeSizeLimit)))
+        }
+        let moves = scheduler.running.values.filter { $0.kind.isMove && $0.diskType == diskType }
+        for move in moves.sorted(by: { $0.id < $1.id }) {
+            let present = map.replicas(of: move.volume).map(\.server.key)
+            for index in shares.indices {
+                let key = shares[index].server.key
+                if key == move.target?.key, !present.contains(key) {
+                    shares[index].bytes += Double(move.bytes)
+                } else if key == move.source?.key, present.contains(key) {
+                    shares[index].bytes -= Double(move.bytes)
+                }
+            }
+        }
+        var centers: [String: (bytes: Double, capacity: Double)] = [:]
+        for share in shares {
+            let sum = centers[share.server.location.dataCenter] ?? (0, 0)
+            centers[share.server.location.dataCenter] = (
+                sum.0 + share.bytes, sum.1 + share.capacity
+            )
+        }
+        for index in shares.indices {
+            guard let sum = centers[shares[index].server.location.dataCenter] else { continue }
+            shares[index].wanted = sum.bytes * shares[index].capacity / max(1, sum.capacity)
+        }
+        return shares
+    }
+
+    /// How much better it is when `bytes` go to `target`; not positive when it is not.
+    ///
+    /// Every move makes the sum of the squares of the servers' excess smaller, each divided by its capacity. So no
+    /// volume goes back where it came from, unless others grew meanwhile.
+    func gain(moving bytes: Double, to target: ServerShare) -> Double {
+        let slope = 2 * (excess / capacity - target.excess / target.capacity)
+        return bytes * (slope - bytes * (1 / capacity + 1 / target.capacity))
+    }
+}
+
+/// Moves volumes, one at a time and never between data centers, until servers use equal shares of their disks.
+package struct Balance: Sendable {
+    /// The spread from which on it begins by itself, and that with which it ends.
+    private static let begin = 0.2
+    private static let end = 0.05
+    /// How long a volume that it moved stays, however others grow.
+    private static let restTime = Duration.seconds(600)
+
+    /// The disk types that are being balanced.
+    private var diskTypes: [String] = []
+    private var isWanted = false
+    private var nextComparison: Duration?
+    /// When to look for a move again, after all candidates were busy.
+    private var nextTry = Duration.zero
+    private var moved: [VolumeID: Duration] = [:]
+
+    package var isRunning: Bool { isWanted || !diskTypes.isEmpty }
+
+    mutating func request() {
+        (isWanted, nextTry, moved) = (true, .zero, [:])
+    }
+
+    mutating func noteMoved(_ id: VolumeID, now: Duration) {
+        moved = moved.filter { now - $0.value < Balance.restTime }
+        moved[id] = now
+    }
+
+    mutating func next(_ planner: Planner<some ClusterMap>) -> Job? {
+        let (now, scheduler) = (planner.conditions.now, planner.scheduler)
+        guard !planner.conditions.isWarmingUp else { return nil }
+        compareServers(planner)
+        guard !diskTypes.isEmpty, nextTry <= now, planner.conditions.lockHolder == nil,
+            !scheduler.running.values.contains(where: { $0.kind == .balance })
+        else { return nil }
+        for type in diskTypes {
+            let shares = ServerShare.all(type, planner.map, scheduler)
+            var isBusy = false
+            if ServerShare.spread(shares) > Balance.end,
+                let job = bestMove(shares, planner, isBusy: &isBusy)
+            {
+                return job
+            }
+            if isBusy {
+                nextTry = now + .milliseconds(500)
+            } else {
+                diskTypes.removeAll { $0 == type }
+            }
+        }
+        return nil
+    }
+
+    private mutating func compareServers(_ planner: Planner<some ClusterMap>) {
+        let (map, now) = (planner.map, planner.conditions.now)
+        var all: [String] { Set(map.connectedServers.flatMap(\.diskTypes)).sorted() }
+        if isWanted { (isWanted, diskTypes) = (false, all) }
+        guard let interval = planner.scheduler.settings.balanceInterval else { return }
+        // Not at once: a new leader may not know every server.
+        let due = nextComparison ?? now + interval
+        nextComparison = due <= now ? now + interval : due
+        guard due <= now else { return }
+        for type in all where !diskTypes.contains(type) {
+            let shares = ServerShare.all(type, map, planner.scheduler)
+            // Less than a volume is not worth a move.
+            if ServerShare.spread(shares) > Balance.begin,
+                shares.map(\.excess).max() ?? 0 >= Double(map.volumeSizeLimit)
+            {
+                diskTypes.append(type)
+            }
+        }
+    }
+
+    /// The move that helps most, from the fullest server that has one.
+    private func bestMove(
+        _ shares: [ServerShare], _ planner: Planner<some ClusterMap>, isBusy: inout Bool
+    ) -> Job? {
+        let (map, now) = (planner.map, planner.conditions.now)
+        let ordered = shares.sorted { $0.excess / $0.capacity > $1.excess / $1.capacity }
+        for source in ordered where source.excess > 0 {
+            let sizes = map.volumes(on: source.server.key).compactMap { id -> (VolumeID, Double)? in
+                guard moved[id].map({ now - $0 >= Balance.restTime }) ?? true,
+                    let info = map.replicas(of: id).first(where: {
+                        $0.server.key == source.server.key
+                    })?.info,
+                    DiskTypeName.inner(info.diskType) == source.diskType
+                else { return nil }
+                return (id, Double(info.size))
+            }
+            for target in ordered.reversed()
+            where target.excess < 0 && target.server.takesDirectives
+                && target.server.location.dataCenter == source.server.location.dataCenter
+            {
+                let gains = sizes.map { (id: $0, gain: source.gain(moving: $1, to: target)) }
+                for (id, _) in gains.filter({ $0.gain > 0 }).sorted(by: { $0.gain > $1.gain }) {
+                    do throws(Obstacle) {
+                        return try planner.balance(id, from: source.server, to: target.server)
+                    } catch {
+                        isBusy = isBusy || error.kind == .busy
+                    }
+                }
+            }
+        }
+        return nil
+    }
+}
+
+extension Planner {
+    fileprivate func balance(
+        _ id: VolumeID, from source: ServerFacts, to target: ServerFacts
+    ) throws(Obstacle) -> Job {
+        guard let set = ReplicaSet(id, in: map),
+            let member = set.members.first(where: { $0.server.key == source.key }),
+            scheduler.notes[id]?.backOffs[.balance]?.retryAt ?? .zero <= conditions.now,
+            whyIneligible(target, for: set) == nil
+        else { throw Obstacle(.refused, "it cannot go there") }
+        let others = set.members.filter { $0.server.key != source.key }.map(\.server.location)
+        guard set.row.replication.fit(others + [target.location]) == set.wanted else {
+            throw Obstacle(.refused, Planner.misplaced(target))
+        }
+        try checkMovable(set)
+        guard scheduler.running[id] == nil, scheduler.controlling[id] == nil,
+            scheduler.hasRoom(.transfer, on: [source.key, target.key])
+        else { throw Obstacle(.busy, "it or its servers are busy") }
+        return move(.balance, member, of: set, to: target)
+    }
+}
+
+extension Scheduler {
+    /// Balances now, whatever the spread.
+    package mutating func requestBalance() { balance.request() }
+}

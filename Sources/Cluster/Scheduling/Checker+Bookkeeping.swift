@@ -1,0 +1,153 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Brings a row in line with facts that need no proof.
+extension Checker {
+    /// How long a volume stays open to further replicas once it has enough: every server has reported by then.
+    private static var adoptionTime: Duration { .seconds(40) }
+    /// How long the request for a replica may be on its way after its job has ended.
+    private static var joiningTime: Duration { .seconds(30) }
+
+    /// The write that the volume's row needs, if any.
+    mutating func bookkeeping() -> CatalogChange? {
+        var row = set.row
+        if let seen = set.replicas.compactMap(\.observed?.status?.epoch).max(), seen > row.epoch {
+            // Only a catalog that was restored from a backup is behind a replica.
+            (row.epoch, row.memberEpoch) = (seen + 1, seen + 1)
+            if set.isLive { row.restartAdoption() }
+        }
+        if running == nil {
+            endCreation(&row)
+            dropVanished(&row)
+        }
+        if set.isLive {
+            followTools(&row)
+            if row.members.isEmpty || hasExpired {
+                return row.revision > 0 ? .drop(row.id, revision: row.revision) : nil
+            }
+            if running == nil {
+                followReplication(&row)
+                endWaiting(&row)
+            }
+        }
+        return row != set.row || set.isProvisional ? .put(row) : nil
+    }
+
+    /// A creation that lost its job has handed out no file id, so what it made can go.
+    private func endCreation(_ row: inout VolumeRow) {
+        guard row.stage == .creating else { return }
+        if set.replicas.contains(where: { $0.observed?.info.fileCount ?? 0 > 0 }) {
+            row.restartAdoption()
+            for replica in set.leftovers { row[replica.directory] = .member }
+        } else {
+            row.stage = .deleted
+        }
+    }
+
+    private mutating func dropVanished(_ row: inout VolumeRow) {
+        let gone = set.replicas.filter { $0.hasVanished || $0.absence == .removed }
+        let hasJoining = gone.contains { $0.role == .joining }
+        note.abandonedSince = hasJoining ? note.abandonedSince ?? now : nil
+        for replica in gone {
+            if replica.role == .joining {
+                let due = (note.abandonedSince ?? now) + Checker.joiningTime
+                if note.hasReached(due, now: now) { row[replica.directory] = .retired }
+            } else if replica.role != .member || row.stage == .deleted {
+                row[replica.directory] = .retired
+            }
+        }
+    }
+
+    /// Follows what tools and operators did where the leader could not be asked.
+    private func followTools(_ row: inout VolumeRow) {
+        for member in set.missing {
+            let earlier = map.catalog.directories[member.directory]
+            // Its files were moved to another directory of the server, or its directory got a new id.
+            let successor = set.unlisted.first { replica in
+                guard row[replica.directory] != .member else { return false }
+                if member.server?.key == replica.server.key { return true }
+                let directory = replica.server.directories.first { $0.id == replica.directory }
+                return member.server == nil && row[replica.directory] == nil
+                    && earlier?.url == directory?.url && earlier?.path == directory?.path
+            }
+            if let successor {
+                (row[member.directory], row[successor.directory]) = (nil, .member)
+            } else if member.absence == .removed, running == nil {
+                row[member.directory] = nil
+            }
+        }
+        if row.members != set.row.members, row.mode == .epochs { row.endEpoch() }
+        if row.mode == .compatibility, row.stage == .established, row.members.count == 1 {
+            row.hasDiverged = false
+            if row.replication.copies == 1, !set.takesDirectives { row.mode = .single }
+        }
+    }
+
+    /// Whether its TTL has run out on every member, or must have while that was away.
+    private var hasExpired: Bool {
+        guard !set.row.ttl.isNone, set.members.isEmpty else { return false }
+        return set.missing.allSatisfy { member in
+            if member.server != nil { return member.absence == .expired }
+            guard let seen = map.catalog.directories[member.directory]?.lastSeen, seen > 0 else {
+                return false
+            }
+            return planner.conditions.wallSeconds > seen + set.row.ttl.seconds
+        }
+    }
+
+    /// Takes over a replication that a tool has set on the replicas.
+    private func followReplication(_ row: inout VolumeRow) {
+        var setting = set.members.compactMap(\.status?.configured).first
+        if setting == nil, row.mode != .epochs, !set.takesDirectives, set.missing.isEmpty,
+            let first = set.members.first?.info.replication,
+            set.members.allSatisfy({ $0.info.replication == first })
+        {
+            setting = first
+        }
+        if let setting, setting != row.replication {
+            row.isResizing = setting.copies > row.replication.copies
+            row.replication = setting
+            if row.mode == .single { row.mode = .compatibility }
+        }
+        if row.members.count >= row.replication.copies { row.isResizing = false }
+    }
+
+    /// Ends an adoption, or the wait for a member without which no content can be chosen.
+    private mutating func endWaiting(_ row: inout VolumeRow) {
+        if row.stage == .adopting {
+            note.completeSince = set.isWhole ? note.completeSince ?? now : nil
+            if let since = note.completeSince,
+                note.hasReached(since + Checker.adoptionTime, now: now)
+            {
+                for stale in LegacyEvidence.stale(in: set) { row[stale.directory] = nil }
+                row.stage = .established
+            } else if !set.members.isEmpty, isOverdue() {
+                row.stage = .established
+            }
+        } else {
+            note.completeSince = nil
+        }
+        let enough = row.mode == .compatibility ? set.wanted : set.quorum
+        if !set.hasSource, !set.missing.isEmpty, set.responsive.count >= enough, isOverdue() {
+            row.abandon(set.missing.map(\.directory))
+        }
+    }
+}
+
+extension VolumeRow {
+    /// Makes the members' activation out of date, so that they are reconfigured.
+    mutating func endEpoch() {
+        epoch += 1
+        memberEpoch = epoch
+    }
+
+    /// Goes on without members that may have changes which the others lack.
+    ///
+    /// They become unlisted, so they are never overwritten.
+    mutating func abandon(_ directories: [PlaceID]) {
+        for directory in directories { self[directory] = nil }
+        stage = .established
+        endEpoch()
+    }
+}

@@ -1,0 +1,251 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Finds the one thing that a volume needs most.
+///
+/// It looks only at the catalog and at observations, so any leader takes up what another one left.
+struct Checker<Map: ClusterMap> {
+    /// How long servers get to reach a new leader before a member counts as missing.
+    static var reconnectTime: Duration { .seconds(1) }
+
+    let planner: Planner<Map>
+    let set: ReplicaSet
+    var note: VolumeNote
+
+    var map: Map { planner.map }
+    var now: Duration { planner.conditions.now }
+    /// The volume's job; a control job may run beside it.
+    var running: Job? { planner.scheduler.running[set.id] }
+
+    mutating func nextJob() -> Job? {
+        keepTime()
+        if let change = bookkeeping() { return job(.record, [.record(change)]) }
+        if needsReconfiguration(), let job = job(.reconfigure, [.reconfigure(MemberChange())]) {
+            return job
+        }
+        if case let notices = notices(), !notices.isEmpty,
+            let job = job(.notify, [.notify(notices)])
+        {
+            return job
+        }
+        guard running == nil else { return nil }
+        guard set.isLive else { return deletion() }
+        do throws(Obstacle) {
+            if let job = try redundancy() { return job }
+        } catch {
+            noteObstacle(error)
+        }
+        if let job = upkeep() { return job }
+        do throws(Obstacle) {
+            return try relocation()
+        } catch {
+            noteObstacle(error)
+            return nil
+        }
+    }
+
+    private mutating func keepTime() {
+        (note.wakeAt, note.obstacle) = (nil, "")
+        for (kind, backOff) in note.backOffs where note.hasReached(backOff.forgetAt, now: now) {
+            (note.backOffs[kind], note.errors[kind]) = (nil, nil)
+        }
+        note.failing.removeAll { [set] id in
+            set.members.first { $0.directory == id }.map(set.isActive) ?? true
+        }
+        let isDegraded = set.isLive && (!set.isWhole || !note.failing.isEmpty)
+        note.degradedSince = isDegraded ? note.degradedSince ?? now : nil
+        note.uniqueFiles = note.uniqueFiles.filter { id, _ in
+            set.unlisted.contains { $0.directory == id }
+        }
+    }
+
+    private mutating func noteObstacle(_ obstacle: Obstacle) {
+        if obstacle.kind != .busy, note.obstacle.isEmpty { note.obstacle = obstacle.description }
+        _ = note.hasReached(now + .seconds(obstacle.kind == .busy ? 1 : 2), now: now)
+    }
+
+    /// A job, unless its kind has to back off.
+    private mutating func job(_ kind: Job.Kind, _ steps: [Step], load: Load = .light) -> Job? {
+        note.mayTry(kind, now: now) ? Job(kind, set, steps, load: load) : nil
+    }
+
+    /// Whether a member has been missing for the repair delay.
+    mutating func isOverdue() -> Bool {
+        guard let since = note.degradedSince, let delay = planner.scheduler.settings.repairDelay
+        else { return false }
+        return note.hasReached(since + delay, now: now)
+    }
+
+    // MARK: Keeping it running
+
+    private mutating func needsReconfiguration() -> Bool {
+        guard set.isManaged, set.isLive, !set.responsive.isEmpty else { return false }
+        let isActive = set.responsive.allSatisfy(set.isActive)
+        guard set.row.mode != .compatibility else { return !isActive || isAdoptionDue() }
+        guard set.takesDirectives else { return !isActive }
+        guard !isActive, set.hasSource, set.responsive.count >= set.quorum else { return false }
+        return set.missing.isEmpty || note.hasReached(Checker.reconnectTime, now: now)
+    }
+
+    private mutating func isAdoptionDue() -> Bool {
+        guard running == nil, set.canLeaveCompatibility else { return false }
+        guard set.row.hasDiverged else { return true }
+        // An operator or a tool may have made them equal.
+        let due = note.nextComparison ?? now + .seconds(600)
+        note.nextComparison = due
+        guard note.hasReached(due, now: now) else { return false }
+        note.nextComparison = nil
+        return true
+    }
+
+    /// What replicas that take no changes should be told, and have not been.
+    private mutating func notices() -> [PlaceID: Standby] {
+        guard set.isManaged, set.row.stage != .creating else { return [:] }
+        var notices: [PlaceID: Standby] = [:]
+        for replica in set.replicas {
+            guard let observed = replica.observed, let status = observed.status,
+                !observed.server.isSilent, observed.server.key != running?.target?.key,
+                let notice = notice(for: observed, status, isMember: replica.role == .member),
+                notice.id != status.standby
+            else { continue }
+            notices[replica.directory] = notice
+        }
+        return notices
+    }
+
+    private mutating func notice(
+        for replica: ObservedReplica, _ status: ReplicaStatus, isMember: Bool
+    ) -> Standby? {
+        guard set.isLive else { return Standby(isMember: false, witnesses: []) }
+        guard isMember else {
+            // Without a member an unlisted replica is all that there is to read.
+            if set.members.isEmpty, set.row[replica.directory] == nil { return nil }
+            return Standby(isMember: false, witnesses: set.members.map(\.server.url))
+        }
+        guard set.row.mode == .epochs, !status.phase.isServing || status.phase == .single else {
+            return nil
+        }
+        let witnesses = set.responsive.filter { $0.isWitness && $0.directory != replica.directory }
+        var notice = Standby(isMember: true, witnesses: witnesses.map(\.server.url))
+        guard !set.hasSource || set.responsive.count < set.quorum else {
+            // It is about to be reconfigured; only after a failure do its reads need a witness meanwhile.
+            return note.errors[.reconfigure] == nil ? nil : notice
+        }
+        if !set.missing.contains(where: { $0.absence == .opening }),
+            note.hasReached(Checker.reconnectTime, now: now)
+        {
+            // SeaweedFS's wording, which clients know.
+            notice.reason =
+                "writable replication locations [\(set.responsive.count)] is less than volume "
+                + "\(set.id) replication copy count [\(max(set.wanted, set.row.members.count))]"
+        }
+        return notice
+    }
+
+    // MARK: Enough replicas
+
+    private mutating func redundancy() throws(Obstacle) -> Job? {
+        let sound = set.members.count - note.failing.count
+        guard sound < set.wanted, sound > 0, set.row.stage == .established else { return nil }
+        if let job = planner.rejoin(set), note.mayTry(.rejoin, now: now) { return job }
+        if let job = planner.readmission(set, note), note.mayTry(.join, now: now) { return job }
+        let isWanted = set.row.isResizing && set.missing.isEmpty
+        guard isOverdue() || isWanted, note.mayTry(.repair, now: now) else { return nil }
+        return try planner.repair(set)
+    }
+
+    // MARK: Everything else
+
+    private mutating func deletion() -> Job? {
+        guard set.row.stage == .deleted else { return nil }
+        let steps = set.replicas.compactMap { replica -> Step? in
+            if replica.role == nil || replica.role == .retired {
+                // Created after its timeout. One with files was put here by somebody.
+                return replica.observed?.info.fileCount == 0
+                    ? .remove(replica.directory, .ifEmpty) : nil
+            }
+            let isHere = replica.observed != nil || [.failed, .unmounted].contains(replica.absence)
+            return isHere ? .remove(replica.directory, .force) : nil
+        }
+        return steps.isEmpty ? nil : job(.delete, steps)
+    }
+
+    private mutating func upkeep() -> Job? {
+        if let held = set.members.first(where: { $0.isHeld && $0.status == nil }),
+            let job = job(.cleanup, [.resume(held.directory)])
+        {
+            return job
+        }
+        guard set.isManaged else { return expiry() }
+        if set.row.mode == .compatibility, set.takesDirectives, set.members.count > 1,
+            set.members.contains(where: { $0.status?.hasFingerprints == false }),
+            let job = job(.prepare, [.prepare, .heal], load: .scan)
+        {
+            return job
+        }
+        if set.members.count + set.leftovers.count > 1,
+            set.members.contains(where: { $0.status?.damagedFiles ?? 0 > 0 }),
+            let job = job(.heal, [.heal], load: .differences)
+        {
+            return job
+        }
+        if set.isWhole, set.isActive,
+            let leftover = set.leftovers.first(where: { !$0.server.isSilent })
+        {
+            let id = leftover.directory
+            var job = job(.cleanup, [.verify(without: [id]), .remove(id, .proof)], load: .scan)
+            job?.source = leftover.server
+            if let job { return job }
+        }
+        if !set.members.isEmpty,
+            let unknown = set.unlisted.first(where: { note.uniqueFiles[$0.directory] == nil })
+        {
+            var job = job(.compare, [.compare(unknown.directory)], load: .scan)
+            job?.source = unknown.server
+            if let job { return job }
+        }
+        return expiry()
+    }
+
+    /// A volume with a TTL goes when its last file expires; one that never had a file would stay for ever.
+    private mutating func expiry() -> Job? {
+        guard !set.row.ttl.isNone, set.isWhole,
+            set.members.allSatisfy({ $0.info.fileCount == 0 && $0.info.size <= 8 })
+        else {
+            note.emptySince = nil
+            return nil
+        }
+        let since = note.emptySince ?? now
+        note.emptySince = since
+        let lifetime = Duration.seconds(max(600, Int64(clamping: set.row.ttl.seconds)))
+        guard note.hasReached(since + lifetime, now: now) else { return nil }
+        let removals = set.members.map { Step.remove($0.directory, .ifEmpty) }
+        return job(.expire, [.pause(.seconds(60))] + removals)
+    }
+
+    private mutating func relocation() throws(Obstacle) -> Job? {
+        if let member = set.members.first(where: map.isDrained) {
+            guard note.mayTry(.drain, now: now) else {
+                throw Obstacle(.refused, note.errors[.drain] ?? "the last move failed")
+            }
+            return try planner.drain(member, of: set)
+        }
+        guard set.isWhole, set.members.count == set.wanted, !set.isWellPlaced,
+            note.mayTry(.placement, now: now)
+        else { return nil }
+        return try planner.correctPlacement(of: set)
+    }
+}
+
+extension ReplicaSet {
+    /// Whether nothing but a comparison of its members keeps it in compatibility mode.
+    var canLeaveCompatibility: Bool {
+        takesDirectives && missing.isEmpty && responsive.count == members.count
+            && (members.count >= wanted || row.stage == .established && !members.isEmpty)
+            && members.allSatisfy { member in
+                members.count == 1
+                    || member.status.map { $0.hasFingerprints && $0.hints == 0 } == true
+            }
+    }
+}

@@ -1,0 +1,295 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+extension JobRequest {
+    var kind: Job.Kind {
+        switch self {
+        case .create: .create
+        case .move: .move
+        case .repair: .repair
+        case .setReplication: .replication
+        case .join: .join
+        case .remove: .remove
+        case .delete: .delete
+        case .merge: .merge
+        case .accept: .accept
+        case .forget: .forget
+        case .vacuum: .vacuum
+        }
+    }
+}
+
+extension Planner {
+    /// The job that meets a request as things stand now.
+    func plan(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
+        if case .create(let info, let servers, let preallocate, let timeout) = request {
+            return try create(
+                info, servers, .create(servers, preallocate: preallocate, timeout: timeout))
+        }
+        guard let set = ReplicaSet(id, in: map) else {
+            throw Obstacle(.notFound, "volume \(id) is not on any connected server")
+        }
+        guard id <= map.acceptedVolumeID else {
+            throw Obstacle(.refused, "its id is too far above the cluster's largest volume id")
+        }
+        guard !set.isProvisional else { throw Obstacle(.busy, "volume \(id) is being adopted") }
+        switch request {
+        case .delete: return delete(set)
+        case .remove(let server, let rule, let isTool):
+            return try remove(from: server, of: set, rule, isTool: isTool)
+        case .accept(let server): return try accept(server, in: set)
+        default: break
+        }
+        guard set.isLive else { throw Obstacle(.notFound, "volume \(id) was deleted") }
+        switch request {
+        case .move(let source, let target): return try move(set, from: source, to: target)
+        case .setReplication(let replication): return try change(set, to: replication)
+        case .join(let server): return try join(server, set)
+        case .merge(let server): return try merge(set, including: server)
+        case .vacuum(let threshold, _): return try vacuum(set, threshold)
+        case .repair:
+            guard !set.isWhole else { return Job(.repair, set, []) }
+            if let job = rejoin(set) { return job }
+            return try repair(set)
+        default:
+            guard set.members.isEmpty else {
+                throw Obstacle(.refused, "volume \(id) is not lost: it is on \(set.urls)")
+            }
+            return Job(.forget, set, [.record(.drop(id, revision: set.row.revision))])
+        }
+    }
+
+    private func connected(_ key: ServerKey) throws(Obstacle) -> ServerFacts {
+        guard let server = map.server(key) else {
+            throw Obstacle(.invalid, "a volume server of the request has disconnected")
+        }
+        return server
+    }
+
+    private func replica(on key: ServerKey, of set: ReplicaSet) throws(Obstacle) -> ObservedReplica
+    {
+        guard let replica = set.replica(on: key) else {
+            throw Obstacle(.notFound, "volume \(set.id) is not on \(try connected(key).url)")
+        }
+        return replica
+    }
+
+    private func requireAllMembers(_ set: ReplicaSet) throws(Obstacle) {
+        guard !set.missing.isEmpty || set.responsive.count < set.members.count else { return }
+        let isComing = conditions.isWarmingUp || set.missing.contains { $0.absence == .opening }
+        throw Obstacle(
+            isComing ? .busy : .refused,
+            "only \(set.responsive.count) of the \(set.row.members.count) replicas of volume "
+                + "\(set.id) are connected: start the other servers, or repair it first")
+    }
+
+    /// Servers choose the directory, so each of theirs is joining until one has the replica.
+    private func create(_ info: VolumeInfo, _ keys: [ServerKey], _ step: Step) throws(Obstacle)
+        -> Job
+    {
+        guard ReplicaSet(info.id, in: map) == nil else {
+            throw Obstacle(.refused, "volume \(info.id) exists already")
+        }
+        var row = VolumeRow(info, stage: .creating, mode: keys.count > 1 ? .compatibility : .single)
+        for key in keys {
+            for directory in try connected(key).directories { row[directory.id] = .joining }
+        }
+        var job = Job(.create, volume: info.id)
+        (job.collection, job.diskType) = (row.collection, row.diskType)
+        job.steps = [.record(.put(row)), step]
+        if keys.count > 1, map.catalog.isEnabled { job.steps.append(.reconfigure(MemberChange())) }
+        return job
+    }
+
+    private func move(_ set: ReplicaSet, from source: ServerKey?, to wanted: ServerKey?)
+        throws(Obstacle) -> Job
+    {
+        guard !set.members.isEmpty else {
+            throw Obstacle(.refused, "volume \(set.id) is not on any connected server")
+        }
+        guard let key = source ?? (set.members.count == 1 ? set.members[0].server.key : nil) else {
+            throw Obstacle(
+                .invalid,
+                "volume \(set.id) is on \(set.urls): choose a replica with source= (-from in weed "
+                    + "volume move)")
+        }
+        guard let member = set.members.first(where: { $0.server.key == key }) else {
+            throw Obstacle(.refused, "\(try connected(key).url) has no current replica of it")
+        }
+        try checkMovable(set)
+        let others = set.members.filter { $0.server.key != key }
+        guard let wanted else {
+            let target = try target(
+                for: set, staying: others, near: member.server.location.dataCenter,
+                mustComplete: false, requiresDirectives: true)
+            return move(.move, member, of: set, to: target)
+        }
+        let target = try connected(wanted)
+        guard target.takesDirectives else { throw Obstacle(.refused, Planner.cannotMove(target)) }
+        if let why = whyIneligible(target, for: set) { throw Obstacle(.refused, why) }
+        let replication = set.row.replication
+        let staying = others.filter { !map.isDrained($0) }.map(\.server.location)
+        guard replication.fit(staying + [target.location]) > replication.fit(staying) else {
+            throw Obstacle(
+                .refused,
+                "replication \(replication) does not allow it: \(Planner.misplaced(target))")
+        }
+        return move(.move, member, of: set, to: target)
+    }
+
+    /// Surplus members go in the commit that lowers the setting; the checker adds and moves the rest.
+    private func change(_ set: ReplicaSet, to replication: ReplicaPlacement) throws(Obstacle) -> Job
+    {
+        guard replication != set.row.replication || set.members.count > replication.copies else {
+            return Job(.replication, set, [])
+        }
+        try requireAllMembers(set)
+        if replication.copies > set.members.count { try requireCatalog(set) }
+        var staying = set.members
+        while staying.count > replication.copies {
+            let surplus = leastUseful(staying, replication).directory
+            staying.removeAll { $0.directory == surplus }
+        }
+        let drop = set.members.map(\.directory).filter { id in
+            !staying.contains { $0.directory == id }
+        }
+        var steps: [Step] = drop.isEmpty ? [] : [.verify(without: drop)]
+        steps.append(.reconfigure(MemberChange(drop: drop, replication: replication)))
+        steps += drop.map { .remove($0, .proof) }
+        if !set.takesDirectives { steps.append(.configure(replication)) }
+        return Job(.replication, set, steps, load: drop.isEmpty ? .light : .scan)
+    }
+
+    private func join(_ key: ServerKey, _ set: ReplicaSet) throws(Obstacle) -> Job {
+        let replica = try replica(on: key, of: set)
+        guard set.row[replica.directory] != .member else {
+            return Job(.join, set, set.isManaged ? [.reconfigure(MemberChange())] : [])
+        }
+        var row = set.row
+        row[replica.directory] = .joining
+        let isFenced = set.takesDirectives && row.mode != .compatibility && replica.status != nil
+        let change = MemberChange(
+            add: key, drop: set.isWhole ? [] : set.missing.prefix(1).map(\.directory))
+        let steps: [Step] =
+            [.record(.put(row))] + (isFenced ? [.catchUp(key)] : []) + [.reconfigure(change)]
+        var job = Job(.join, set, steps)
+        job.target = replica.server
+        return job
+    }
+
+    private func remove(
+        from key: ServerKey, of set: ReplicaSet, _ rule: RemovalRule, isTool: Bool
+    ) throws(Obstacle) -> Job {
+        guard let victim = set.replicas.first(where: { $0.server?.key == key && !$0.hasVanished })
+        else {
+            throw Obstacle(.notFound, "volume \(set.id) is not on \(try connected(key).url)")
+        }
+        let id = victim.directory
+        let isLast = set.row.members.allSatisfy { $0 == id }
+        var steps = [Step.remove(id, rule)]
+        if rule == .proof, !set.isLive || isTool && isLast {
+            steps = [.remove(id, .force)]
+        } else if rule == .proof {
+            guard set.members.contains(where: { $0.directory != id }) else {
+                throw Obstacle(
+                    .refused,
+                    "no other replica of volume \(set.id) is connected: its files would be lost")
+            }
+            let change = MemberChange(drop: [id], permitsFewer: true)
+            steps =
+                [.verify(without: [id])] + (victim.role == .member ? [.reconfigure(change)] : [])
+                + steps
+        }
+        var job = Job(.remove, set, steps, load: steps.count > 1 ? .scan : .light)
+        job.source = victim.server
+        return job
+    }
+
+    private func delete(_ set: ReplicaSet) -> Job {
+        var row = set.row
+        row.stage = .deleted
+        row.endEpoch()
+        let here = set.replicas.filter {
+            $0.observed != nil || [.failed, .unmounted].contains($0.absence)
+        }
+        for replica in here where replica.role != .member { row[replica.directory] = .redundant }
+        var job = Job(
+            .delete, set, [.record(.put(row))] + here.map { .remove($0.directory, .force) })
+        let away = set.missing.filter { $0.server == nil }
+            .compactMap { map.catalog.directories[$0.directory]?.url }
+        if !away.isEmpty {
+            job.remark =
+                "the replicas on \(away.listed(8)) are deleted when those servers return"
+                + (set.isManaged ? "" : ", if this master still leads then")
+        }
+        return job
+    }
+
+    private func merge(_ set: ReplicaSet, including key: ServerKey?) throws(Obstacle) -> Job {
+        try requireCatalog(set)
+        try requireAllMembers(set)
+        var all = set.members
+        if let key { all.append(try replica(on: key, of: set)) }
+        if let legacy = all.first(where: { $0.status == nil }) {
+            throw Obstacle(
+                .refused,
+                "\(legacy.server.url) runs SeaweedFS or an earlier release: upgrade it, or use "
+                    + "volume.check.disk in the SeaweedFS shell")
+        }
+        let isMember = set.members.contains { $0.server.key == key }
+        let change = MemberChange(merges: true, mergeSource: isMember ? nil : key)
+        return Job(.merge, set, [.reconfigure(change)], load: .scan)
+    }
+
+    private func accept(_ key: ServerKey?, in set: ReplicaSet) throws(Obstacle) -> Job {
+        var row = set.row
+        if set.members.isEmpty {
+            let open = set.replicas.compactMap(\.observed)
+            guard let key = key ?? (open.count == 1 ? open[0].server.key : nil) else {
+                throw open.isEmpty
+                    ? Obstacle(.refused, "no replica of volume \(set.id) is connected")
+                    : Obstacle(
+                        .invalid,
+                        "volume \(set.id) has replicas on \(open.map(\.server.url).listed(8)): "
+                            + "choose one with node=")
+            }
+            let replica = try replica(on: key, of: set)
+            // None of the others is known to be older than it.
+            row.abandon(row.replicas.filter { $0.role != .retired }.map(\.directory))
+            row[replica.directory] = .member
+            (row.mode, row.hasDiverged) = (set.wanted == 1 ? .single : .compatibility, false)
+        } else {
+            guard !set.missing.isEmpty || row.stage == .adopting && !set.isWhole,
+                key == nil || set.members.contains(where: { $0.server.key == key })
+            else {
+                throw Obstacle(
+                    .refused,
+                    "only a stale replica can be accepted, and only if no current replica is "
+                        + "connected: volume \(set.id) is on \(set.urls)")
+            }
+            row.abandon(set.missing.map(\.directory))
+        }
+        row.isResizing = row.members.count < set.wanted
+        return Job(.accept, set, [.record(.put(row))])
+    }
+
+    private func vacuum(_ set: ReplicaSet, _ threshold: Double) throws(Obstacle) -> Job {
+        // Compaction drops the tombstones that a merge with a missing member would need.
+        guard set.isWhole else { throw Obstacle(.refused, "volume \(set.id) is under-replicated") }
+        guard set.members.allSatisfy({ !$0.info.isReadOnly || $0.info.readOnlyCanDelete }) else {
+            throw Obstacle(.refused, "volume \(set.id) is read-only")
+        }
+        guard set.isActive else {
+            let error = scheduler.notes[set.id]?.errors[.reconfigure]
+            throw Obstacle(
+                error == nil ? .busy : .refused, error ?? "its replicas are being reconciled")
+        }
+        return Job(.vacuum, set, [.compact(threshold: threshold)], load: .compaction)
+    }
+}
+
+extension ReplicaSet {
+    /// The connected members' addresses, for messages.
+    var urls: String { members.map(\.server.url).joined(separator: ", ") }
+}

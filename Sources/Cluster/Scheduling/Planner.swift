@@ -1,0 +1,292 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Turns what a volume needs into steps, and chooses the servers for them.
+struct Planner<Map: ClusterMap> {
+    let map: Map
+    let conditions: Conditions
+    let scheduler: Scheduler
+
+    // MARK: More replicas
+
+    /// Brings back a replica that was away, or was left by a job, by its differences.
+    func rejoin(_ set: ReplicaSet) -> Job? {
+        guard set.takesDirectives, set.row.mode != .compatibility, set.hasSource else { return nil }
+        let staying = sound(set).map(\.server.location)
+        let fit = set.row.replication.fit(staying)
+        let candidate = set.leftovers.first { replica in
+            replica.status != nil && !replica.server.isSilent
+                && set.row.replication.fit(staying + [replica.server.location]) > fit
+        }
+        guard let candidate else { return nil }
+        let key = candidate.server.key
+        let change = MemberChange(add: key, drop: replaced(in: set))
+        var job = Job(.rejoin, set, [.catchUp(key), .reconfigure(change)], load: .differences)
+        (job.target, job.servers) = (candidate.server, [key])
+        return job
+    }
+
+    /// Lets an unlisted replica in that has missed nothing.
+    func readmission(_ set: ReplicaSet, _ note: VolumeNote) -> Job? {
+        guard set.isManaged, set.hasSource || set.row.mode == .compatibility else { return nil }
+        let candidate = set.unlisted.first { replica in
+            guard note.uniqueFiles[replica.directory] == 0 else { return false }
+            if set.takesDirectives, set.row.mode != .compatibility, replica.status != nil {
+                return true
+            }
+            return set.members.contains { LegacyEvidence.areAlike($0.info, replica.info) }
+        }
+        guard let candidate else { return nil }
+        let change = MemberChange(
+            add: candidate.server.key, drop: replaced(in: set), requiresEqual: true)
+        var job = Job(.join, set, [.reconfigure(change)], load: .scan)
+        job.target = candidate.server
+        return job
+    }
+
+    /// Makes one new replica.
+    func repair(_ set: ReplicaSet) throws(Obstacle) -> Job {
+        try requireCatalog(set)
+        let staying = sound(set)
+        guard let source = staying.min(by: { $0.sourceRank < $1.sourceRank }) else {
+            throw Obstacle(.refused, "no member of volume \(set.id) is connected")
+        }
+        let lost = set.missing.compactMap { map.catalog.directories[$0.directory]?.dataCenter }
+        let target = try target(
+            for: set, staying: staying, near: lost.first ?? source.server.location.dataCenter,
+            mustComplete: false, requiresDirectives: false)
+        let key = target.key
+        var steps: [Step] = []
+        var row = set.row
+        let isFenced = set.takesDirectives && target.takesDirectives && row.mode != .compatibility
+        // Without a fence the copy is safe only because a volume that lacks a member takes no changes.
+        if !isFenced || !set.hasSource, !set.missing.isEmpty {
+            row.abandon(set.missing.map(\.directory))
+        }
+        if !isFenced { row.mode = .compatibility }
+        if row != set.row { steps.append(.record(.put(row))) }
+        if row.mode != set.row.mode {
+            steps.append(.reconfigure(MemberChange(replication: row.replication)))
+        }
+        steps += [.copy(to: key)] + (isFenced ? [.catchUp(key)] : [])
+        let drop = replaced(in: set).filter { row[$0] == .member }
+        steps.append(.reconfigure(MemberChange(add: key, drop: drop)))
+        var job = Job(.repair, set, steps, load: .transfer)
+        (job.source, job.target, job.servers) = (source.server, target, [source.server.key, key])
+        return job
+    }
+
+    /// The connected members that reconfigurations can count on.
+    private func sound(_ set: ReplicaSet) -> [ObservedReplica] {
+        let failing = scheduler.notes[set.id]?.failing ?? []
+        return set.responsive.filter { !failing.contains($0.directory) }
+    }
+
+    /// The member that a new one takes the place of, if the volume has no room for both.
+    private func replaced(in set: ReplicaSet) -> [PlaceID] {
+        guard set.row.members.count >= set.wanted else { return [] }
+        let sound = sound(set).map(\.directory)
+        return Array(set.row.members.filter { !sound.contains($0) }.prefix(1))
+    }
+
+    // MARK: Moves
+
+    func drain(_ member: ObservedReplica, of set: ReplicaSet) throws(Obstacle) -> Job {
+        try checkMovable(set)
+        // Members that are to leave as well do not tie the volume to their rack.
+        let staying = set.members.filter { !map.isDrained($0) }
+        let center = member.server.location.dataCenter
+        let target = try target(
+            for: set, staying: staying, near: center, mustComplete: set.isWellPlaced,
+            requiresDirectives: true)
+        var job = move(.drain, member, of: set, to: target)
+        if target.location.dataCenter != center {
+            job.remark =
+                "data center \(center) has no room, so the replica goes to "
+                + target.location.dataCenter
+        }
+        return job
+    }
+
+    /// Moves a member that fills no wanted place to one that is empty.
+    func correctPlacement(of set: ReplicaSet) throws(Obstacle) -> Job {
+        try checkMovable(set)
+        let member = leastUseful(set.members, set.row.replication)
+        let target = try target(
+            for: set, staying: set.members.filter { $0.directory != member.directory },
+            near: member.server.location.dataCenter, mustComplete: false, requiresDirectives: true)
+        return move(.placement, member, of: set, to: target)
+    }
+
+    func move(
+        _ kind: Job.Kind, _ member: ObservedReplica, of set: ReplicaSet, to target: ServerFacts
+    ) -> Job {
+        let (key, old) = (target.key, member.directory)
+        // What an interrupted move left there only needs its differences.
+        let steps: [Step] =
+            (set.replica(on: key) == nil ? [.copy(to: key)] : []) + [
+                .catchUp(key), .reconfigure(MemberChange(add: key, drop: [old])),
+                .verify(without: [old]), .remove(old, .proof),
+            ]
+        var job = Job(kind, set, steps, load: .transfer)
+        (job.source, job.target, job.servers) = (member.server, target, [member.server.key, key])
+        return job
+    }
+
+    func checkMovable(_ set: ReplicaSet) throws(Obstacle) {
+        try requireCatalog(set)
+        if let legacy = set.members.first(where: { $0.status == nil }) {
+            throw Obstacle(.refused, Planner.cannotMove(legacy.server))
+        }
+        guard set.isWhole else {
+            throw Obstacle(
+                conditions.isWarmingUp ? .busy : .refused,
+                "\(set.members.count) of \(max(set.wanted, set.row.members.count)) replicas are "
+                    + "connected: it must be repaired first")
+        }
+        guard set.members.count == set.wanted else {
+            throw Obstacle(.refused, "it is over-replicated: see weed cluster status")
+        }
+        guard !set.row.hasDiverged else {
+            throw Obstacle(.refused, "its replicas differ: see weed volume merge \(set.id)")
+        }
+        if set.row.mode == .compatibility {
+            let error = scheduler.notes[set.id]?.errors[.prepare]
+            throw Obstacle(
+                error == nil ? .busy : .refused, error ?? "its replicas are being compared")
+        }
+    }
+
+    static func cannotMove(_ server: ServerFacts) -> String {
+        "\(server.url) does not support moves (it runs SeaweedFS or an earlier release): upgrade "
+            + "it, or use volume.move in the SeaweedFS shell"
+    }
+
+    func requireCatalog(_ set: ReplicaSet) throws(Obstacle) {
+        guard !set.isManaged else { return }
+        throw Obstacle(
+            .refused,
+            "replicas are not added or moved until every master runs this release without "
+                + "-holdUpgrade")
+    }
+
+    /// The member that the placement misses least; of those, one that is drained, damaged or on a full server.
+    func leastUseful(
+        _ members: [ObservedReplica], _ replication: ReplicaPlacement
+    ) -> ObservedReplica {
+        func rank(_ member: ObservedReplica) -> (Int, Int, UInt32, Double) {
+            let rest = members.filter { $0.directory != member.directory }.map(\.server.location)
+            let damage = member.status.map { $0.isIncomplete ? .max : $0.damagedFiles } ?? 0
+            return (
+                replication.fit(rest), map.isDrained(member) ? 1 : 0, damage,
+                fill(member.server.key, DiskTypeName.inner(member.info.diskType))
+            )
+        }
+        return members.dropFirst().reduce(members[0]) { rank($1) >= rank($0) ? $1 : $0 }
+    }
+
+    // MARK: Targets
+
+    /// The emptiest server that fills a place which `staying` leaves open, in the data center `near` if possible.
+    func target(
+        for set: ReplicaSet, staying: [ObservedReplica], near center: String, mustComplete: Bool,
+        requiresDirectives: Bool
+    ) throws(Obstacle) -> ServerFacts {
+        let replication = set.row.replication
+        let places = staying.map(\.server.location)
+        let fit = replication.fit(places)
+        let pool = map.connectedServers.filter {
+            whyIneligible($0, for: set) == nil && ($0.takesDirectives || !requiresDirectives)
+        }
+        let ranked = pool.filter { replication.fit(places + [$0.location]) > fit }.map { server in
+            let rest = pool.filter { $0.key != server.key }.map(\.location)
+            let completes =
+                fit + 1 == replication.copies
+                || replication.canComplete(places + [server.location], from: rest)
+            let rank = (
+                completes ? 0 : 1, server.takesDirectives ? 0 : 1,
+                server.location.dataCenter == center ? 0 : 1,
+                scheduler.hasRoom(.transfer, on: [server.key]) ? 0 : 1,
+                fill(server.key, set.row.diskType)
+            )
+            return (server: server, rank: rank)
+        }
+        guard let best = ranked.min(by: { $0.rank < $1.rank }), best.rank.0 == 0 || !mustComplete
+        else {
+            let reasons = map.connectedServers.filter { server in
+                !set.members.contains { $0.server.key == server.key }
+            }.map { server in
+                whyIneligible(server, for: set)
+                    ?? (server.takesDirectives || !requiresDirectives
+                        ? Planner.misplaced(server) : Planner.cannotMove(server))
+            }
+            throw Obstacle(
+                conditions.isWarmingUp ? .busy : .refused,
+                "no eligible server for replication \(replication): "
+                    + (reasons.isEmpty ? "add one" : reasons.listed(8, separator: "; ")))
+        }
+        return best.server
+    }
+
+    static func misplaced(_ server: ServerFacts) -> String {
+        "\(server.url) is in data center \(server.location.dataCenter), rack "
+            + "\(server.location.rack), where no replica is wanted"
+    }
+
+    /// Why a server cannot get a replica of a volume, wherever it stands.
+    func whyIneligible(_ server: ServerFacts, for set: ReplicaSet) -> String? {
+        let (url, type) = (server.url, set.row.diskType)
+        if server.isSilent { return "\(url) is not responding" }
+        if map.isDrained(server) { return "\(url) is being drained" }
+        if let replica = set.replica(on: server.key) {
+            let isReusable =
+                replica.status != nil && set.isWhole && !map.isDrained(replica)
+                && set.leftovers.contains { $0.directory == replica.directory }
+            return isReusable ? nil : "\(url) already has a replica"
+        }
+        if [.opening, .unmounted, .failed].contains(map.absence(of: set.id, on: server.key)) {
+            return "\(url) has a replica that is not open"
+        }
+        let capacity = map.capacity(of: server.key, diskType: type)
+        let incoming = incoming(server.key, type)
+        guard capacity.freeVolumes > incoming.count else {
+            return "\(url) has no room for another \(type.isEmpty ? "hdd" : type) volume"
+        }
+        let bytes = incoming.reduce(set.members.map(\.info.size).max() ?? 0) { $0 &+ $1.bytes }
+        return capacity.freeBytes ?? .max > bytes ? nil : "\(url) has too little free space"
+    }
+
+    /// The copies on their way to a server.
+    private func incoming(_ server: ServerKey, _ diskType: String) -> [Job] {
+        scheduler.running.values.filter { job in
+            job.target?.key == server && job.diskType == diskType && job.load == .transfer
+                && !map.replicas(of: job.volume).contains { $0.server.key == server }
+        }
+    }
+
+    /// The share of its disks that a server will use.
+    func fill(_ server: ServerKey, _ diskType: String) -> Double {
+        let capacity = map.capacity(of: server, diskType: diskType)
+        let used = Double(capacity.usedBytes)
+        let coming = incoming(server, diskType).reduce(UInt64(0)) { $0 &+ $1.bytes }
+        return (used + Double(coming)) / max(1, used + capacity.room(map.volumeSizeLimit))
+    }
+}
+
+extension Capacity {
+    /// Free bytes; a server that does not say has its slots.
+    func room(_ volumeSizeLimit: UInt64) -> Double {
+        freeBytes.map(Double.init) ?? Double(freeVolumes) * Double(volumeSizeLimit)
+    }
+}
+
+extension ObservedReplica {
+    /// Lower for a better replica to copy from.
+    var sourceRank: (Int, Int, UInt32, Int) {
+        (
+            status?.isIncomplete == true ? 1 : 0, isWitness ? 0 : 1, status?.damagedFiles ?? 0,
+            info.isReadOnly ? 1 : 0
+        )
+    }
+}

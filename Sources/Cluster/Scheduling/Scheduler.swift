@@ -1,0 +1,356 @@
+internal import Allocation
+package import Model
+internal import ReplicaControl
+
+/// Decides which jobs run: the only place that knows exclusion, limits, back-off and the admin lock.
+///
+/// It has no clock, lock or I/O. A volume has at most one job, and beside it one control job, so that a restart
+/// in the middle of a long copy does not keep it from taking changes.
+package struct Scheduler: Sendable {
+    /// Requests that may wait.
+    package static let waitingLimit = 10_000
+    /// Ended jobs that are remembered.
+    package static let endedLimit = 1000
+    /// Volumes that are checked in one call, and rows that the patrol adds each second.
+    static let checkLimit = 512
+    static let patrolLimit = 256
+
+    package let settings: SchedulerSettings
+    /// Whether the periodic vacuum is switched off.
+    package var isVacuumDisabled = false
+    package internal(set) var balance = Balance()
+    /// The jobs under way, but for control jobs.
+    package private(set) var running: [VolumeID: Job] = [:]
+    /// Requests, oldest first.
+    package private(set) var waiting: [Job] = []
+    /// Oldest first.
+    package private(set) var ended: [Job] = []
+    package internal(set) var notes: [VolumeID: VolumeNote] = [:]
+
+    private(set) var controlling: [VolumeID: Job] = [:]
+    /// Ended jobs that somebody waits for, who takes them away.
+    var awaited: [Int: Job?] = [:]
+    private var dirty = VolumeQueue()
+    /// Volumes whose job only lacks a free slot.
+    private var backlog = VolumeQueue()
+    private var loads: [Load: Int] = [:]
+    private var serverLoads: [ServerKey: [Load: Int]] = [:]
+    private var earliestWake: Duration?
+    private var nextPatrol = Duration.zero
+    private var patrolCursor: VolumeID = 0
+    private var knownDrains: [PlaceID] = []
+    private var restrictionChanges: [VolumeID] = []
+    private var lastID = 0
+
+    package init(_ settings: SchedulerSettings) { self.settings = settings }
+
+    /// Has volumes checked because their row or a replica has changed.
+    package mutating func markDirty(_ ids: some Sequence<VolumeID>) {
+        for id in ids { dirty.append(id) }
+    }
+
+    /// All listed jobs: those under way, those that wait, then the newest that ended.
+    package var jobs: [Job] { running.values.sorted { $0.id < $1.id } + waiting + ended.reversed() }
+
+    /// Whether a volume has a job, or has not been checked since it changed.
+    package func isBusy(_ id: VolumeID) -> Bool {
+        running[id] != nil || controlling[id] != nil || dirty.contains(id) || backlog.contains(id)
+    }
+
+    /// The kind of the job that keeps new files off a volume: a vacuum or an expiry.
+    package func restriction(of id: VolumeID) -> Job.Kind? {
+        running[id].flatMap { $0.kind == .vacuum || $0.kind == .expire ? $0.kind : nil }
+    }
+
+    /// The volumes whose ``restriction(of:)`` has changed since the last call.
+    package mutating func takeRestrictionChanges() -> [VolumeID] {
+        defer { restrictionChanges = [] }
+        return restrictionChanges
+    }
+
+    // MARK: Requests
+
+    /// Queues a request; throws if it cannot be met as things stand.
+    package mutating func submit(
+        _ request: JobRequest, for id: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
+    ) throws(Obstacle) -> Job {
+        guard waiting.count < Scheduler.waitingLimit else {
+            throw Obstacle(
+                .overloaded, "\(Scheduler.waitingLimit) jobs are already queued: try again later")
+        }
+        if case .move = request,
+            (waiting + [running[id]].compactMap(\.self)).contains(where: {
+                $0.volume == id && $0.kind.isMove
+            })
+        {
+            throw Obstacle(.refused, "volume \(id) is already being moved")
+        }
+        var job = Job(request.kind, volume: id)
+        do throws(Obstacle) {
+            job = try planner(map, conditions).plan(request, for: id)
+        } catch {
+            // What another job is about to change may not be in the way afterwards.
+            guard error.kind == .busy || error.kind == .refused && running[id] != nil else {
+                throw error
+            }
+            job.error = error.description
+        }
+        if request == .delete { running[id]?.isStopping = true }
+        lastID += 1
+        (job.id, job.request, job.asked) = (lastID, request, conditions.wallSeconds)
+        waiting.append(job)
+        return job
+    }
+
+    /// Gives up a job that has changed no membership yet.
+    package mutating func stop(_ id: Int, _ conditions: Conditions) throws(Obstacle) -> Job {
+        if let index = waiting.firstIndex(where: { $0.id == id }) {
+            return end(waiting.remove(at: index), StepError(.cancelled, "stopped"), conditions)
+        }
+        guard let job = running.values.first(where: { $0.id == id }) else {
+            throw ended.contains { $0.id == id }
+                ? Obstacle(.refused, "job \(id) has already ended")
+                : Obstacle(.notFound, "there is no job \(id)")
+        }
+        guard job.isStoppable else {
+            throw Obstacle(.busy, "volume \(job.volume) is switching over: try again shortly")
+        }
+        running[job.volume]?.isStopping = true
+        return job
+    }
+
+    // MARK: Decisions
+
+    /// The jobs to start now, and when to ask again at the latest.
+    package mutating func next(
+        _ map: some ClusterMap, _ conditions: Conditions
+    ) -> (jobs: [Job], wakeAt: Duration) {
+        collectDue(map, conditions.now)
+        var started = startRequests(map, conditions)
+        var checked = 0
+        while checked < Scheduler.checkLimit, hasRoom(.light, on: []), let id = dirty.popFirst() {
+            checked += 1
+            started += check(id, map, conditions)
+        }
+        let planner = planner(map, conditions)
+        if let job = balance.next(planner), obstacle(to: job, conditions) == nil {
+            started.append(start(job, conditions))
+        }
+        let hasMore = !dirty.isEmpty && hasRoom(.light, on: [])
+        return (started, hasMore ? conditions.now : min(earliestWake ?? nextPatrol, nextPatrol))
+    }
+
+    /// Marks the volumes dirty whose timers have run out, a few others in turn, and those of new drains.
+    private mutating func collectDue(_ map: some ClusterMap, _ now: Duration) {
+        if let earliest = earliestWake, earliest <= now {
+            let times = notes.compactMap { id, note in note.wakeAt.map { (id: id, at: $0) } }
+            markDirty(times.filter { $0.at <= now }.map(\.id).sorted())
+            // With many timers, a scan for each would be quadratic.
+            let gap = Duration.microseconds(min(times.count * 10, 1_000_000))
+            earliestWake = times.lazy.map(\.at).filter { $0 > now }.min().map { max($0, now + gap) }
+        }
+        if map.drains != knownDrains {
+            knownDrains = map.drains
+            for server in map.connectedServers {
+                let isAffected =
+                    map.isDrained(server)
+                    || server.directories.contains {
+                        knownDrains.contains(DrainMark.directory($0.name))
+                    }
+                if isAffected { markDirty(map.volumes(on: server.key)) }
+            }
+        }
+        guard nextPatrol <= now else { return }
+        nextPatrol = now + .seconds(1)
+        let rows = map.catalog.rows(from: patrolCursor, limit: Scheduler.patrolLimit)
+        patrolCursor = rows.count < Scheduler.patrolLimit ? 0 : rows[rows.count - 1].id
+        markDirty(rows.map(\.id))
+        retryBacklog()
+    }
+
+    private mutating func retryBacklog() {
+        for _ in 0..<64 { if let id = backlog.popFirst() { dirty.append(id) } }
+    }
+
+    private mutating func startRequests(_ map: some ClusterMap, _ conditions: Conditions) -> [Job] {
+        var started: [Job] = []
+        var (index, passed) = (0, 0)
+        // A long queue is looked at in turns, so that one call stays short.
+        while index < waiting.count, passed < Scheduler.checkLimit {
+            let queued = waiting[index]
+            guard let request = queued.request else { break }
+            do throws(Obstacle) {
+                if running[queued.volume] != nil {
+                    throw Obstacle(.busy, "another job of the volume is running")
+                }
+                var job = try planner(map, conditions).plan(request, for: queued.volume)
+                (job.id, job.request, job.asked) = (queued.id, request, queued.asked)
+                if let obstacle = obstacle(to: job, conditions) { throw obstacle }
+                waiting.remove(at: index)
+                started.append(start(job, conditions))
+            } catch {
+                guard error.kind != .busy else {
+                    waiting[index].error = error.description
+                    (index, passed) = (index + 1, passed + 1)
+                    continue
+                }
+                let kind: StepError.Kind = error.kind == .notFound ? .notFound : .refused
+                _ = end(waiting.remove(at: index), StepError(kind, error.description), conditions)
+            }
+        }
+        return started
+    }
+
+    private mutating func check(
+        _ id: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
+    ) -> [Job] {
+        guard id <= map.acceptedVolumeID, let set = ReplicaSet(id, in: map) else {
+            notes[id] = nil
+            return []
+        }
+        // Each job marks its volume dirty when it ends.
+        guard controlling[id] == nil, running[id]?.isReconfiguring != true else { return [] }
+        var checker = Checker(
+            planner: planner(map, conditions), set: set, note: notes[id] ?? VolumeNote())
+        let job = checker.nextJob()
+        var note = checker.note
+        _ = consume checker
+        var started: [Job] = []
+        if let job {
+            if let obstacle = obstacle(to: job, conditions) {
+                if obstacle.kind != .busy { note.obstacle = obstacle.description }
+                backlog.append(id)
+            } else {
+                started = [start(job, conditions)]
+            }
+        }
+        if let at = note.wakeAt { earliestWake = min(earliestWake ?? at, at) }
+        notes[id] = note.isEmpty ? nil : note
+        return started
+    }
+
+    private func planner<Map: ClusterMap>(_ map: Map, _ conditions: Conditions) -> Planner<Map> {
+        Planner(map: map, conditions: conditions, scheduler: self)
+    }
+
+    /// Why a job that is possible may not start now.
+    private func obstacle(to job: Job, _ conditions: Conditions) -> Obstacle? {
+        if !job.kind.isControl, controlling[job.volume] != nil || running[job.volume] != nil {
+            return Obstacle(.busy, "another job of the volume is running")
+        }
+        if job.yieldsToTools, let holder = conditions.lockHolder {
+            return Obstacle(.busy, "\(holder) holds the admin lock")
+        }
+        guard hasRoom(job.load, on: job.servers) else {
+            return Obstacle(.busy, "its servers are busy with other volumes")
+        }
+        return nil
+    }
+
+    func hasRoom(_ load: Load, on servers: [ServerKey]) -> Bool {
+        loads[load] ?? 0 < load.limits.cluster
+            && servers.allSatisfy { serverLoads[$0]?[load] ?? 0 < load.limits.server }
+    }
+
+    // MARK: The life of a job
+
+    private mutating func start(_ planned: Job, _ conditions: Conditions) -> Job {
+        var job = planned
+        if job.id == 0, !job.kind.isControl {
+            lastID += 1
+            (job.id, job.asked) = (lastID, conditions.wallSeconds)
+        }
+        (job.state, job.begun, job.begunAt) = (.running, conditions.wallSeconds, conditions.now)
+        count(job, 1)
+        if job.kind.isControl { controlling[job.volume] = job } else { running[job.volume] = job }
+        if !job.kind.isControl, restriction(of: job.volume) != nil {
+            restrictionChanges.append(job.volume)
+        }
+        return job
+    }
+
+    private mutating func count(_ job: Job, _ change: Int) {
+        loads[job.load, default: 0] += change
+        for server in job.servers {
+            serverLoads[server, default: [:]][job.load, default: 0] += change
+            if serverLoads[server]?.values.allSatisfy({ $0 == 0 }) == true {
+                serverLoads[server] = nil
+            }
+        }
+    }
+
+    /// Changes what is shown of a job that is under way.
+    mutating func update(_ job: Job, _ body: (inout Job) -> Void) {
+        guard !job.kind.isControl, var current = running[job.volume] else { return }
+        body(&current)
+        running[job.volume] = current
+    }
+
+    /// Ends a job that ``next(_:_:)`` started.
+    mutating func finish(_ started: Job, _ error: StepError?, _ conditions: Conditions) {
+        let id = started.volume
+        if !started.kind.isControl, restriction(of: id) != nil { restrictionChanges.append(id) }
+        let removed =
+            started.kind.isControl
+            ? controlling.removeValue(forKey: id) : running.removeValue(forKey: id)
+        guard let job = removed else { return }
+        count(job, -1)
+        dirty.append(id)
+        if job.load != .light { retryBacklog() }
+        var note = notes[id] ?? VolumeNote()
+        note.errors[job.kind] = error?.description
+        // A success counts too where it may not last: one slow disk must not cause a storm of epochs.
+        if error != nil || [.reconfigure, .notify, .heal, .prepare].contains(job.kind) {
+            note.backOffs[job.kind, default: BackOff()].add(job.kind, now: conditions.now)
+        } else {
+            note.backOffs[job.kind] = nil
+        }
+        notes[id] = note.isEmpty ? nil : note
+        guard !job.kind.isControl else { return }
+        if job.kind == .balance, error == nil { balance.noteMoved(id, now: conditions.now) }
+        _ = end(job, error, conditions)
+    }
+
+    private mutating func end(_ job: Job, _ error: StepError?, _ conditions: Conditions) -> Job {
+        var job = job
+        job.state = error == nil ? .done : error?.kind == .cancelled ? .stopped : .failed
+        (job.error, job.failure) = (
+            job.state == .failed ? error?.description ?? "" : "", error?.kind
+        )
+        (job.ended, job.endedAt) = (conditions.wallSeconds, conditions.now)
+        if awaited[job.id] != nil { awaited[job.id] = job }
+        // Routine work would push everything else out of the list.
+        let isRoutine = job.kind == .create || job.kind == .vacuum && !job.hasCompacted
+        guard job.state != .done || !isRoutine else { return job }
+        if ended.count >= Scheduler.endedLimit { ended.removeFirst() }
+        ended.append(job)
+        return job
+    }
+}
+
+/// Volumes in the order in which they came, each once.
+private struct VolumeQueue: Sendable {
+    private var order: [VolumeID] = []
+    private var head = 0
+    private var members: Set<VolumeID> = []
+
+    var isEmpty: Bool { members.isEmpty }
+
+    func contains(_ id: VolumeID) -> Bool { members.contains(id) }
+
+    mutating func append(_ id: VolumeID) {
+        if members.insert(id).inserted { order.append(id) }
+    }
+
+    mutating func popFirst() -> VolumeID? {
+        guard head < order.count else { return nil }
+        let id = order[head]
+        members.remove(id)
+        head += 1
+        if head * 2 >= order.count {
+            order.removeFirst(head)
+            head = 0
+        }
+        return id
+    }
+}

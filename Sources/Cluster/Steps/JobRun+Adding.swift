@@ -1,0 +1,164 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// The steps that make replicas and bring them up to date.
+extension JobRun {
+    /// Rounds in which a replica catches up, and a number of differences that leaves little for the pause.
+    private static let catchUpRounds = 8
+    private static let fewDifferences: UInt64 = 64
+
+    func create(on keys: [ServerKey], preallocate: UInt64, timeout: Duration)
+        async throws(StepError)
+    {
+        let row = try look().row
+        let info = VolumeInfo(
+            id: id, collection: row.collection, replication: row.replication, ttl: row.ttl,
+            diskType: row.diskType)
+        let results = await keys.inParallel { key throws(StepError) in
+            try await call(
+                .create(info, preallocate: preallocate, timeout: timeout), on: try server(key))
+        }
+        for (key, result) in zip(keys, results) {
+            guard case .failure(let error) = result else { continue }
+            show { $0.failedServer = key }
+            throw error
+        }
+        try await awaitReport { set in
+            keys.allSatisfy { key in
+                set.replica(on: key).map {
+                    $0.status != nil || !set.isManaged || !$0.server.takesDirectives
+                } ?? false
+            }
+        }
+        let set = try look()
+        var directories: [PlaceID] = []
+        for key in keys { directories.append(try set.require(on: key).directory) }
+        try await update { row throws(StepError) in
+            guard row.stage == .creating else {
+                throw StepError(.stale, "volume \(id) was deleted")
+            }
+            row.replicas = directories.map { CatalogReplica($0, .member) }
+            row.stage = .established
+        }
+    }
+
+    func copy(to key: ServerKey) async throws(StepError) {
+        let (set, target) = (try look(), try server(key))
+        let failing = try environment.withState { scheduler, _, _ in
+            scheduler.notes[id]?.failing ?? []
+        }
+        let sources = set.responsive.filter { !failing.contains($0.directory) }
+        // Among equals the job's own source, whose load the scheduler has counted.
+        let ordered = sources.filter { $0.server.key == job.source?.key } + sources
+        guard let source = ordered.min(by: { $0.sourceRank < $1.sourceRank }) else {
+            throw StepError(.unreachable, "no member of volume \(id) is connected")
+        }
+        // Before the first byte: whoever leads next must know that this replica is no member.
+        try await update { row throws(StepError) in
+            guard row.stage == .established else {
+                throw StepError(.stale, "volume \(id) has changed")
+            }
+            let lost = row.members.filter { member in
+                target.directories.contains { $0.id == member }
+            }
+            guard lost.allSatisfy({ set.replica(in: $0) == nil }), lost.count < row.members.count
+            else {
+                throw StepError(.stale, "\(target.url) has a member of volume \(id)")
+            }
+            for directory in target.directories { row[directory.id] = .joining }
+            if !lost.isEmpty { row.endEpoch() }
+        }
+        let isJoining = target.takesDirectives
+        try await call(.copy(id, from: source.server.address, isJoining: isJoining), on: target) {
+            [self] bytes in show { $0.copied = bytes }
+        }
+        try await awaitReport { set in
+            set.replica(on: key).map { $0.status != nil || !isJoining } ?? false
+        }
+        let made = try look().require(on: key).directory
+        try await update { row in
+            for directory in target.directories
+            where directory.id != made && row[directory.id] == .joining {
+                row[directory.id] = nil
+            }
+        }
+    }
+
+    /// Fences only the replica that is behind, so the members go on in their epoch.
+    func catchUp(_ key: ServerKey) async throws(StepError) {
+        var set = try look()
+        let target = try set.require(on: key)
+        try await prepare(set.responsive + [target])
+        set = try look()
+        guard set.hasSource else {
+            throw StepError(.unreachable, "no member of volume \(id) is known to be current")
+        }
+        let sources = set.responsive.sorted { $0.sourceRank < $1.sourceRank }.compactMap {
+            $0.peer()
+        }
+        let epoch = try await update { row throws(StepError) in
+            guard [.joining, .excluded, .redundant].contains(row[target.directory]) else {
+                throw StepError(.stale, "the replica on \(target.server.url) has another role now")
+            }
+            row.epoch += 1
+        }.epoch
+        try await fenceLeftover(target, in: epoch)
+        for _ in 0..<JobRun.catchUpRounds {
+            let mirror = Reconciliation(.mirror, sources: sources)
+            let reply = try await direct(target, .reconcile(mirror), epoch: epoch)
+            if reply.files < JobRun.fewDifferences { break }
+        }
+    }
+
+    /// Fences a replica that is about to be overwritten or deleted, unless it has changes of its own.
+    func fenceLeftover(_ replica: ObservedReplica, in epoch: Epoch) async throws(StepError) {
+        let reply = try await direct(replica, .fence(resetsChanges: false), epoch: epoch)
+        guard reply.status.hasUnreplicatedChanges else { return }
+        try await update { row in
+            if row[replica.directory] != .member { row[replica.directory] = nil }
+        }
+        throw StepError(
+            .refused, "the replica on \(replica.server.url) took changes by itself, and is kept")
+    }
+
+    /// Has replicas compute the fingerprints that they lack.
+    func prepare(_ replicas: [ObservedReplica]) async throws(StepError) {
+        let lacking = replicas.filter { $0.status?.hasFingerprints == false }
+        guard !lacking.isEmpty else { return }
+        for result in await lacking.inParallel({ replica throws(StepError) in
+            try await direct(replica, .prepare)
+        }) {
+            _ = try result.get()
+        }
+        try await awaitReport { set in
+            lacking.allSatisfy { set.replica(in: $0.directory)?.status?.hasFingerprints ?? true }
+        }
+    }
+
+    func notify(_ notices: [PlaceID: Standby]) async throws(StepError) {
+        let set = try look()
+        let sent = set.replicas.compactMap { replica in
+            notices[replica.directory].flatMap { notice in replica.observed.map { ($0, notice) } }
+        }
+        // Short, since a reconfiguration may be waiting behind this job.
+        let results = await sent.inParallel { pair throws(StepError) in
+            try await direct(pair.0, .standBy(pair.1), epoch: set.row.epoch, timeout: .seconds(1))
+        }
+        for result in results { _ = try result.get() }
+    }
+
+    func configure(_ replication: ReplicaPlacement) async throws(StepError) {
+        for member in try look().members
+        where member.info.replication != replication && member.status == nil {
+            try await call(.configure(id, replication), on: member.server)
+        }
+        try await awaitReport { $0.members.allSatisfy { $0.info.replication == replication } }
+    }
+
+    func resume(_ directory: PlaceID) async throws(StepError) {
+        guard let replica = try look().replica(in: directory) else { return }
+        try await call(.resume(id), on: replica.server)
+        try await awaitReport { $0.replica(in: directory)?.isHeld != true }
+    }
+}

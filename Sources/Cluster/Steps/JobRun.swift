@@ -1,0 +1,201 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// One job on its way through its steps.
+struct JobRun: Sendable {
+    /// How long a short directive, and one that may read a whole volume, may take.
+    static let shortTimeout = Duration.seconds(15)
+    static let longTimeout = Duration.seconds(24 * 3600)
+    /// How long a server may take to report what it has done.
+    static let reportTimeout = Duration.seconds(15)
+
+    let job: Job
+    let environment: any ClusterEnvironment
+    /// What ``Step/verify(without:)`` proved: these replicas can go while those members stay open.
+    var proof: (removable: [PlaceID], members: [(PlaceID, OpenID?)])?
+
+    var id: VolumeID { job.volume }
+
+    /// Runs a job to its end; returns why it failed.
+    static func run(_ job: Job, _ environment: any ClusterEnvironment) async -> StepError? {
+        var run = JobRun(job: job, environment: environment)
+        let route =
+            (job.source.map { " from \($0.url)" } ?? "")
+            + (job.target.map { " to \($0.url)" } ?? "")
+        let name = "\(job.kind.rawValue) of volume \(job.volume)\(route)"
+        let isRoutine = job.kind.isControl || [.create, .vacuum, .heal].contains(job.kind)
+        if job.load == .transfer { environment.log(.info, "\(name) started") }
+        if !job.remark.isEmpty { environment.log(.warning, "\(name): \(job.remark)") }
+        do throws(StepError) {
+            for (position, step) in job.steps.enumerated() {
+                try await run.enter(step, at: position)
+                try await run.perform(step)
+            }
+            environment.log(isRoutine ? .debug : .info, "\(name) done")
+            return nil
+        } catch {
+            let isExpected = error.kind == .cancelled || error.kind == .stale && job.kind.isControl
+            environment.log(isExpected ? .debug : .warning, "\(name) failed: \(error)")
+            return error
+        }
+    }
+
+    /// Waits until a step may begin.
+    private func enter(_ step: Step, at position: Int) async throws(StepError) {
+        guard !job.kind.isControl else { return }
+        let isExclusive: Bool
+        switch step {
+        case .reconfigure, .remove: isExclusive = true
+        default: isExclusive = false
+        }
+        _ = try await environment.wait(within: JobRun.longTimeout) { scheduler, _, conditions in
+            let isBlocked =
+                scheduler.controlling[id] != nil
+                || job.yieldsToTools && conditions.lockHolder != nil
+            if isExclusive, isBlocked { return Bool?.none }
+            scheduler.update(job) { $0.position = position }
+            scheduler.markDirty([id])
+            return true
+        }
+        if Task.isCancelled { throw StepError(.cancelled, "stopped") }
+    }
+
+    private mutating func perform(_ step: Step) async throws(StepError) {
+        switch step {
+        case .record(let change): try await record(change)
+        case .create(let servers, let preallocate, let timeout):
+            try await create(on: servers, preallocate: preallocate, timeout: timeout)
+        case .copy(let server): try await copy(to: server)
+        case .catchUp(let server): try await catchUp(server)
+        case .reconfigure(let change): try await Reconfiguration(self, change).run()
+        case .notify(let notices): try await notify(notices)
+        case .prepare: try await prepare(try look().members)
+        case .heal: try await heal()
+        case .compare(let directory): try await compare(directory)
+        case .verify(let directories): try await verify(without: directories)
+        case .remove(let directory, let rule): try await remove(directory, rule)
+        case .configure(let replication): try await configure(replication)
+        case .resume(let directory): try await resume(directory)
+        case .compact(let threshold): try await compact(threshold)
+        case .pause(let duration): try await environment.sleep(duration)
+        }
+    }
+
+    // MARK: What steps share
+
+    /// The volume as it is now.
+    func look() throws(StepError) -> ReplicaSet {
+        guard let set = try environment.withState({ _, map, _ in ReplicaSet(id, in: map) }) else {
+            throw StepError(.notFound, "volume \(id) is gone")
+        }
+        return set
+    }
+
+    /// Waits until heartbeats show what a step has done, or the checkers would ask for it again.
+    @discardableResult
+    func awaitReport(
+        within limit: Duration = JobRun.reportTimeout, _ isShown: (ReplicaSet) -> Bool
+    ) async throws(StepError) -> Bool {
+        try await environment.wait(within: limit) { _, map, _ in
+            ReplicaSet(id, in: map).map(isShown) ?? true ? true : nil
+        } ?? false
+    }
+
+    func record(_ change: CatalogChange) async throws(StepError) {
+        switch try await environment.commit(change) {
+        case .applied: return
+        case .conflict: throw StepError(.stale, "volume \(id) changed meanwhile: try again")
+        case .full:
+            throw StepError(
+                .refused,
+                "the catalog is full: it holds \(Catalog.replicaLimit) replicas and "
+                    + "\(Catalog.volumeLimit) volumes")
+        }
+    }
+
+    /// Edits the newest row and commits it; `edit` throws if what it relies on no longer holds.
+    @discardableResult
+    func update(
+        _ edit: (inout VolumeRow) throws(StepError) -> Void
+    ) async throws(StepError) -> VolumeRow {
+        for _ in 0..<8 {
+            guard let old = try environment.withState({ _, map, _ in map.catalog[id] }) else {
+                throw StepError(.notFound, "volume \(id) is not in the catalog")
+            }
+            var row = old
+            try edit(&row)
+            guard row != old else { return row }
+            do throws(StepError) {
+                try await record(.put(row))
+                return row
+            } catch {
+                guard error.kind == .stale else { throw error }
+            }
+        }
+        throw StepError(.stale, "volume \(id) keeps changing: try again")
+    }
+
+    /// Sends a directive to a replica as it was known when `replica` was looked at.
+    @discardableResult
+    func direct(
+        _ replica: ObservedReplica, _ action: Directive.Action, epoch: Epoch = 0,
+        timeout: Duration? = nil
+    ) async throws(StepError) -> DirectiveReply {
+        guard let status = replica.status else {
+            throw StepError(.refused, "\(replica.server.url) takes no directives")
+        }
+        let directive = Directive(volume: id, openID: status.openID, epoch: epoch, action: action)
+        let limit = timeout ?? (action.isLong ? JobRun.longTimeout : JobRun.shortTimeout)
+        do throws(StepError) {
+            return try await environment.perform(directive, on: replica.server, timeout: limit)
+        } catch {
+            throw error.naming(replica.server)
+        }
+    }
+
+    @discardableResult
+    func call(
+        _ call: ServerCall, on server: ServerFacts,
+        progress: @escaping @Sendable (UInt64) -> Void = { _ in }
+    ) async throws(StepError) -> CallResult {
+        do throws(StepError) {
+            return try await environment.call(call, on: server, progress: progress)
+        } catch {
+            throw error.naming(server)
+        }
+    }
+
+    func show(_ body: (inout Job) -> Void) {
+        try? environment.withState { scheduler, _, _ in scheduler.update(job, body) }
+    }
+
+    func remember(_ body: (inout VolumeNote) -> Void) {
+        try? environment.withState { scheduler, _, _ in
+            body(&scheduler.notes[id, default: VolumeNote()])
+        }
+    }
+
+    func server(_ key: ServerKey) throws(StepError) -> ServerFacts {
+        guard let server = try environment.withState({ _, map, _ in map.server(key) }) else {
+            throw StepError(.unreachable, "a server of the job has disconnected")
+        }
+        return server
+    }
+}
+
+extension StepError {
+    fileprivate func naming(_ server: ServerFacts) -> StepError {
+        kind == .cancelled || description.hasPrefix(server.url)
+            ? self : StepError(kind, "\(server.url): \(description)")
+    }
+}
+
+extension ReplicaSet {
+    func require(on server: ServerKey) throws(StepError) -> ObservedReplica {
+        guard let replica = replica(on: server) else {
+            throw StepError(.unreachable, "a replica of volume \(id) has disconnected")
+        }
+        return replica
+    }
+}

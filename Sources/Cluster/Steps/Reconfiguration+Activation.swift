@@ -1,0 +1,78 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// The last step, which lets the members take changes again.
+extension Reconfiguration {
+    func activate(
+        _ members: [Fenced], leaving: [Fenced], _ mode: VolumeMode, in epoch: Epoch
+    ) async throws(StepError) {
+        let urls = members.map(\.replica.server.url)
+        // First, or they would go on answering reads while the others take changes.
+        _ = await leaving.filter { !urls.contains($0.replica.server.url) }.inParallel {
+            old throws(StepError) in
+            try await job.direct(
+                old.replica, .standBy(Standby(isMember: false, witnesses: urls)), epoch: epoch,
+                timeout: Reconfiguration.fenceTimeout)
+        }
+        guard members.count >= quorum else { return }
+        // A single replica keeps its setting until a second one has joined.
+        let setting = mode == .single && replication.copies > 1 ? nil : replication
+        try await activate(members.map(\.replica), in: epoch) { member in
+            Activation(
+                mode: mode, replication: setting, peers: urls.filter { $0 != member.server.url })
+        }
+    }
+
+    private func activate(
+        _ members: [ObservedReplica], in epoch: Epoch,
+        _ activation: @escaping @Sendable (ObservedReplica) -> Activation
+    ) async throws(StepError) {
+        let results = await members.inParallel { member throws(StepError) in
+            try await job.direct(
+                member, .activate(activation(member)), epoch: epoch, timeout: .seconds(5))
+        }
+        // The commit stands whatever happens here, so only a control job fails over it.
+        if job.job.kind.isControl { for result in results { _ = try result.get() } }
+        try await job.awaitReport(within: Reconfiguration.fenceTimeout) { now in
+            members.allSatisfy { member in
+                guard let status = now.replica(in: member.directory)?.status,
+                    status.openID == member.status?.openID
+                else { return true }
+                return status.epoch > epoch || status.epoch == epoch && status.phase != .fenced
+            }
+        }
+    }
+
+    // MARK: Compatibility mode
+
+    /// Changes the members without a fence, and has those that take directives replicate as SeaweedFS does.
+    func enterCompatibility(
+        applying change: MemberChange, hasDiverged: Bool = false
+    ) async throws(StepError) {
+        let added = change.add == nil ? nil : added
+        let row = try await job.update { row throws(StepError) in
+            try requireSameMembers(row)
+            // Nothing says that the others have all its files, so it is never overwritten.
+            for directory in change.drop { row[directory] = nil }
+            if let added { row[added.directory] = .member }
+            if let replication = change.replication {
+                (row.replication, row.isResizing) = (
+                    replication, row.members.count < replication.copies
+                )
+            }
+            row.hasDiverged = row.hasDiverged || hasDiverged
+            row.mode = .compatibility
+            row.endEpoch()
+        }
+        let members = (set.responsive + [added].compactMap(\.self))
+            .filter { $0.status != nil && row[$0.directory] == .member }
+        try await activate(members, in: row.epoch) { member in
+            let isSet =
+                change.replication != nil || member.status?.configured != nil
+                || member.directory == added?.directory
+            return Activation(
+                mode: .compatibility, replication: isSet ? row.replication : nil, peers: [])
+        }
+    }
+}

@@ -1,0 +1,336 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// The one procedure that changes who takes part in a volume: fence, choose, reconcile, commit, activate.
+///
+/// It may stop anywhere. Replicas that it leaves fenced are not active, so the checker starts it again.
+struct Reconfiguration: Sendable {
+    /// How long a member gets to answer a fence while the volume could do without it.
+    static let fenceTimeout = Duration.seconds(2)
+    /// A member that is further behind, in files, catches up after the pause if the volume can do without it.
+    private static let pausedDifferences: UInt64 = 1000
+
+    /// A replica that has stopped in the new epoch.
+    struct Fenced: Sendable {
+        var replica: ObservedReplica
+        var digest: ReplicaDigest?
+
+        var directory: PlaceID { replica.directory }
+        var isIncomplete: Bool { replica.status?.isIncomplete == true }
+
+        /// Whether another replica needs nothing from this one.
+        func hasContent(of other: Fenced) -> Bool {
+            other.directory == directory
+                || digest != nil && other.digest == digest && (!other.isIncomplete || isIncomplete)
+        }
+    }
+
+    let job: JobRun
+    let change: MemberChange
+    /// The volume before the epoch was committed; all directives name these open ids.
+    let set: ReplicaSet
+    let added: ObservedReplica?
+
+    var id: VolumeID { self.set.id }
+    var replication: ReplicaPlacement { change.replication ?? self.set.row.replication }
+    /// Members that the new epoch needs to take changes.
+    var quorum: Int {
+        self.set.row.mode == .single && added == nil ? 1 : min(2, replication.copies)
+    }
+
+    init(_ job: JobRun, _ change: MemberChange) throws(StepError) {
+        self.job = job
+        self.change = change
+        let set = try job.look()
+        guard set.isLive else { throw StepError(.stale, "volume \(set.id) was deleted") }
+        self.set = set
+        if let key = change.add { added = try set.require(on: key) } else { added = nil }
+    }
+
+    func run() async throws(StepError) {
+        let isPlain = change == MemberChange()
+        guard set.takesDirectives, added.map({ $0.status != nil }) ?? true,
+            set.row.mode != .compatibility || change.merges || isPlain && set.canLeaveCompatibility
+        else { return try await enterCompatibility(applying: change) }
+
+        var members = set.responsive
+        var outsiders = [added].compactMap(\.self)
+        if let key = change.mergeSource { outsiders.append(try set.require(on: key)) }
+        if members.count + outsiders.count > 1 {
+            // Computing fingerprints takes long, so the volume does not wait for it unless it must.
+            let ready = members.filter { $0.status?.hasFingerprints == true }
+            if isPlain, suffice(ready) { members = ready }
+            try await job.prepare(members + outsiders)
+        }
+        let epoch = try await beginEpoch(members)
+        let fenced = try await fence(members, outsiders, in: epoch)
+        let answered = fenced.filter { set.row[$0.directory] == .member }
+        if set.row.mode == .epochs, !change.merges,
+            answered.contains(where: { $0.replica.status?.hasUnreplicatedChanges == true })
+        {
+            job.environment.log(
+                .warning, "volume \(id) took a change outside its epoch: comparing its replicas")
+            try await enterCompatibility(applying: MemberChange())
+            if isPlain { return }
+            throw StepError(
+                .refused, "the replicas of volume \(id) may differ: see weed cluster status")
+        }
+        if set.row.mode == .compatibility, !change.merges {
+            guard try await areAdoptable(answered, in: epoch) else { return }
+        }
+        let (source, isMerged) = try await chooseContent(answered, fenced, in: epoch)
+        let reconciled = try await reconcile(fenced, to: source, isMerged: isMerged, in: epoch)
+        let mode = try await commit(reconciled, in: epoch)
+        try await activate(reconciled, leaving: answered, mode, in: epoch)
+    }
+
+    /// Whether an epoch of these members alone could go on.
+    private func suffice(_ members: [ObservedReplica]) -> Bool {
+        set.row.mode == .epochs && members.contains(where: \.isWitness)
+            && members.count { !change.drop.contains($0.directory) } + (added == nil ? 0 : 1)
+                >= quorum
+    }
+
+    func requireSameMembers(_ row: VolumeRow) throws(StepError) {
+        guard row.stage != .deleted, Set(row.members) == Set(set.row.members),
+            row.mode == set.row.mode
+        else { throw StepError(.stale, "the members of volume \(id) have changed") }
+    }
+
+    // MARK: 1. Fence
+
+    private func beginEpoch(_ members: [ObservedReplica]) async throws(StepError) -> Epoch {
+        let isFanningOut =
+            members.count > 1 && members.contains { $0.status?.phase == .compatibility }
+        let epoch = try await job.update { row throws(StepError) in
+            try requireSameMembers(row)
+            row.epoch += isFanningOut ? 2 : 1
+        }.epoch
+        // Changes without an epoch pass a fence, so first every member stops sending them.
+        if isFanningOut {
+            _ = await members.inParallel { member throws(StepError) in
+                try await job.direct(member, .fence(resetsChanges: false), epoch: epoch - 1)
+            }
+        }
+        return epoch
+    }
+
+    private func fence(
+        _ members: [ObservedReplica], _ outsiders: [ObservedReplica], in epoch: Epoch
+    ) async throws(StepError) -> [Fenced] {
+        @Sendable func fence(_ replica: ObservedReplica, _ timeout: Duration)
+            async throws(StepError) -> Fenced
+        {
+            let isMember = set.row[replica.directory] == .member
+            // Whatever it took by itself is about to be compared, merged, or is the volume's content.
+            let resets =
+                change.merges || (isMember ? set.row.mode != .epochs : change.requiresEqual)
+            let reply = try await job.direct(
+                replica, .fence(resetsChanges: resets), epoch: epoch, timeout: timeout)
+            var fenced = Fenced(replica: replica, digest: reply.digest)
+            fenced.replica.status = reply.status
+            return fenced
+        }
+        let all = members + outsiders
+        var results = await all.inParallel { replica throws(StepError) in
+            try await fence(replica, Reconfiguration.fenceTimeout)
+        }
+        let answered = results.prefix(members.count).compactMap { try? $0.get().replica }
+        let isEnough = suffice(answered) && change == MemberChange()
+        let slow = results.indices.filter { index in
+            guard case .failure(let error) = results[index] else { return false }
+            return error.kind == .unreachable && !isEnough
+        }
+        let again = await slow.inParallel { index throws(StepError) in
+            try await fence(all[index], JobRun.shortTimeout)
+        }
+        for (index, result) in zip(slow, again) { results[index] = result }
+        for result in results.suffix(outsiders.count) { _ = try result.get() }
+        let fenced = results.compactMap { try? $0.get() }
+        let present = fenced.prefix(fenced.count - outsiders.count).map(\.replica)
+        if present.count < set.row.members.count,
+            !present.contains(where: \.isWitness) || change.merges
+        {
+            if set.row.mode == .compatibility {
+                try await enterCompatibility(applying: MemberChange())
+            }
+            for result in results { _ = try result.get() }
+            throw StepError(.unreachable, "no member of volume \(id) is known to be current")
+        }
+        return fenced
+    }
+
+    // MARK: 2. Choose the content
+
+    /// Whether members that were never known to be equal are; if not, they stay in compatibility mode.
+    private func areAdoptable(_ members: [Fenced], in epoch: Epoch) async throws(StepError) -> Bool
+    {
+        guard members.count == set.row.members.count,
+            members.count == 1
+                || members.allSatisfy({ $0.replica.status?.hints == 0 && $0.digest != nil })
+        else {
+            try await enterCompatibility(applying: MemberChange())
+            return false
+        }
+        var differs = false
+        // Digests also differ over expired and damaged files, which a comparison skips.
+        for other in members.dropFirst() where other.digest != members[0].digest && !differs {
+            for (one, two) in [(members[0], other), (other, members[0])] where !differs {
+                let peers = [two.replica.peer(fence: epoch)].compactMap(\.self)
+                differs = try await job.direct(one.replica, .compare(with: peers)).files > 0
+            }
+        }
+        guard differs else { return true }
+        if !set.row.hasDiverged {
+            job.environment.log(
+                .warning,
+                "the replicas of volume \(id) differ, and all stay readable: see weed volume merge \(id)"
+            )
+        }
+        try await enterCompatibility(applying: MemberChange(), hasDiverged: true)
+        return false
+    }
+
+    /// The replica whose content all will have: a witness, or else one into which the members were merged.
+    private func chooseContent(
+        _ members: [Fenced], _ all: [Fenced], in epoch: Epoch
+    ) async throws(StepError) -> (source: Fenced, isMerged: Bool) {
+        let witnesses = members.filter(\.replica.isWitness)
+        if set.row.mode == .epochs, !change.merges,
+            let best = witnesses.map(\.replica.sourceRank.2).min()
+        {
+            // In turn, or one that the others cannot reach would be chosen for ever.
+            let equals = witnesses.filter { $0.replica.sourceRank.2 == best }
+            return (equals[Int(epoch % UInt64(equals.count))], false)
+        }
+        let complete =
+            members.contains { !$0.isIncomplete } ? members.filter { !$0.isIncomplete } : members
+        guard var base = complete.min(by: { $0.replica.sourceRank < $1.replica.sourceRank }) else {
+            throw StepError(.unreachable, "no member of volume \(id) has answered")
+        }
+        let sources =
+            (complete + all.filter { $0.replica.server.key == change.mergeSource })
+            .filter { $0.directory != base.directory }
+        guard sources.contains(where: { $0.digest != base.digest }) else { return (base, false) }
+        let merge = Reconciliation(
+            .merge, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
+            savesDisplaced: true)
+        report(try await job.direct(base.replica, .reconcile(merge), epoch: epoch), of: base)
+        base.digest = try await job.direct(base.replica, .fence(resetsChanges: false), epoch: epoch)
+            .digest
+        return (base, true)
+    }
+
+    private func report(_ reply: DirectiveReply, of fenced: Fenced) {
+        guard reply.files > 0 else { return }
+        let saved =
+            reply.displaced == 0 ? "" : "; \(reply.displaced) replaced records were saved beside it"
+        job.environment.log(
+            reply.displaced == 0 ? .info : .warning,
+            "volume \(id): reconciled \(reply.files) files on \(fenced.replica.server.url)\(saved)")
+    }
+
+    // MARK: 3. Reconcile
+
+    /// Returns the replicas that have the chosen content and are to be members.
+    private func reconcile(
+        _ fenced: [Fenced], to source: Fenced, isMerged: Bool, in epoch: Epoch
+    ) async throws(StepError) -> [Fenced] {
+        let wanted = fenced.filter {
+            !change.drop.contains($0.directory) && $0.replica.server.key != change.mergeSource
+        }
+        let canWait =
+            change == MemberChange() && !isMerged && set.row.mode == .epochs
+            && wanted.count(where: source.hasContent) >= quorum
+        let results = await wanted.inParallel { target throws(StepError) in
+            guard !source.hasContent(of: target) else { return }
+            let files = [target.digest?.files ?? 0, source.digest?.files ?? 0].sorted()
+            if canWait, files[1] - files[0] > Reconfiguration.pausedDifferences {
+                throw StepError(
+                    .failed, "the replica on \(target.replica.server.url) is far behind")
+            }
+            let others = fenced.filter {
+                ![source.directory, target.directory].contains($0.directory)
+            }
+            try await mirror([source] + others, on: target, isMerged: isMerged, in: epoch)
+        }
+        let done = zip(wanted, results).filter { (try? $1.get()) != nil }.map(\.0)
+        let isComplete = set.row.members.allSatisfy { member in
+            change.drop.contains(member) || done.contains { $0.directory == member }
+        }
+        let isEnough =
+            !done.isEmpty
+            && (done.count >= quorum || isComplete && (change.permitsFewer || change.drop.isEmpty))
+        guard isEnough, isComplete || set.row.mode == .epochs && !change.merges,
+            added.map({ new in done.contains { $0.directory == new.directory } }) ?? true
+        else {
+            let failing = set.members.map(\.directory).filter { member in
+                !change.drop.contains(member) && !done.contains { $0.directory == member }
+            }
+            job.remember { $0.failing = failing }
+            for result in results { try result.get() }
+            throw StepError(
+                .unreachable, "only \(done.count) replicas of volume \(id) have answered")
+        }
+        return done
+    }
+
+    private func mirror(
+        _ sources: [Fenced], on target: Fenced, isMerged: Bool, in epoch: Epoch
+    ) async throws(StepError) {
+        let (source, replica) = (sources[0].replica, target.replica)
+        let isMember = set.row[target.directory] == .member
+        guard isMember || !change.requiresEqual && replica.status?.hasUnreplicatedChanges == false
+        else {
+            throw StepError(
+                .refused, "the replica on \(replica.server.url) differs from the members")
+        }
+        if isMember, !replica.isWitness {
+            let notice = Standby(
+                isMember: true, witnesses: source.isWitness ? [source.server.url] : [])
+            try await job.direct(replica, .standBy(notice), epoch: epoch)
+        }
+        let mirror = Reconciliation(
+            .mirror, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
+            savesDisplaced: isMember && (isMerged || !source.isWitness))
+        report(try await job.direct(replica, .reconcile(mirror), epoch: epoch), of: target)
+    }
+
+    // MARK: 4. Commit
+
+    private func commit(_ members: [Fenced], in epoch: Epoch) async throws(StepError) -> VolumeMode
+    {
+        let mode: VolumeMode = members.count == 1 && quorum == 1 ? .single : .epochs
+        let directories = members.map(\.directory)
+        try await job.update { row throws(StepError) in
+            try requireSameMembers(row)
+            guard row.epoch == epoch else {
+                throw StepError(.stale, "volume \(id) has a newer epoch")
+            }
+            for member in row.members where !directories.contains(member) {
+                row[member] = .excluded
+            }
+            for directory in directories { row[directory] = .member }
+            if change.replication != nil { row.replication = replication }
+            row.isResizing =
+                (row.isResizing || change.replication != nil)
+                && directories.count < row.replication.copies
+            (row.mode, row.memberEpoch, row.stage, row.hasDiverged) = (
+                mode, epoch, .established, false
+            )
+        }
+        job.remember { note in
+            note.failing = []
+            if change.merges { note.uniqueFiles = [:] }
+        }
+        let excluded = set.row.members.count {
+            !directories.contains($0) && !change.drop.contains($0)
+        }
+        if excluded > 0 {
+            job.environment.log(
+                .warning, "volume \(id) goes on without \(excluded) of its replicas")
+        }
+        return mode
+    }
+}
