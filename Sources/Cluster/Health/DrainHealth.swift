@@ -1,0 +1,187 @@
+package import Allocation
+package import Model
+internal import ReplicaControl
+
+/// A server, or one of its directories, that volumes leave for good, and what keeps it from being removed.
+package struct DrainHealth: Sendable {
+    /// `host:port` of the server, and its lasting id.
+    package let url, serverID: String
+    /// `nil` for the whole server.
+    package let directory: DirectoryRow?
+    /// `nil` while the place is disconnected.
+    package let server: ServerFacts?
+    /// The marks that stand for this drain.
+    package let marks: [PlaceID]
+    /// The volumes that have yet to leave, ascending, with their bytes.
+    package private(set) var volumes: [(id: VolumeID, bytes: UInt64)] = []
+    /// Why some of those cannot leave now.
+    package private(set) var stuck: [VolumeID: String] = [:]
+    /// What else keeps it from being removed; the owner adds what only it knows, such as shards.
+    package var problems: [String] = []
+    /// A job is working there, or the leader does not know every server yet.
+    package private(set) var isBusy = false
+
+    private let directories: [PlaceID]
+
+    package var bytes: UInt64 { volumes.reduce(0) { $0 &+ $1.bytes } }
+    package var isSafeToRemove: Bool { volumes.isEmpty && problems.isEmpty && !isBusy }
+
+    /// Every drain, by address and path.
+    package static func all(
+        _ map: some ClusterMap, _ scheduler: Scheduler, _ conditions: Conditions
+    ) -> [DrainHealth] {
+        var drains = places(map)
+        guard !drains.isEmpty else { return [] }
+        var listed: [PlaceID: [VolumeID]] = [:]
+        for directory in drains.flatMap(\.directories) { listed[directory] = [] }
+        map.forEachRow { row in
+            for replica in row.replicas { listed[replica.directory]?.append(row.id) }
+        }
+        for index in drains.indices {
+            let open = drains[index].server.map { map.volumes(on: $0.key) } ?? []
+            let ids = Set(drains[index].directories.flatMap { listed[$0] ?? [] } + open)
+            drains[index].isBusy = conditions.isWarmingUp
+            for id in ids.sorted() {
+                guard let set = ReplicaSet(id, in: map) else { continue }
+                drains[index].count(VolumeHealth(set, map, scheduler, conditions), conditions)
+            }
+        }
+        return drains
+    }
+
+    /// The drained places, with nothing counted yet.
+    package static func places(_ map: some ClusterMap) -> [DrainHealth] {
+        let marks = Set(map.drains)
+        guard !marks.isEmpty else { return [] }
+        var away = Dictionary(grouping: map.disconnectedDirectories, by: \.url)
+        var drains: [DrainHealth] = []
+        func add(_ url: String, _ id: String, _ rows: [DirectoryRow], _ server: ServerFacts?) {
+            let whole = rows.flatMap { DrainMark.server(id: $0.serverID, directories: [$0.name]) }
+            if whole.contains(where: marks.contains) {
+                drains.append(
+                    DrainHealth(
+                        url: url, serverID: id, directory: nil,
+                        server: server.flatMap { map.isDrained($0) ? $0 : nil }, marks: whole,
+                        directories: rows.map(\.id).filter {
+                            server.map(map.isDrained) == true || map.server(holding: $0) == nil
+                        }))
+            }
+            for row in rows where marks.contains(DrainMark.directory(row.name)) {
+                drains.append(
+                    DrainHealth(
+                        url: url, serverID: id, directory: row, server: map.server(holding: row.id),
+                        marks: [DrainMark.directory(row.name)], directories: [row.id]))
+            }
+        }
+        for server in map.connectedServers {
+            let gone = away.removeValue(forKey: server.url) ?? []
+            add(server.url, server.id, server.directories + gone, server)
+        }
+        for (url, rows) in away.sorted(by: { $0.key < $1.key }) {
+            add(url, rows[0].serverID, rows, nil)
+        }
+        return drains.sorted {
+            ($0.url, $0.directory?.path ?? "") < ($1.url, $1.directory?.path ?? "")
+        }
+    }
+
+    private init(
+        url: String, serverID: String, directory: DirectoryRow?, server: ServerFacts?,
+        marks: [PlaceID], directories: [PlaceID]
+    ) {
+        self.url = url
+        self.serverID = serverID
+        self.directory = directory
+        self.server = server
+        self.marks = marks
+        self.directories = directories
+    }
+
+    private mutating func count(_ volume: VolumeHealth, _ conditions: Conditions) {
+        let set = volume.set
+        let here = set.replicas.filter { directories.contains($0.directory) }
+        guard !volume.has(.expired) else { return }
+        if let replica = here.first(where: { hasToLeave($0, of: volume) }) {
+            volumes.append((set.id, replica.observed?.info.size ?? 0))
+            stuck[set.id] = obstacle(to: replica, of: volume, conditions)
+            return
+        }
+        for replica in here {
+            guard
+                let issue = volume.issues(in: replica.directory).first(where: { $0.kind != .stale })
+            else { continue }
+            if issue.kind == .uncompared, volume.note?.errors[.compare] == nil {
+                isBusy = true
+            } else {
+                problems.append(problem(issue, of: volume))
+            }
+        }
+        if here.contains(where: { $0.role == .joining }), volume.job != nil { isBusy = true }
+        let wasHere = !here.isEmpty || directories.contains { set.row[$0] != nil }
+        if wasHere, set.isLive, !set.isWhole, server != nil {
+            problems.append(
+                "volume \(set.id) has only \(set.members.count) of \(set.wanted) replicas elsewhere"
+            )
+        }
+    }
+
+    /// A member has to, and so has a replica that the leader is going to verify and delete.
+    private func hasToLeave(_ replica: ReplicaSet.Replica, of volume: VolumeHealth) -> Bool {
+        guard volume.set.isLive else { return false }
+        guard replica.role != .member else { return true }
+        guard replica.observed != nil else { return false }
+        switch replica.role {
+        case .joining, .excluded: return true
+        case .redundant:
+            // A disk that cannot be written keeps it for ever, and nothing needs it.
+            let errors = volume.note?.errors ?? [:]
+            return errors[.drain] == nil && errors[.cleanup] == nil
+        default: return false
+        }
+    }
+
+    private func obstacle(
+        to replica: ReplicaSet.Replica, of volume: VolumeHealth, _ conditions: Conditions
+    ) -> String? {
+        guard replica.observed != nil else { return replica.absenceText }
+        if let holder = conditions.lockHolder { return "\(holder) holds the admin lock" }
+        let errors = volume.note?.errors ?? [:]
+        guard replica.role == .member else {
+            return volume.set.isWhole
+                ? errors[.cleanup] : "it is under-replicated: it must be repaired first"
+        }
+        guard volume.job == nil else { return nil }
+        if let obstacle = volume.note?.obstacle, !obstacle.isEmpty { return obstacle }
+        return volume.has(.notAdopted) ? "its id is too far above the cluster's largest" : nil
+    }
+
+    private func problem(_ issue: VolumeIssue, of volume: VolumeHealth) -> String {
+        let id = volume.set.id
+        switch issue.kind {
+        case .uniqueFiles:
+            return "\(issue.count) files of volume \(id) are only here: see weed volume merge "
+                + "-node=\(url) \(id)"
+        case .orphan:
+            return "volume \(id) was deleted, but a replica here has files: see weed cluster status"
+        default:
+            return "volume \(id) has an unlisted replica here that could not be compared: "
+                + (volume.note?.errors[.compare] ?? "")
+        }
+    }
+}
+
+extension ReplicaSet.Replica {
+    /// Why it is not open; `nil` if it is.
+    package var absenceText: String? {
+        guard observed == nil else { return nil }
+        guard server != nil else { return "its directory is not connected" }
+        switch absence {
+        case .opening: return "it is still being opened"
+        case .unmounted: return "it is unmounted"
+        case .failed: return "it could not be opened"
+        case .expired: return "its TTL has run out"
+        case .removed: return "it was deleted or unmounted"
+        case nil: return "its files are gone"
+        }
+    }
+}

@@ -1,0 +1,163 @@
+package import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// How one volume differs from what the catalog says of it.
+package struct VolumeHealth: Sendable {
+    /// Seconds that the replicas of a volume may take to expire one after the other.
+    private static let expirySlack: Int64 = 60
+
+    package let set: ReplicaSet
+    package let note: VolumeNote?
+    /// The job that is working on it.
+    package let job: Job?
+    package private(set) var issues: [VolumeIssue] = []
+
+    package init(
+        _ set: ReplicaSet, _ map: some ClusterMap, _ scheduler: Scheduler, _ conditions: Conditions
+    ) {
+        self.set = set
+        note = scheduler.notes[set.id]
+        job = scheduler.running[set.id]
+        guard set.isLive else {
+            if set.row.stage == .deleted { judgeDeleted() }
+            return
+        }
+        if set.id > map.acceptedVolumeID { add(.notAdopted) }
+        guard !hasExpired(conditions) else {
+            add(.expired)
+            return
+        }
+        judgeMembership()
+        // A volume that is being created has taken no change yet.
+        guard job?.kind != .create else { return }
+        for member in set.members { judge(member) }
+        judgeMode()
+        judgeOthers()
+    }
+
+    /// That of its worst issue; `nil` without one.
+    package var severity: Severity? { issues.map(\.kind.severity).max() }
+    package var isHealthy: Bool { !issues.contains { $0.kind.severity.isFault } }
+
+    package func has(_ kind: VolumeIssue.Kind) -> Bool { issues.contains { $0.kind == kind } }
+
+    /// The issues of one replica.
+    package func issues(in directory: PlaceID) -> [VolumeIssue] {
+        issues.filter { $0.directory == directory }
+    }
+
+    /// `nil` unless it has or wants several replicas, and they replicate as SeaweedFS does.
+    package var compatibilityCause: CompatibilityCause? {
+        guard set.isLive, set.row.mode == .compatibility, max(set.wanted, set.members.count) > 1
+        else { return nil }
+        if !set.isManaged { return .catalogOff }
+        if !set.takesDirectives { return .legacyServer }
+        if set.row.hasDiverged { return .diverged }
+        if set.canLeaveCompatibility { return .comparison }
+        if !set.isWhole || set.responsive.count < set.members.count { return .missingMember }
+        return set.members.contains { $0.status?.hasFingerprints == false } ? .fingerprints : .hints
+    }
+
+    private mutating func add(
+        _ kind: VolumeIssue.Kind, _ replica: ObservedReplica? = nil, count: UInt64 = 0
+    ) {
+        issues.append(VolumeIssue(kind: kind, directory: replica?.directory, count: count))
+    }
+
+    /// One member's word is not enough: a restored disk expires early.
+    private func hasExpired(_ conditions: Conditions) -> Bool {
+        guard !set.row.ttl.isNone, case let missing = set.missing, !missing.isEmpty,
+            missing.allSatisfy({ $0.absence == .expired })
+        else { return false }
+        let lastChange =
+            Int64(clamping: conditions.wallSeconds) + VolumeHealth.expirySlack
+            - Int64(clamping: set.row.ttl.seconds)
+        return set.members.allSatisfy { $0.info.modifiedAtSecond <= lastChange }
+    }
+
+    private mutating func judgeMembership() {
+        if set.members.isEmpty {
+            add(set.replicas.contains { $0.observed != nil } ? .onlyStale : .lost)
+        } else if !set.isWhole {
+            add(.underReplicated)
+        }
+        if set.members.count > set.wanted {
+            add(.overReplicated)
+        } else if set.members.count > 1, !set.isWellPlaced {
+            add(.misplaced)
+        }
+    }
+
+    private mutating func judge(_ member: ObservedReplica) {
+        let (info, row) = (member.info, set.row)
+        if let status = member.status {
+            if status.damagedFiles > 0 { add(.damaged, member, count: UInt64(status.damagedFiles)) }
+            if status.isIncomplete { add(.incomplete, member) }
+            if status.hints > 0 { add(.hints, member, count: UInt64(status.hints)) }
+        }
+        if member.server.isSilent {
+            add(.silent, member)
+        } else if row.mode == .epochs, member.status?.hasUnreplicatedChanges == true {
+            add(.unreplicatedChanges, member)
+        } else if !set.isActive(member) || member.isHeld && member.status == nil {
+            add(note?.failing.contains(member.directory) == true ? .failing : .inactive, member)
+        } else if info.collection != row.collection || info.ttl != row.ttl
+            || info.replication != row.replication
+        {
+            add(.settingsDiffer, member)
+        }
+        if info.isReadOnly { add(info.isMarkedReadOnly ? .marked : .readOnly, member) }
+    }
+
+    private mutating func judgeMode() {
+        guard let cause = compatibilityCause, !set.members.isEmpty else { return }
+        if set.row.hasDiverged {
+            add(.diverged)
+        } else if cause == .comparison, set.members.count > 1 {
+            add(.unverified)
+        }
+        add(.compatibility)
+    }
+
+    /// Replicas that are no members; without a member there is nothing to compare them with.
+    private mutating func judgeOthers() {
+        guard !set.members.isEmpty else { return }
+        for replica in set.replicas where replica.role != .member {
+            guard let observed = replica.observed else { continue }
+            if replica.role == .joining, job?.target?.key == observed.server.key { continue }
+            if isKnownStale(observed, replica.role) {
+                add(.stale, observed)
+            } else if let count = note?.uniqueFiles[replica.directory] {
+                add(count == 0 ? .stale : .uniqueFiles, observed, count: count)
+            } else {
+                add(.uncompared, observed)
+            }
+        }
+    }
+
+    /// Whether the catalog alone shows that the members have every acknowledged change of a replica.
+    private func isKnownStale(_ replica: ObservedReplica, _ role: CatalogReplica.Role?) -> Bool {
+        guard let role, replica.status?.hasUnreplicatedChanges != true else { return false }
+        if role == .redundant { return true }
+        return replica.status != nil && (role != .excluded || set.row.mode != .compatibility)
+    }
+
+    private mutating func judgeDeleted() {
+        for replica in set.replicas {
+            guard let observed = replica.observed else { continue }
+            add(replica.role == nil && observed.info.files > 0 ? .orphan : .stale, observed)
+        }
+    }
+}
+
+extension VolumeInfo {
+    /// Whether it is read-only because somebody marked it, as far as its server's words show.
+    ///
+    /// SeaweedFS gives no reason, and its volumes are marked in the ordinary course of things.
+    fileprivate var isMarkedReadOnly: Bool {
+        guard let reason = readOnlyReason else { return false }
+        return reason.hasPrefix("marked read") || reason.hasSuffix(" sets readOnly")
+            || reason == "reported read only by its server"
+    }
+}
