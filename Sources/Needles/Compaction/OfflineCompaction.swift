@@ -88,14 +88,14 @@ public enum OfflineCompaction {
         let file = try disk { () throws(DiskError) in try real.open(paths.data, .read) }
         let data = try DataFile(volume: paths.name.id, opening: file)
         let length = try disk { () throws(DiskError) in try file.length() }
-        var scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: length)
-        while true {
+        var cursor = RecordCursor(data, to: length)
+        while let step = try cursor.next() {
             let risk: String
-            switch try scanner.next() {
-            case .end: return
-            case .damage:
-                if try data.isZero(from: scanner.position, to: length) { return }
-                risk = "the damage at offset \(scanner.position) could bring back older versions"
+            switch step {
+            case .damage(let damage):
+                if case .zeros = damage.kind { return }
+                let offset = damage.range.lowerBound
+                risk = "the damage at offset \(offset) could bring back older versions"
             case .record(let record):
                 guard record.header.size == 0, record.seal != .own else { continue }
                 risk = "empty files written by SeaweedFS would be dropped"

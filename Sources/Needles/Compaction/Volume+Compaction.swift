@@ -179,25 +179,12 @@ extension Volume {
     private func catchUp(
         _ progress: CompactionProgress, to end: UInt64
     ) throws(NeedleError) {
-        var scanner = RecordScanner(progress.source.data, from: progress.copied, to: end)
-        while true {
-            switch try scanner.nextSealed() {
-            case .end:
-                try progress.copier.flush()
-                progress.copied = end
-                return
-            case .record(let record):
-                try progress.copier.copyLater(record)
-            case .damage(let reason):
-                if let behind = try progress.copier.copyLost(at: scanner.position) {
-                    scanner.skip(to: behind)
-                    continue
-                }
-                throw .damaged(
-                    id, offset: scanner.position, expected: "a recently written needle",
-                    found: reason)
-            }
+        var cursor = RecordCursor(progress.source.data, from: progress.copied, to: end)
+        while let step = try cursor.next() {
+            try progress.copier.copyLater(step.sealedRecord(in: id))
         }
+        try progress.copier.flush()
+        progress.copied = end
     }
 
     private func finish(_ progress: CompactionProgress) throws(NeedleError) -> UInt64 {

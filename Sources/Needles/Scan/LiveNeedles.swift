@@ -9,17 +9,16 @@ public struct LiveNeedles: Sendable {
 
     private let volume: Volume
     private let generation: Volume.Generation
-    private let end: UInt64
-    private var scanner: RecordScanner
+    private var cursor: RecordCursor
     /// The first place that is no record.
     private var damage: NeedleError?
 
     /// What the volume has now.
     public init(_ volume: Volume) {
         self.volume = volume
+        let end: UInt64
         (generation, end) = volume.state.withLock { ($0.generation, $0.end) }
-        let data = generation.data
-        scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: end)
+        cursor = RecordCursor(generation.data, to: end, of: volume)
     }
 
     /// The next files, their data in memory; none behind the last.
@@ -27,32 +26,33 @@ public struct LiveNeedles: Sendable {
     /// Blocks. Damage is passed over, and thrown at the end: whoever wants all files has to know that some
     /// are missing.
     public mutating func next() throws(NeedleError) -> [StoredNeedle] {
-        var needles: [StoredNeedle] = []
-        let start = scanner.position
-        while needles.count < LiveNeedles.needlesAtOnce,
-            scanner.position - start < LiveNeedles.bytesAtOnce || needles.isEmpty
-        {
-            switch try scanner.next() {
-            case .end:
-                if needles.isEmpty, let damage { throw damage }
-                return needles
-            case .record(let record):
-                let key = record.header.id
-                guard let (current, entry) = try volume.locateRepairing(key) else { continue }
-                guard current.data === generation.data else {
-                    throw .invalid(
-                        "volume \(volume.id) was compacted while its files were read: try again")
-                }
-                guard entry.offset == record.offset, !entry.isDeleted else { continue }
-                needles.append(try generation.data.read(key, entry, inMemory: true))
-            case .damage(let reason):
-                if damage == nil {
-                    damage = .damaged(
-                        volume.id, offset: scanner.position, expected: "a needle", found: reason)
-                }
-                try scanner.skipDamage()
-            }
+        var cursor = cursor
+        defer { self.cursor = cursor }
+        while !cursor.isAtEnd {
+            let needles = try cursor.batch(
+                count: LiveNeedles.needlesAtOnce, bytes: LiveNeedles.bytesAtOnce
+            ) { (step) throws(NeedleError) in try needle(step) }
+            if !needles.isEmpty { return needles }
         }
-        return needles
+        if let damage { throw damage }
+        return []
+    }
+
+    private mutating func needle(_ step: RecordCursor.Step) throws(NeedleError) -> StoredNeedle? {
+        switch step {
+        case .record(let record):
+            guard let (current, entry) = try volume.locateRepairing(record.header.id) else {
+                return nil
+            }
+            guard current.data === generation.data else {
+                throw .invalid(
+                    "volume \(volume.id) was compacted while its files were read: try again")
+            }
+            guard entry.offset == record.offset, !entry.isDeleted else { return nil }
+            return try generation.data.read(record.header.id, entry, inMemory: true)
+        case .damage(let found):
+            damage = damage ?? found.error(in: volume.id)
+            return nil
+        }
     }
 }

@@ -97,9 +97,12 @@ struct RecordScanner {
     /// Moves the position without looking.
     mutating func skip(to offset: UInt64) { position = offset }
 
-    /// After damage: moves to the next record, or to the end when none follows.
-    mutating func skipDamage() throws(NeedleError) {
-        if try resynchronise(since: RecordScanner.earliestTime) == nil { skip(to: end) }
+    /// After damage: moves to the next record and returns it, or to the end when none follows.
+    @discardableResult
+    mutating func skipDamage() throws(NeedleError) -> ScannedRecord? {
+        let next = try resynchronise(since: RecordScanner.earliestTime)
+        if next == nil { skip(to: end) }
+        return next
     }
 
     /// Where records with broken seals were rejected, if their headers end before `offset`.

@@ -102,27 +102,23 @@ extension Volume {
         _ data: DataFile, upTo end: UInt64
     ) throws(NeedleError) -> [Damage] {
         var found: [Damage] = []
-        var scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: end)
+        var cursor = RecordCursor(data, to: end, of: self)
         var pacer = makePacer()
         let isOver = { [self] in state.withLock { $0.isClosed } }
-        while true {
-            // a server that stops does not wait for it
-            if state.withLock({ $0.isClosed }) { throw .closed(id) }
-            switch try scanner.next() {
-            case .end: return found
+        while let step = try cursor.next() {
+            switch step {
             case .record(let record):
                 let cookie = record.header.cookie
                 if SealFault.isZeroed(cookie, of: cookie ^ (record.fault?.cookieChange ?? 0)) {
                     found.append((record.offset..<record.end, SealFault.text))
                 }
                 pacer.pay(Int(clamping: record.length), unless: isOver)
-            case .damage(let reason):
-                let start = scanner.position
-                try scanner.skipDamage()
-                found.append((start..<scanner.position, reason))
-                data.forgetVerified(in: start..<scanner.position)
+            case .damage(let damage):
+                found.append((damage.range, damage.reason))
+                data.forgetVerified(in: damage.range)
             }
         }
+        return found
     }
 
     private static func damage(at offset: UInt64, _ damages: [Damage]) -> String? {

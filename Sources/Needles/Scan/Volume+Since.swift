@@ -33,9 +33,9 @@ extension Volume {
             if appended <= time { low = middle + 1 } else { high = middle }
         }
         let start = low > 0 ? found[low - 1].offset : data.superBlock.firstRecord
-        var scanner = RecordScanner(data, from: start, to: end)
+        var cursor = RecordCursor(data, from: start, to: end, of: self)
         for _ in 0..<Volume.recordsNearby {
-            guard case .record(let record) = try scanner.next() else { return nil }
+            guard case .record(let record) = try cursor.next() else { return nil }
             if record.appendedAt == time { return record.end }
             if record.appendedAt > time, record.offset > start { return nil }
         }
@@ -58,7 +58,13 @@ extension Volume {
         let snapshot = DataSnapshot(data, length: end)
         guard latest > since else { return (snapshot, end..<end) }
         let range = try min(start(after: since, in: generation, upTo: end), end)..<end
-        try checkFrames(in: range, of: data)
+        var cursor = RecordCursor(data, from: range.lowerBound, to: end, of: self)
+        while let step = try cursor.next() {
+            guard case .damage(let damage) = step else { continue }
+            // the receiver indexes bare bytes, so each record has to say which file it belongs to
+            if case .sealed = damage.kind { continue }
+            throw damage.error(in: id, advice: "use another replica, or compact the volume first")
+        }
         return (snapshot, range)
     }
 
@@ -70,22 +76,17 @@ extension Volume {
         if let start = try self.end(ofRecordAppendedAt: since, in: generation, upTo: end) {
             return start
         }
-        var scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: end)
+        var cursor = RecordCursor(data, to: end, of: self)
         var start: UInt64?
         // behind the last whole record: damage in front of a newer one may be newer too
-        var behind = scanner.position
-        while true {
-            // a server that stops does not wait for it
-            if state.withLock({ $0.isClosed }) { throw .closed(id) }
-            switch try scanner.next() {
-            case .end: return start ?? behind
-            case .record(let record):
-                if record.appendedAt == since { return record.end }
-                if record.appendedAt > since { start = start ?? behind }
-                behind = record.end
-            case .damage: try scanner.skipDamage()
-            }
+        var behind = cursor.position
+        while let step = try cursor.next() {
+            guard case .record(let record) = step else { continue }
+            if record.appendedAt == since { return record.end }
+            if record.appendedAt > since { start = start ?? behind }
+            behind = record.end
         }
+        return start ?? behind
     }
 }
 

@@ -23,8 +23,7 @@ public struct VolumeContents {
     public let length: UInt64
     /// Places at which something is that is no record.
     public private(set) var damages = 0
-    private let data: DataFile
-    private var scanner: RecordScanner
+    private var cursor: RecordCursor
     /// Where records without data lie that are no deletes, as an index says.
     private let empty: Set<UInt64>
 
@@ -44,33 +43,30 @@ public struct VolumeContents {
         let paths = VolumePaths(
             directory: directory, indexDirectory: indexDirectory ?? directory, name: name)
         let file = try disk { () throws(DiskError) in try real.open(paths.data, .read) }
-        data = try DataFile(volume: name.id, opening: file)
+        let data = try DataFile(volume: name.id, opening: file)
         length = try disk { () throws(DiskError) in try file.length() }
-        scanner = RecordScanner(data, from: data.superBlock.firstRecord, to: length)
+        cursor = RecordCursor(data, to: length)
         empty = try VolumeContents.emptyFiles(paths, data, real)
     }
 
     /// Where we are in the data file.
-    public var position: UInt64 { scanner.position }
+    public var position: UInt64 { cursor.position }
 
     /// The next change; `nil` behind the last.
     public mutating func next() throws(NeedleError) -> Change? {
-        while true {
-            switch try scanner.next() {
-            case .end: return nil
+        while let step = try cursor.next() {
+            switch step {
             case .record(let record):
                 let isEmpty = record.isMarkedEmpty || empty.contains(record.offset)
                 return Change(
                     key: record.header.id, cookie: record.header.cookie, checksum: record.checksum,
                     size: record.header.size, isDelete: record.header.size == 0 && !isEmpty)
-            case .damage:
-                // the space that a server has taken ahead of its writes
-                if try data.isZero(from: scanner.position, to: length) { return nil }
+            case .damage(let damage):
+                if case .zeros = damage.kind { break }
                 damages += 1
-                let since = RecordScanner.earliestTime
-                guard try scanner.resynchronise(since: since) != nil else { return nil }
             }
         }
+        return nil
     }
 
     /// Whether a record is that of an empty file, by its size field and its checksum.

@@ -3,11 +3,6 @@ internal import Synchronization
 
 /// Follows what is appended to a volume.
 public struct VolumeTail: Sendable {
-    /// Records in one batch.
-    static let recordsPerBatch = 1024
-    /// Bytes that are read for one batch, except for a larger record.
-    static let bytesPerBatch: UInt64 = 64 << 20
-
     /// Some records, oldest first.
     public struct Batch: Sendable {
         /// Where they lie.
@@ -53,25 +48,42 @@ public struct VolumeTail: Sendable {
         if place == nil, snapshot.revision == 0 {
             known = try volume.end(ofRecordAppendedAt: since, in: generation, upTo: end)
         }
-        let start = known ?? data.superBlock.firstRecord
-        var scanner = RecordScanner(data, from: start, to: end)
-        var records: [Range<UInt64>] = []
-        var isLast = false
-        while !isLast, records.count < VolumeTail.recordsPerBatch,
-            scanner.position - start < VolumeTail.bytesPerBatch
-        {
-            switch try scanner.next() {
-            case .end: isLast = true
+        var cursor = RecordCursor(data, from: known, to: end, of: volume)
+        let records = try cursor.batch { (step) throws(NeedleError) -> Range<UInt64>? in
+            switch step {
             case .record(let record):
-                guard record.appendedAt > since else { continue }
-                records.append(record.offset..<record.end)
+                guard record.appendedAt > since else { return nil }
                 newest = max(newest, record.appendedAt)
-            case .damage(let reason):
-                try volume.passDamage(&scanner, reason, since: since, in: generation)
+                return record.offset..<record.end
+            case .damage(let damage):
+                guard try mayHideChange(damage, in: generation) else { return nil }
+                throw damage.error(
+                    in: volume.id,
+                    advice:
+                        "a change may be lost there: use another replica, or copy the whole volume")
             }
         }
-        place = (snapshot.revision, scanner.position)
-        if isLast { since = newest }
-        return Batch(data: snapshot, records: records, isLast: isLast)
+        place = (snapshot.revision, cursor.position)
+        if cursor.isAtEnd { since = newest }
+        return Batch(data: snapshot, records: records, isLast: cursor.isAtEnd)
+    }
+
+    /// Whether a wanted change may be lost in damage: the follower would keep an older version or a deleted file.
+    private func mayHideChange(
+        _ damage: RecordCursor.Damage, in generation: Volume.Generation
+    ) throws(NeedleError) -> Bool {
+        if case .sealed(let frame) = damage.kind {
+            guard let entry = try volume.locateRepairing(frame.header.id)?.1 else { return false }
+            return !entry.isDeleted && entry.offset == damage.range.lowerBound
+                && frame.appendedAt > since
+        }
+        guard case .unknown(let next?) = damage.kind, next.appendedAt <= since else { return true }
+        // times rise, except among the files that a compaction copied
+        guard generation.data.superBlock.revision > 0 else { return false }
+        var hasFile = false
+        try generation.index.forEach { (_, entry) throws(NeedleError) in
+            if let entry, !entry.isDeleted, damage.range.contains(entry.offset) { hasFile = true }
+        }
+        return hasFile
     }
 }

@@ -123,33 +123,13 @@ extension Volume {
         }
         // the last record of a file may lack its padding
         let start = min((offset + 7) & ~7, end)
-        var scanner = RecordScanner(generation.data, from: start, to: end)
-        var records: [Range<UInt64>] = []
-        while records.count < VolumeTail.recordsPerBatch,
-            scanner.position - start < VolumeTail.bytesPerBatch
-        {
-            switch try scanner.nextSealed() {
-            case .end:
-                return AppendedRecords(data: snapshot, records: records, end: end, isLast: true)
-            case .record(let record): records.append(record.offset..<record.end)
-            case .damage(let reason):
-                throw .damaged(
-                    id, offset: scanner.position, expected: "a record that was just written",
-                    found: reason)
-            }
+        var cursor = RecordCursor(generation.data, from: start, to: end, of: self)
+        let records = try cursor.batch { (step) throws(NeedleError) in
+            let record = try step.sealedRecord(in: id)
+            return record.offset..<record.end
         }
         return AppendedRecords(
-            data: snapshot, records: records, end: scanner.position,
-            isLast: scanner.position >= end)
-    }
-}
-
-extension RecordScanner {
-    /// Like ``next()``, for records that this program wrote: one with a broken seal is damage.
-    mutating func nextSealed() throws(NeedleError) -> Step {
-        let step = try next()
-        guard case .record(let record) = step, record.seal == .broken else { return step }
-        skip(to: record.offset)
-        return .damage(reason: "a header or fields that do not match their seal")
+            data: snapshot, records: records, end: min(cursor.position, end),
+            isLast: cursor.isAtEnd)
     }
 }

@@ -1,0 +1,109 @@
+internal import Model
+internal import Synchronization
+
+/// Reads a part of a data file in order, as verified records and the damage between them.
+///
+/// Its position stays valid for as long as the file's compaction revision does, so a reader can resume there.
+struct RecordCursor: Sendable {
+    enum Step {
+        case record(ScannedRecord)
+        case damage(Damage)
+
+        /// The record, where this program has just written one: damage, and a broken seal, are errors.
+        func sealedRecord(in volume: VolumeID) throws(NeedleError) -> ScannedRecord {
+            switch self {
+            case .damage(let damage): throw damage.error(in: volume)
+            case .record(let record):
+                guard record.seal == .broken else { return record }
+                throw .damaged(
+                    volume, offset: record.offset, expected: "a needle",
+                    found: "a header or fields that do not match their seal")
+            }
+        }
+    }
+
+    /// Bytes that are no record.
+    struct Damage {
+        enum Kind {
+            /// One record whose data is damaged; its seal proves the rest.
+            case sealed(RecordFrame)
+            /// Any number of records, up to the next intact one or the end.
+            case unknown(next: ScannedRecord?)
+            /// Zeros up to the end, as a server writes ahead of its records.
+            case zeros
+        }
+
+        let range: Range<UInt64>
+        /// What was found there.
+        let reason: String
+        let kind: Kind
+
+        /// The error for a reader that cannot do without these bytes.
+        func error(in volume: VolumeID, advice: String? = nil) -> NeedleError {
+            .damaged(
+                volume, offset: range.lowerBound, expected: "a needle",
+                found: advice.map { "\(reason); \($0)" } ?? reason)
+        }
+    }
+
+    /// Records in one batch.
+    static let recordsPerBatch = 1024
+    /// Bytes that are read for one batch, except for a larger record.
+    static let bytesPerBatch: UInt64 = 64 << 20
+
+    private var scanner: RecordScanner
+    private let volume: Volume?
+
+    /// Starts at an offset, or at the first record.
+    ///
+    /// With a `volume`, reading fails once that is closed: a server that stops does not wait for a scan.
+    init(_ data: DataFile, from start: UInt64? = nil, to end: UInt64, of volume: Volume? = nil) {
+        scanner = RecordScanner(data, from: start ?? data.superBlock.firstRecord, to: end)
+        self.volume = volume
+    }
+
+    /// Where the next step begins.
+    var position: UInt64 { scanner.position }
+    var isAtEnd: Bool { scanner.position >= scanner.end }
+
+    /// The next record or damage, behind which the cursor moves; `nil` at the end.
+    ///
+    /// Blocks.
+    mutating func next() throws(NeedleError) -> Step? {
+        if let volume, volume.state.withLock({ $0.isClosed }) { throw .closed(volume.id) }
+        switch try scanner.next() {
+        case .end: return nil
+        case .record(let record): return .record(record)
+        case .damage(let reason):
+            let start = position
+            let kind = try skipDamage()
+            return .damage(Damage(range: start..<position, reason: reason, kind: kind))
+        }
+    }
+
+    /// Hands steps to `keep` until it has kept `count` of them, or they were `bytes` long in all.
+    mutating func batch<Element>(
+        count: Int = RecordCursor.recordsPerBatch, bytes: UInt64 = RecordCursor.bytesPerBatch,
+        _ keep: (Step) throws(NeedleError) -> Element?
+    ) throws(NeedleError) -> [Element] {
+        let start = position
+        var kept: [Element] = []
+        while kept.count < count, position - start < bytes, let step = try next() {
+            if let element = try keep(step) { kept.append(element) }
+        }
+        return kept
+    }
+
+    private mutating func skipDamage() throws(NeedleError) -> Damage.Kind {
+        let (data, start, end) = (scanner.data, position, scanner.end)
+        if let frame = try data.frame(at: start), frame.isSealed {
+            scanner.skip(to: start + data.length(size: frame.header.size))
+            return .sealed(frame)
+        }
+        guard try data.isZero(from: start, to: end) else {
+            return .unknown(next: try scanner.skipDamage())
+        }
+        scanner.skip(to: end)
+        return .zeros
+    }
+}

@@ -1,0 +1,40 @@
+import Model
+import Platform
+import Testing
+
+@testable import Needles
+
+@Suite struct CursorTests {
+    @Test("damage is told apart by what is known of it, and a cursor resumes at any position")
+    func steps() throws {
+        let bench = Bench()
+        let volume = try bench.create()
+        for key in 1...6 as ClosedRange<NeedleKey> { try volume.put(key, pattern(key, 100)) }
+        volume.close()
+        let written = try records(bench)
+        try bench.scratch.edit(bench.dataFile) { bytes in
+            for record in written[1...2] { bytes[Int(record.offset) + 30] ^= 1 }
+            for offset in written[4].offset..<written[4].end { bytes[Int(offset)] = 0xff }
+            bytes += [UInt8](repeating: 0, count: 64)
+        }
+        let file = try PosixDisk().open(bench.paths.data, .read)
+        let (data, length) = (try DataFile(volume: 1, opening: file), try file.length())
+        var (found, position) = ([String](), UInt64?.none)
+        while position != length {
+            var cursor = RecordCursor(data, from: position, to: length)
+            found += try cursor.batch(count: 2) { step -> String? in
+                switch step {
+                case .record(let record): "\(record.header.id)"
+                case .damage(let damage):
+                    switch damage.kind {
+                    case .sealed(let frame): "sealed \(frame.header.id)"
+                    case .unknown(let next): "unknown before \(next?.header.id ?? 0)"
+                    case .zeros: "zeros"
+                    }
+                }
+            }
+            position = cursor.position
+        }
+        #expect(found == ["1", "sealed 2", "sealed 3", "4", "unknown before 6", "6", "zeros"])
+    }
+}
