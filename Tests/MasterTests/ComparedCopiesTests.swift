@@ -11,30 +11,6 @@ import WireMessages
 @Suite struct ComparedCopiesTests {
     private let start = ContinuousClock.now
 
-    private func row(_ key: UInt64, _ offset: UInt32, _ size: Int32, width: Int) -> [UInt8] {
-        func bytes<T: FixedWidthInteger>(_ value: T) -> [UInt8] {
-            (0..<T.bitWidth / 8).reversed().map { UInt8(truncatingIfNeeded: value >> ($0 * 8)) }
-        }
-        return bytes(key) + bytes(offset) + (width == 17 ? [0] : []) + bytes(size)
-    }
-
-    @Test(arguments: CopyIndex.widths)
-    func anIndexTellsWhatIsThere(_ width: Int) throws {
-        let rows = [
-            row(1, 1, 90, width: width), row(2, 9, 0, width: width), row(3, 17, 5, width: width),
-            row(3, 33, -1, width: width), row(4, 0, 0, width: width),
-        ].flatMap(\.self)
-        let index = try #require(CopyIndex(rows: rows, info: ""))
-        #expect(index.files == [1, 2] && index.deleted == [3, 4])
-        // Of some lengths both are possible.
-        let long = (0..<272).flatMap { row(UInt64($0), 1, 1, width: width) }
-        #expect(CopyIndex(rows: long, info: "{}") == nil)
-        let info = #"{"version":3,"bytesOffset":\#(width - 12)}"#
-        #expect(CopyIndex(rows: long, info: info)?.files.count == 272)
-        #expect(CopyIndex(rows: Array(long.dropLast()), info: info) == nil)
-        #expect(CopyIndex(rows: [], info: "")?.files.isEmpty == true)
-    }
-
     @Test(
         arguments: [
             ("a1 a1", "001"), ("a1 a2", "010"), ("a1 b1", "100"), ("a1 a1 a1", "002"),

@@ -6,28 +6,6 @@ import Testing
 
 @Suite("Command line: compare")
 struct CompareTests {
-    @Test("rows of the original's index, in whatever pieces they come", arguments: [16, 17])
-    func rows(width: Int) throws {
-        func row(_ key: UInt8, _ offset: UInt8, _ size: [UInt8]) -> [UInt8] {
-            [0, 0, 0, 0, 0, 0, 0, key, 0, 0, 0, offset] + (width == 17 ? [0] : []) + size
-        }
-        let bytes =
-            row(7, 1, [0, 0, 1, 2]) + row(8, 5, [0, 0, 0, 0]) + row(7, 9, [255, 255, 255, 255])
-            + row(9, 0, [0, 0, 0, 3])
-        let expected: [FileListing.Entry] = [
-            .init(key: 7, size: 258, state: .listed), .init(key: 8, size: 0, state: .listed),
-            .init(key: 7, size: 0, state: .deleted), .init(key: 9, size: 0, state: .deleted),
-        ]
-        for step in [1, 5, 40, 1000] {
-            var rows = IndexRows(length: UInt64(bytes.count), bytesOffset: width == 16 ? 4 : 5)
-            var found: [FileListing.Entry] = []
-            for start in stride(from: 0, to: bytes.count, by: step) {
-                rows.take(Array(bytes[start..<min(bytes.count, start + step)])) { found.append($0) }
-            }
-            #expect(found == expected)
-        }
-    }
-
     @Test("a list keeps what is there in the end, in as many parts as wanted")
     func listing() throws {
         let list = try FileListing()
@@ -40,13 +18,20 @@ struct CompareTests {
         }
         try list.append(.init(key: 4, cookie: 9, size: 0, state: .listed))
         #expect(list.count == 150_001)
+        let other = try FileListing()
+        try other.append(.init(key: 200_000, size: 1, state: .listed))
         var found: [NeedleKey: FileListing.Entry] = [:]
-        for part in 0..<3 {
-            found.merge(try list.files(part: part, of: 3)) { one, _ in
-                Issue.record("needle \(one.key) is in two parts")
-                return one
+        var rightOnly: [NeedleKey] = []
+        var parts = ListingPairs(list, other, keys: 60_000)
+        while let pairs = try parts.next(where: { $0.left?.state != .deleted }) {
+            #expect(pairs.count < 20_000 && pairs.map(\.key) == pairs.map(\.key).sorted())
+            for pair in pairs {
+                if found[pair.key] != nil { Issue.record("needle \(pair.key) is in two parts") }
+                found[pair.key] = pair.left
+                if pair.left == nil { rightOnly.append(pair.key) }
             }
         }
+        #expect(rightOnly == [200_000])
         #expect(found.count == 50_001)
         #expect(found[4] == .init(key: 4, cookie: 9, size: 0, state: .listed))
         #expect(found[99_999]?.checksum == 1)

@@ -4,16 +4,7 @@ internal import Platform
 
 /// The original's `.idx`: a log of rows of 16 or 17 bytes (`docs/reference/format.md`, index rows).
 struct LegacyIndex {
-    /// One row.
-    ///
-    /// `size` below 0 is a delete; `offset` 0 is a delete without a record.
-    struct Row: Equatable {
-        var key: NeedleKey
-        var offset: UInt64
-        var size: Int32
-
-        var isDelete: Bool { offset == 0 || size < 0 }
-    }
+    typealias Row = IndexRow
 
     /// Bytes of the pieces in which rows are read.
     static let piece = 1 << 20
@@ -95,7 +86,7 @@ struct LegacyIndex {
         for width in candidates {
             var hits = 0
             for row in 0..<min(16, head.readableBytes / width) {
-                guard let row = LegacyIndex.row(head, at: row * width, width: width),
+                guard let row = Row(head.readableBytesSpan, at: row * width, width: width),
                     row.offset >= data.superBlock.firstRecord || row.offset == 0
                 else { continue }
                 if row.offset == 0 {
@@ -109,18 +100,6 @@ struct LegacyIndex {
         return best?.width ?? declared
     }
 
-    static func row(_ buffer: ByteBuffer, at index: Int, width: Int) -> Row? {
-        guard let key = buffer.getInteger(at: index, as: UInt64.self),
-            let low = buffer.getInteger(at: index + 8, as: UInt32.self),
-            let size = buffer.getInteger(at: index + width - 4, as: Int32.self)
-        else { return nil }
-        var offset = UInt64(low)
-        if width == 17, let high = buffer.getInteger(at: index + 12, as: UInt8.self) {
-            offset |= UInt64(high) << 32
-        }
-        return Row(key: key, offset: offset << 3, size: size)
-    }
-
     /// Calls `body` for every row in file order.
     func forEachRow(_ body: (Row) throws(NeedleError) -> Void) throws(NeedleError) {
         let perPiece = LegacyIndex.piece / width
@@ -129,7 +108,8 @@ struct LegacyIndex {
             let count = Int(min(UInt64(perPiece), rows - next))
             let buffer = try readBuffer(file, at: next * UInt64(width), count: count * width)
             for index in 0..<count {
-                guard let row = LegacyIndex.row(buffer, at: index * width, width: width) else {
+                guard let row = Row(buffer.readableBytesSpan, at: index * width, width: width)
+                else {
                     return
                 }
                 try body(row)

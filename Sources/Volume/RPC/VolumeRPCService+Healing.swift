@@ -24,16 +24,16 @@ extension VolumeRPCService {
         for replica in replicas.filter({ $0 != source }) + [source] where !left.isEmpty {
             let before = left.count
             do {
-                let rows = try await findRows(of: left, status, on: replica, channels)
-                for key in left.sorted() {
-                    for place in rows.places(of: key) where left.contains(key) {
-                        guard
-                            let record = try await record(at: place, of: id, on: replica, channels)
-                        else { continue }
-                        if try await run({ _ in try incoming.replace(key, with: record) }) {
-                            left.remove(key)
-                        }
-                    }
+                var rows: [NeedleKey: IndexRow] = [:]
+                try await channels.readIndex(
+                    of: VolumeName(collection: status.collection, id: id), on: replica,
+                    timeout: VolumeRPCService.healTimeout
+                ) { if left.contains($0.key) { rows[$0.key] = $0 } }
+                for row in left.sorted().compactMap({ rows[$0] }) where !row.isDelete {
+                    guard let record = try await record(at: row, of: id, on: replica, channels),
+                        try await run({ _ in try incoming.replace(row.key, with: record) })
+                    else { continue }
+                    left.remove(row.key)
                 }
             } catch let error as PeerError {
                 service.logger.warning(
@@ -46,27 +46,12 @@ extension VolumeRPCService {
         }
     }
 
-    private func findRows(
-        of keys: Set<NeedleKey>, _ status: FileStatus, on replica: PeerAddress,
-        _ channels: PeerChannels
-    ) async throws(PeerError) -> RowFinder {
-        try await channels.stream(replica, timeout: VolumeRPCService.healTimeout) { client in
-            var request = VolumeServerPb_CopyFileRequest(".idx", of: status)
-            request.compactionRevision = VolumeRPCService.anyRevision
-            return try await client.serverStreaming(Pb.copyFile, request) { pieces in
-                var finder = RowFinder(keys)
-                for try await piece in pieces { finder.take(piece.fileContent) }
-                return finder
-            }
-        }
-    }
-
     /// The bytes of a record; `nil` if the replica says that there is none.
     private func record(
-        at place: (offset: UInt64, size: Int32), of id: VolumeID, on replica: PeerAddress,
+        at place: IndexRow, of id: VolumeID, on replica: PeerAddress,
         _ channels: PeerChannels
     ) async throws(PeerError) -> [UInt8]? {
-        guard place.size <= Volume.rawRecordBytes else { return nil }
+        guard place.size > 0, place.size <= Volume.rawRecordBytes else { return nil }
         let request = VolumeServerPb_ReadNeedleBlobRequest.with {
             $0.volumeID = id
             $0.offset = Int64(clamping: place.offset)

@@ -6,8 +6,6 @@ struct Comparison {
     let right: any ComparedSide
     let progress: ComparisonProgress
 
-    /// Keys that are held in memory at once, of each side.
-    static let keys = 1 << 20
     /// Files that are asked for at once.
     static let parallel = 32
 
@@ -18,52 +16,28 @@ struct Comparison {
         let (one, other) = (try FileListing(), try FileListing())
         try left.list(volume, in: one, progress)
         try right.list(volume, in: other, progress)
-        // in turns that fit into memory
-        let parts = max(one.count, other.count) / Comparison.keys + 1
-        for part in 0..<parts {
-            try compare(
-                volume, try one.files(part: part, of: parts), try other.files(part: part, of: parts)
-            )
-        }
-    }
-
-    private struct Pair: Sendable {
-        let key: NeedleKey
-        let left, right: FileListing.Entry?
-    }
-
-    private func compare(
-        _ volume: VolumeName, _ one: [NeedleKey: FileListing.Entry],
-        _ other: [NeedleKey: FileListing.Entry]
-    ) throws(CommandFailure) {
-        var open: [Pair] = []
+        var pairs = ListingPairs(one, other)
         var same = 0
-        for (key, entry) in one {
-            let match = other[key]
-            if let match, entry.state == .known, match.state == .known,
-                FoundFile(entry) == FoundFile(match)
-            {
-                same += 1
-            } else {
-                open.append(Pair(key: key, left: entry, right: match))
-            }
+        func isOpen(_ pair: ListingPairs.Pair) -> Bool {
+            let isSame =
+                pair.left?.state == .known && pair.right?.state == .known
+                && FoundFile(pair.left) == FoundFile(pair.right)
+            if isSame { same += 1 }
+            return !isSame && (pair.left?.live ?? pair.right?.live) != nil
         }
-        for (key, entry) in other where one[key] == nil {
-            open.append(Pair(key: key, left: nil, right: entry))
-        }
+        while let open = try pairs.next(where: isOpen) { try look(at: open, in: volume) }
         progress.compared(same)
-        open.sort { $0.key < $1.key }
-        try look(at: open, in: volume)
     }
 
-    private func look(at pairs: [Pair], in volume: VolumeName) throws(CommandFailure) {
+    private func look(at pairs: [ListingPairs.Pair], in volume: VolumeName) throws(CommandFailure) {
         guard !pairs.isEmpty else { return }
         let (left, right, progress) = (left, right, progress)
         let lost = try Work.run { () async throws(CommandFailure) -> String? in
             var lost: String?
             await Work.inOrder(pairs, parallel: Comparison.parallel) { pair in
-                async let one = left.look(pair.key, in: volume, listed: pair.left, progress)
-                async let other = right.look(pair.key, in: volume, listed: pair.right, progress)
+                async let one = left.look(pair.key, in: volume, listed: pair.left?.live, progress)
+                async let other = right.look(
+                    pair.key, in: volume, listed: pair.right?.live, progress)
                 return (pair.key, await one, await other)
             } deliver: { key, one, other in
                 for found in [one, other] where lost == nil {

@@ -24,6 +24,9 @@ final class FileListing: Sendable {
         }
 
         static let bytes = 24
+
+        /// The file; `nil` if it was deleted.
+        var live: Entry? { state == .deleted ? nil : self }
     }
 
     private let file: any DiskFile
@@ -71,13 +74,10 @@ final class FileListing: Sendable {
         return nil
     }
 
-    /// The files that are there in the end, of one of `parts` parts of all keys.
-    func files(part: Int, of parts: Int) throws(CommandFailure) -> [NeedleKey: Entry] {
-        try lastChanges(part: part, of: parts).filter { $0.value.state != .deleted }
-    }
-
     /// The last change of each key, deletes included, of one of `parts` parts of all keys.
-    func lastChanges(part: Int, of parts: Int) throws(CommandFailure) -> [NeedleKey: Entry] {
+    fileprivate func lastChanges(part: Int, of parts: Int) throws(CommandFailure) -> [NeedleKey:
+        Entry]
+    {
         var found: [NeedleKey: Entry] = [:]
         var offset: UInt64 = 0
         let (problem, length) = progress.withLock { (flush(&$0), $0.written) }
@@ -112,5 +112,37 @@ final class FileListing: Sendable {
     /// Which part a key is in; keys in a row are in different ones.
     private static func part(of key: NeedleKey, _ parts: Int) -> Int {
         Int(key % UInt64(parts))
+    }
+}
+
+/// Pairs the last changes of two listings by key, in parts that fit into memory.
+struct ListingPairs {
+    /// A key as the two listings have it, deletes included.
+    struct Pair: Sendable {
+        let key: NeedleKey
+        let left, right: FileListing.Entry?
+    }
+
+    private let left, right: FileListing
+    private let parts: Int
+    private var part = 0
+
+    /// About `keys` keys of each side are held at once.
+    init(_ left: FileListing, _ right: FileListing, keys: Int = 1 << 20) {
+        (self.left, self.right) = (left, right)
+        parts = max(left.count, right.count) / keys + 1
+    }
+
+    /// The pairs of the next part that are `wanted`, in key order; `nil` behind the last part.
+    mutating func next(where wanted: (Pair) -> Bool) throws(CommandFailure) -> [Pair]? {
+        guard part < parts else { return nil }
+        let one = try left.lastChanges(part: part, of: parts)
+        let other = try right.lastChanges(part: part, of: parts)
+        part += 1
+        let keys = Array(one.keys) + other.keys.filter { one[$0] == nil }
+        return keys.compactMap { key in
+            let pair = Pair(key: key, left: one[key], right: other[key])
+            return wanted(pair) ? pair : nil
+        }.sorted { $0.key < $1.key }
     }
 }

@@ -18,11 +18,8 @@ struct ReplicaAudit {
         var isDamaged = false
     }
 
-    /// A key as the two indexes have it.
-    private struct Pair: Sendable {
-        let key: NeedleKey
-        let own, other: FileListing.Entry?
-    }
+    /// Left is the replica that is to be deleted.
+    private typealias Pair = ListingPairs.Pair
 
     /// SeaweedFS's scrub mode that verifies every checksum.
     private static let fullScrub: UInt32 = 2
@@ -98,14 +95,10 @@ struct ReplicaAudit {
     /// The first thing that would be lost with `own` if only `other` remained.
     private static func loss(of own: Reading, beside other: Reading) async -> String? {
         do throws(CommandFailure) {
-            let (mine, theirs) = (try own.listing.get(), try other.listing.get())
-            let parts = max(mine.count, theirs.count) / Comparison.keys + 1
-            for part in 0..<parts {
-                let others = try theirs.lastChanges(part: part, of: parts)
-                let pairs = try mine.lastChanges(part: part, of: parts).values
-                    .map { Pair(key: $0.key, own: $0, other: others[$0.key]) }
-                    .filter { $0.own?.state != .deleted || $0.other?.state == .listed }
-                    .sorted { $0.key < $1.key }
+            var parts = ListingPairs(try own.listing.get(), try other.listing.get())
+            while let pairs = try parts.next(where: {
+                $0.left?.live != nil || $0.left != nil && $0.right?.live != nil
+            }) {
                 for start in stride(from: 0, to: pairs.count, by: batch) {
                     var first: String?
                     await Work.inOrder(pairs[start...].prefix(batch), parallel: Comparison.parallel)
@@ -144,14 +137,14 @@ struct ReplicaAudit {
                 // a stale replica is expected to have older versions
                 mine.file == theirs.file
                     || isStale && cookie == otherCookie && mine.modified <= theirs.modified
-            case (.there, .missing): isStale && pair.other?.state == .deleted
+            case (.there, .missing): isStale && pair.right?.state == .deleted
             // keeping the other replica would undo a delete
-            case (.missing, .there): isStale || pair.own?.state != .deleted
+            case (.missing, .there): isStale || pair.left?.state != .deleted
             case (.missing, .missing): true
             // the index is all that tells which version a damaged file was
             case (.unreadable, .there(_, _, let size)):
-                own.isDamaged && (isStale || size == pair.own?.size)
-            case (.unreadable, .missing): own.isDamaged && isStale && pair.other?.state == .deleted
+                own.isDamaged && (isStale || size == pair.left?.size)
+            case (.unreadable, .missing): own.isDamaged && isStale && pair.right?.state == .deleted
             default: false
             }
         guard !isSafe else { return nil }

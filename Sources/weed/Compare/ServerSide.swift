@@ -66,34 +66,14 @@ struct ServerSide: ComparedSide {
     /// Adds the index of a volume to a listing.
     func fetch(_ volume: VolumeName, into listing: FileListing) async throws(CommandFailure) {
         do throws(PeerError) {
-            try await fetchRows(of: volume, into: listing)
+            try await channels.readIndex(of: volume, on: address, timeout: nil) { row in
+                try listing.append(
+                    FileListing.Entry(
+                        key: row.key, size: row.isDelete ? 0 : UInt32(row.size),
+                        state: row.isDelete ? .deleted : .listed))
+            }
         } catch {
             throw CommandFailure("volume \(volume) of \(name): \(error)")
-        }
-    }
-
-    /// Takes the index as the original writes it: a row for every change.
-    private func fetchRows(
-        of volume: VolumeName, into listing: FileListing
-    ) async throws(PeerError) {
-        let status = try await channels.call(
-            address, timeout: ServerSide.patience, Pb.readVolumeFileStatus,
-            .with { $0.volumeID = volume.id })
-        let request = VolumeServerPb_CopyFileRequest.with {
-            $0.volumeID = volume.id
-            $0.collection = volume.collection
-            $0.ext = ".idx"
-            $0.compactionRevision = .max
-            $0.stopOffset = UInt64(Int64.max)
-        }
-        try await channels.stream(address) { client in
-            try await client.serverStreaming(Pb.copyFile, request) { pieces in
-                var rows = IndexRows(
-                    length: status.idxFileSize, bytesOffset: status.volumeInfo.bytesOffset)
-                for try await piece in pieces {
-                    try rows.take(piece.fileContent) { try listing.append($0) }
-                }
-            }
         }
     }
 
@@ -132,39 +112,4 @@ struct ServerSide: ComparedSide {
     }
 
     private typealias Pb = VolumeServerPb_VolumeServer
-}
-
-/// Rows of the original's index as they come over the network.
-struct IndexRows {
-    private let width: Int
-    private var rest: [UInt8] = []
-
-    /// Rows of a file of so many bytes; offsets have 4 or 5 bytes, and `bytesOffset` says which if it is known.
-    init(length: UInt64, bytesOffset: UInt32) {
-        let likely = bytesOffset == 4 ? [16, 17] : [17, 16]
-        width = likely.first { length % UInt64($0) == 0 } ?? likely[0]
-    }
-
-    /// Hands on the rows that are complete.
-    mutating func take<E: Error>(
-        _ bytes: [UInt8], _ body: (FileListing.Entry) throws(E) -> Void
-    ) throws(E) {
-        rest += bytes
-        var start = 0
-        while start + width <= rest.count {
-            let key = number(start..<start + 8)
-            let offset = number(start + 8..<start + width - 4)
-            let size = UInt32(truncatingIfNeeded: number(start + width - 4..<start + width))
-            let isDelete = offset == 0 || size > UInt32(Int32.max)
-            try body(
-                FileListing.Entry(
-                    key: key, size: isDelete ? 0 : size, state: isDelete ? .deleted : .listed))
-            start += width
-        }
-        rest.removeFirst(start)
-    }
-
-    private func number(_ range: Range<Int>) -> UInt64 {
-        rest[range].reduce(0) { $0 << 8 | UInt64($1) }
-    }
 }

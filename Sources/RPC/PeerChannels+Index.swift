@@ -1,0 +1,81 @@
+package import Model
+package import Wire
+internal import WireMessages
+
+extension PeerChannels {
+    /// Hands on the rows of the `.idx` of a replica, on a server of this release, an earlier one or SeaweedFS.
+    ///
+    /// The last row of a key counts. `timeout` limits the transfer.
+    package func readIndex(
+        of volume: VolumeName, on server: PeerAddress, timeout: Duration?,
+        _ body: (IndexRow) throws -> Void
+    ) async throws(PeerError) {
+        let status = try await call(
+            server, timeout: timeout ?? .seconds(60),
+            VolumeServerPb_VolumeServer.readVolumeFileStatus, .with { $0.volumeID = volume.id })
+        let request = VolumeServerPb_CopyFileRequest.with {
+            $0.volumeID = volume.id
+            $0.collection = volume.collection
+            $0.ext = ".idx"
+            $0.compactionRevision = .max
+            $0.stopOffset = UInt64(Int64.max)
+        }
+        try await stream(server, timeout: timeout) { client in
+            try await client.serverStreaming(VolumeServerPb_VolumeServer.copyFile, request) {
+                var rows = IndexRowStream(
+                    indexBytes: status.idxFileSize, dataBytes: status.datFileSize,
+                    offsetBytes: status.volumeInfo.bytesOffset)
+                for try await piece in $0 { try rows.take(piece.fileContent, body) }
+                try rows.take([], isLast: true, body)
+            }
+        }
+    }
+}
+
+/// Cuts an `.idx` that arrives in pieces into rows; the stream does not say how wide they are.
+struct IndexRowStream {
+    /// Bytes by which the width is told: 256 rows.
+    private static let sample = 17 * 256
+
+    /// The widths that are still possible, the likelier one first.
+    private var widths: [Int]
+    private let dataBytes: UInt64
+    private var rest: [UInt8] = []
+
+    /// Takes the lengths of the files a moment ago, and the bytes of an offset if the server names them.
+    init(indexBytes: UInt64, dataBytes: UInt64, offsetBytes: UInt32) {
+        let likely = offsetBytes == 5 ? [17, 16] : [16, 17]
+        let dividing = likely.filter { indexBytes % UInt64($0) == 0 }
+        widths = dividing.isEmpty ? likely : dividing
+        self.dataBytes = dataBytes
+    }
+
+    /// Hands on the rows that are complete.
+    mutating func take(
+        _ bytes: [UInt8], isLast: Bool = false, _ body: (IndexRow) throws -> Void
+    ) rethrows {
+        rest += bytes
+        if widths.count > 1 {
+            guard isLast || rest.count >= IndexRowStream.sample else { return }
+            widths = [misfits(widths[1]) < misfits(widths[0]) ? widths[1] : widths[0]]
+        }
+        var start = 0
+        while let row = row(at: start, width: widths[0]) {
+            try body(row)
+            start += widths[0]
+        }
+        rest.removeFirst(start)
+    }
+
+    /// How many of the first rows, read with this width, lie outside the data file.
+    private func misfits(_ width: Int) -> Int {
+        stride(from: 0, to: min(rest.count, IndexRowStream.sample), by: width).count { start in
+            guard let row = row(at: start, width: width) else { return false }
+            return row.offset + UInt64(row.size.magnitude) > dataBytes
+        }
+    }
+
+    private func row(at start: Int, width: Int) -> IndexRow? {
+        unsafe IndexRow(rest.span.bytes, at: start, width: width)
+    }
+}
