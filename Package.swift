@@ -68,6 +68,7 @@ let package = Package(
             dependencies: [
                 "HTTPServer", "HTTPClient", "Wire", "Metrics", "Model", "Needles", "Platform",
                 "CGzip", "Bytes", "Sockets", "Log", "Digests", "Pages", "RPC", "WireMessages",
+                "Replication", "ReplicaControl",
             ], swiftSettings: strict),
         library("Replication", ["Model", "Needles", "ReplicaControl"]),
         library("Cluster", ["Allocation", "Model", "ReplicaControl"]),
@@ -126,6 +127,7 @@ let package = Package(
             [
                 "Volume", "HTTPServer", "HTTPClient", "Needles", "Wire", "WireMessages", "RPC",
                 "Model", "Platform", "Bytes", "Sockets", "Log", "Digests", "TestSupport",
+                "Replication", "ReplicaControl",
             ]),
         tests(
             "ReplicationTests",

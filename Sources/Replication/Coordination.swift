@@ -73,8 +73,8 @@ final class Coordination<C: Change>: Sendable {
         case .wait(let generation):
             // Waiting with the turn would make the changes behind it wait one timeout each.
             leaveTurn()
-            let waits = replica.wait(since: generation, until: deadline(), host.environment) {
-                [self] in start()
+            let waits = host.wait(for: replica, since: generation, until: deadline()) { [self] in
+                start()
             }
             if !waits { giveUp("is waiting for the masters to reconcile its replicas") }
         case .end(let outcome): finish(outcome)

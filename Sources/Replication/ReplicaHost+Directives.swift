@@ -206,6 +206,7 @@ extension Replica.State {
         }
         status.isWitness = true
         if activation.replication != nil { status.configured = nil }
-        (stampEpoch, peers, standby) = (authority &+ status.epoch, activation.peers, nil)
+        (stampEpoch, standby) = (authority &+ status.epoch, nil)
+        peers = activation.mode == .epochs ? activation.peers : []
     }
 }

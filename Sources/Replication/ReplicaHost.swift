@@ -33,6 +33,7 @@ package final class ReplicaHost: Sendable {
     /// Orders the changes of a key on their way from the version check to the disk.
     private let applying = KeyQueues()
     private let table: Mutex<Table>
+    private let isStopping = Atomic(false)
 
     /// `rememberedVersions` bounds memory, not correctness.
     package init(
@@ -90,6 +91,24 @@ package final class ReplicaHost: Sendable {
         environment.statusChanged()
     }
 
+    /// The server is stopping: whatever waits for a replica gives up, now and from now on.
+    package func stopWaiting() {
+        isStopping.store(true, ordering: .sequentiallyConsistent)
+        let replicas = table.withLock { Array($0.replicas.values) }
+        for replica in replicas.sorted(by: { $0.volume.id < $1.volume.id }) {
+            replica.change { _ in }
+        }
+    }
+
+    /// ``Replica/wait(since:until:_:_:)``, unless the server is stopping.
+    func wait(
+        for replica: Replica, since generation: UInt64, until deadline: Duration,
+        _ wake: @escaping @Sendable () -> Void
+    ) -> Bool {
+        !isStopping.load(ordering: .sequentiallyConsistent)
+            && replica.wait(since: generation, until: deadline, environment, wake)
+    }
+
     // MARK: Changes
 
     /// Makes a client's change on every member.
@@ -130,10 +149,11 @@ package final class ReplicaHost: Sendable {
     /// Admits a change that another server sent without an epoch; `nil` if the replica is no member.
     ///
     /// The leader hears of it, and puts the volume into compatibility mode until its replicas are found equal.
-    package func admitWithoutEpoch(_ volume: Volume) -> Admission? {
+    /// `needsMember` is false for a tool that fills a replica which the catalog does not list.
+    package func admitWithoutEpoch(_ volume: Volume, needsMember: Bool = true) -> Admission? {
         guard let replica = replica(volume) else { return nil }
         let isNews = replica.state.withLock { state -> Bool? in
-            guard state.standby?.isMember != false else { return nil }
+            guard !needsMember || state.standby?.isMember != false else { return nil }
             defer { state.admitUnreplicated() }
             return !state.isUnmanaged && !state.status.hasUnreplicatedChanges
         }
@@ -166,7 +186,7 @@ package final class ReplicaHost: Sendable {
         }
         guard let generation else { return then() }
         let deadline = deadline ?? environment.now + ReplicaHost.changeTimeout / 2
-        let waits = replica.wait(since: generation, until: deadline, environment) { [self] in
+        let waits = wait(for: replica, since: generation, until: deadline) { [self] in
             awaitActivation(of: replica, in: stampEpoch, until: deadline, then)
         }
         if !waits { then() }
@@ -224,7 +244,7 @@ package final class ReplicaHost: Sendable {
         let (rule, generation) = readRule(replica)
         guard rule == .pending else { return completion(rule) }
         let deadline = replica.openedAt + ReplicaHost.readTimeout
-        let waits = replica.wait(since: generation, until: deadline, environment) { [self] in
+        let waits = wait(for: replica, since: generation, until: deadline) { [self] in
             awaitReadRule(of: volume, completion)
         }
         if !waits { completion(.unconfirmed) }

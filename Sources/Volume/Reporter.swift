@@ -2,6 +2,7 @@ import Log
 package import Model
 import Needles
 import Platform
+import Replication
 import Sockets
 import Synchronization
 import Wire
@@ -173,6 +174,8 @@ extension VolumeService {
     }
 
     private func take(_ reply: ReportReply) {
+        let authority = reply.catalogAuthority
+        replicas.follow(authority == 0 ? .withoutCatalog : .catalog(authority: authority))
         state.withLock { state in
             state.volumeSizeLimit = reply.volumeSizeLimit
             state.masters = reply.masters

@@ -36,6 +36,8 @@ struct VolumeRoutes: RequestHandler {
     private func write(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
         guard service.allowsChange(request, exchange, target) else { return }
         switch target {
+        case .file(let id, _, _) where request.hasHeader(MemberMessage.epochHeader):
+            service.receiveFromMember(request, exchange, id)
         case .file(let id, _, isCommaForm: true):
             if !service.uploadDirectly(request, exchange, id) {
                 service.upload(request, exchange, id)
@@ -55,6 +57,8 @@ struct VolumeRoutes: RequestHandler {
     private func delete(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
         guard service.allowsChange(request, exchange, target) else { return }
         switch target {
+        case .file(let id, _, _) where request.hasHeader(MemberMessage.epochHeader):
+            service.receiveFromMember(request, exchange, id)
         case .file(let id, _, _): service.delete(request, exchange, id)
         case .bad(let error): service.respond(exchange, to: request, 400, error: error.description)
         case .other: service.respond(exchange, to: request, 400, error: request.pathError)

@@ -3,6 +3,8 @@ public import Metrics
 import Model
 import Needles
 import Platform
+import ReplicaControl
+import Replication
 import Synchronization
 
 extension VolumeService {
@@ -30,7 +32,7 @@ extension VolumeService {
         ) { $0.add(counters.failures.load(ordering: .relaxed)) }
         text.gauge(
             "SeaweedFS_volumeServer_in_flight_upload_size", "Bytes of uploads held in memory."
-        ) { $0.add(budget.used) }
+        ) { $0.add(budget.used + memberBudget.used) }
         text.histogram("weed_sync_seconds", "Latency of syncing writes to disk.") {
             $0.add(store.syncTimes)
         }
@@ -118,6 +120,12 @@ extension VolumeService {
     }
 
     private func writeCopies(to text: inout MetricsText) {
+        let phases = store.volumes.map(replicas.phase)
+        text.gauge("weed_replicas", "Replicas on this server by phase.") {
+            for phase in ReplicaPhase.allCases {
+                $0.add(["phase": "\(phase)"], phases.count { $0 == phase })
+            }
+        }
         let hints = copies.hintLog.hints
         text.gauge(
             "weed_files_owed",

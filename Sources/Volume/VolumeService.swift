@@ -5,6 +5,8 @@ import Model
 public import Needles
 import Pages
 import Platform
+import RPC
+import Replication
 public import Sockets
 import Synchronization
 public import Wire
@@ -28,6 +30,9 @@ public final class VolumeService: Sendable {
     let master: (any MasterPeer)?
     /// What keeps copies on other servers equal.
     let copies: Copies
+    /// The gate in front of every volume: changes, directives and reads between replicas pass through it.
+    let replicas: ReplicaHost
+    private let replicaEnvironment: ServerEnvironment
     /// Whether an operator works on this server.
     let serverState: ServerState
     let logger: Logger
@@ -37,6 +42,7 @@ public final class VolumeService: Sendable {
     let writeTokens: TokenRules
     let readTokens: TokenRules
     let budget: MemoryBudget
+    let memberBudget = MemoryBudget(bytes: MemoryBudget.memberBytes)
     let counters = Counters()
     /// The value of the `Server` header.
     let serverHeader: String
@@ -106,8 +112,10 @@ public final class VolumeService: Sendable {
                 try await service.bind()
             } catch {
                 try? await adminPool.run { store.close() }
+                await service.replicaEnvironment.scanPool.end()
                 throw error
             }
+            service.replicaEnvironment.observe { service.reportSoon() }
             store.maintenance.giveWay { [counters = service.counters] in counters.requests }
             service.beginReports()
             service.beginReplay()
@@ -148,15 +156,20 @@ public final class VolumeService: Sendable {
             Content-Type: application/json\r\nServer: \(serverHeader)\r\n\
             X-Content-Type-Options: nosniff\r\n
             """.utf8)
+        replicaEnvironment = ServerEnvironment(
+            store: store, copies: copies, diskPool: diskPool, loops: loops)
+        replicas = ReplicaHost(
+            replicaEnvironment, masters: master == nil ? .withoutCatalog : .unknown)
         let elsewhere = ElsewhereReader(
             copies: copies, tokens: readTokens, pool: diskPool)
         reads = ReadContext(
-            store: store, pool: diskPool,
+            store: store, replicas: replicas, pool: diskPool,
             readMode: ReadMode(rawValue: configuration.readMode.rawValue) ?? .local,
             serverHeader: serverHeader, holders: master == nil ? nil : copies.holders,
             logger: logger,
             chunks: LocalChunkFetcher(
-                store: store, pool: diskPool, remote: master == nil ? nil : elsewhere),
+                store: store, replicas: replicas, pool: diskPool,
+                remote: master == nil ? nil : elsewhere),
             forwarder: elsewhere)
     }
 
@@ -196,19 +209,26 @@ public final class VolumeService: Sendable {
             return state
         }
         guard let parts else { return }
+        replicaEnvironment.observe(nil)
+        replicas.stopWaiting()
         parts.reporter?.stop()
         parts.replayer?.cancel()
         await master?.disconnected(store.serverID)
         await parts.publicServer?.shutdown(grace: grace)
         await parts.server?.shutdown(grace: grace)
         copies.client.shutdown()
+        await replicaEnvironment.channels.close()
         await parts.replayer?.finish()
         state.withLock { $0.replayer = nil }
         let store = store
         await diskPool.end()
         try? await adminPool.run { store.close() }
+        await replicaEnvironment.scanPool.end()
         await adminPool.end()
     }
+
+    /// Connections to the gRPC ports of other volume servers.
+    var peerChannels: PeerChannels { replicaEnvironment.channels }
 
     /// The port requests are answered on.
     public var port: Int { state.withLock { $0.server?.port } ?? configuration.port }

@@ -16,8 +16,13 @@ final class ScriptedMaster: MasterPeer {
     private let state = Mutex<(locations: [VolumeID: [String]], questions: Int, isDown: Bool)>(
         ([:], 0, false))
     private let delay: UInt64
+    private let authority: UInt64
 
-    init(delayMilliseconds: UInt64 = 0) { delay = delayMilliseconds * 1_000_000 }
+    /// With an `authority`, it claims to keep a catalog.
+    init(delayMilliseconds: UInt64 = 0, authority: UInt64 = 0) {
+        delay = delayMilliseconds * 1_000_000
+        self.authority = authority
+    }
 
     var questions: Int { state.withLock { $0.questions } }
 
@@ -31,7 +36,9 @@ final class ScriptedMaster: MasterPeer {
     func report(
         _ report: ServerReport, from peer: any VolumeServerPeer
     ) async throws(PeerError) -> ReportReply {
-        ReportReply(volumeSizeLimit: 1 << 30, topologyID: "topology", masters: [])
+        var reply = ReportReply(volumeSizeLimit: 1 << 30, topologyID: "topology", masters: [])
+        reply.catalogAuthority = authority
+        return reply
     }
 
     func disconnected(_ serverID: String) async {}

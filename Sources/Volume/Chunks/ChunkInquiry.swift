@@ -50,7 +50,8 @@ private final class ChunkInquiry {
         reader.copies.holders.find(chunk.volume, copies: 1, on: loop) { [self] result in
             switch result {
             case .success(let holders):
-                ask(holders.shuffled()[...], else: ChunkError(status: 404, fileID: chunk))
+                let missing = ChunkError(status: 404, fileID: chunk)
+                ask(holders.shuffled()[...], of: holders, else: missing)
             case .failure(let error):
                 let reason = error.message(for: chunk.volume, copies: 1)
                 end(ChunkError(status: 503, fileID: chunk, reason: reason))
@@ -59,9 +60,16 @@ private final class ChunkInquiry {
     }
 
     /// Asks one replica after the other, and ends with `error` if none can serve the chunk.
-    private func ask(_ holders: ArraySlice<String>, else error: ChunkError) {
-        guard let holder = holders.first else { return end(error) }
+    ///
+    /// When `all` have failed to answer, the volume is looked up once more: it may have moved.
+    private func ask(_ holders: ArraySlice<String>, of all: [String]?, else error: ChunkError) {
         let chunk = error.fileID
+        guard let holder = holders.first else {
+            guard let all, error.status != 404 else { return end(error) }
+            return reader.copies.holders.find(chunk.volume, besides: all, on: loop) { [self] in
+                ask($0[...], of: nil, else: error)
+            }
+        }
         // Then nothing of its content is looked at: what is there is "not modified".
         var headers = [(name: "If-None-Match", value: "*")]
         if let token = reader.tokens.sign(chunk) {
@@ -76,14 +84,16 @@ private final class ChunkInquiry {
         reader.copies.client.send(request, on: loop) { [self] result in
             let rest = holders.dropFirst()
             switch result {
-            case .success(let answer) where answer.status == 404: ask(rest, else: error)
+            case .success(let answer) where answer.status == 404: ask(rest, of: all, else: error)
             case .success(let answer) where answer.status >= 500:
-                ask(rest, else: ChunkError(status: answer.status, fileID: chunk))
+                ask(rest, of: all, else: ChunkError(status: answer.status, fileID: chunk))
             case .success(let answer):
                 if [200, 304].contains(answer.status) { reader.seen.add(chunk) }
                 done()
             case .failure(let fault):
-                ask(rest, else: ChunkError(status: 502, fileID: chunk, reason: fault.description))
+                ask(
+                    rest, of: all,
+                    else: ChunkError(status: 502, fileID: chunk, reason: fault.description))
             }
         }
     }

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Model
 internal import Needles
 internal import Platform
+import Replication
 internal import Sockets
 
 /// A chunk could not be read.
@@ -38,12 +39,14 @@ protocol ChunkFetcher: Sendable {
 /// Reads chunks from the volumes of this server and asks another fetcher for the rest.
 struct LocalChunkFetcher: ChunkFetcher {
     private let store: VolumeStore
+    private let replicas: ReplicaHost
     private let pool: WorkerPool
-    private let remote: (any ChunkFetcher)?
+    private let remote: ElsewhereReader?
 
     /// A fetcher; without `remote`, chunks of volumes that are not here are not found.
-    init(store: VolumeStore, pool: WorkerPool, remote: (any ChunkFetcher)? = nil) {
+    init(store: VolumeStore, replicas: ReplicaHost, pool: WorkerPool, remote: ElsewhereReader?) {
         self.store = store
+        self.replicas = replicas
         self.pool = pool
         self.remote = remote
     }
@@ -56,13 +59,42 @@ struct LocalChunkFetcher: ChunkFetcher {
             guard let remote else { return then(.failure(absence(of: chunk))) }
             return remote.open(chunk, on: loop, then: then)
         }
-        loop.run({ try Self.find(chunk, in: volume) }, on: pool) { [pool, remote] result in
+        let unconfirmed: ChunkOpener = { open(chunk, in: volume, isConfirmed: false, loop, $0) }
+        replicas.withReadRule(of: volume, on: loop) { rule in
+            switch rule {
+            case .local: open(chunk, in: volume, isConfirmed: true, loop, then)
+            case .unconfirmed, .pending: unconfirmed(then)
+            case .witnesses(let witnesses, let isMember):
+                guard let remote else { return then(.failure(LocalChunkFetcher.stale(chunk))) }
+                guard !witnesses.isEmpty else { return remote.open(chunk, on: loop, then: then) }
+                let fallback = isMember ? unconfirmed : nil
+                then(
+                    .success(remote.reader(of: chunk, at: witnesses, on: loop, fallback: fallback)))
+            }
+        }
+    }
+
+    private static func stale(_ chunk: FileID) -> ChunkError {
+        ChunkError(status: 503, fileID: chunk, reason: "its replica here may be stale, try again")
+    }
+
+    private func open(
+        _ chunk: FileID, in volume: Volume, isConfirmed: Bool, _ loop: Loop,
+        _ then: @escaping (Result<any ContentReader, any Error>) -> Void
+    ) {
+        loop.run({ try Self.find(chunk, in: volume) }, on: pool) { result in
             switch result {
             case .success((let body, isGzip: true)):
                 then(.success(InflateReader(body, pool: pool, on: loop)))
             case .success((let body, isGzip: false)):
                 then(.success(StoredReader(body, pool: pool, on: loop)))
             case .failure(let error):
+                let isMissing = (error as? ChunkError)?.status == 404
+                if isMissing, !isConfirmed { return then(.failure(LocalChunkFetcher.stale(chunk))) }
+                if let remote, let members = replicas.members(of: volume) {
+                    guard !isMissing, !members.isEmpty else { return then(.failure(error)) }
+                    return then(.success(remote.reader(of: chunk, at: members, on: loop)))
+                }
                 // Another holder may have a copy that is whole.
                 guard let remote, volume.replication.copies > 1 else {
                     return then(.failure(error))
@@ -105,7 +137,8 @@ struct LocalChunkFetcher: ChunkFetcher {
         var bytes: UInt64 = 0
         for chunk in chunks where bytes < LocalChunkFetcher.verifiedBytes {
             guard let volume = store.volume(chunk.volume),
-                remote == nil || volume.replication.copies == 1
+                remote == nil || volume.replication.copies == 1,
+                replicas.readRule(of: volume) == .local
             else { continue }
             do throws(ChunkError) {
                 bytes += try Self.find(chunk, in: volume).body.length
@@ -123,8 +156,16 @@ struct LocalChunkFetcher: ChunkFetcher {
         // what cannot be looked up is found out when it is read
         case .opening, .failed: return true
         case .open(let volume):
+            switch replicas.readRule(of: volume) {
+            case .local: break
+            case .witnesses(_, isMember: false): return nil
+            // the read finds out, with or without a witness
+            case .witnesses, .unconfirmed, .pending: return true
+            }
             if (try? volume.isLive(chunk.key)) ?? true { return true }
-            return remote != nil && volume.replication.copies > 1 ? nil : false
+            let mayBeElsewhere =
+                volume.replication.copies > 1 && replicas.members(of: volume) == nil
+            return remote != nil && mayBeElsewhere ? nil : false
         }
     }
 

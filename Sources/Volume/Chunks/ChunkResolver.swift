@@ -28,8 +28,8 @@ struct ChunksAnywhere: ChunkResolver {
     let service: VolumeService
 
     func delete(_ chunk: FileID) async throws(ChunkDeletionError) {
-        switch await service.deleteAnywhere(chunk) {
-        case .success, .failure(.local(.notFound)): return
+        switch await service.submit(Mutation(.delete, chunk)) {
+        case .success: return
         case .failure(.local(.noVolume)):
             let place = service.master == nil ? "not on this server" : "on no server"
             throw .chunk("chunk \(chunk): volume \(chunk.volume) is \(place)")

@@ -49,6 +49,8 @@ final class HintLog: Sendable {
         /// Hints being paid; whether the needle is owed anew since.
         var mending: [NeedleRef: Bool] = [:]
         var hints: [Hint: UInt64] = [:]
+        /// How many of them each volume has.
+        var counts: [VolumeID: Int] = [:]
         var copied = CopiedVolumes()
         var versions = ChangeVersions()
         var freeSlots: [Int] = []
@@ -58,8 +60,9 @@ final class HintLog: Sendable {
     }
 
     let state: Mutex<State>
-    private let pool: WorkerPool
-    private let logger: Logger
+    let pool: WorkerPool
+    let logger: Logger
+    private let observer = Mutex<(@Sendable () -> Void)?>(nil)
 
     /// Reads what is owed; changes that were under way when the process ended become hints.
     ///
@@ -110,6 +113,7 @@ final class HintLog: Sendable {
         }
         var state = State(file: file, flights: mapped)
         state.hints = hints
+        for hint in hints.keys { state.counts[hint.volume, default: 0] += 1 }
         state.freeSlots = Array((0..<FlightFile.slots).reversed())
         self.state = Mutex(state)
     }
@@ -260,17 +264,19 @@ final class HintLog: Sendable {
     /// When it cannot be written it is remembered in memory, and the log says so.
     func owe(_ id: FileID, done: @escaping @Sendable () -> Void) {
         let now = WallClock.seconds
-        let mustWrite = state.withLock { state -> Bool in
-            let hint = Hint(id)
+        let (mustWrite, isFirst) = state.withLock { state -> (Bool, Bool) in
+            let (hint, isFirst) = (Hint(id), state.counts[id.volume] == nil)
             if state.hints[hint] == nil {
                 state.hints[hint] = now
+                state.counts[id.volume, default: 0] += 1
                 state.changes.append(HintFile.Change(hint: hint, since: now))
             }
             if state.mending[NeedleRef(id)] != nil { state.mending[NeedleRef(id)] = true }
             state.waiting.append(done)
-            return HintLog.takeTurn(&state)
+            return (HintLog.takeTurn(&state), isFirst)
         }
         if mustWrite { write() }
+        if isFirst { notify() }
     }
 
     /// Files whose copies may differ, since when, unix seconds.
@@ -278,6 +284,14 @@ final class HintLog: Sendable {
 
     /// How many there are.
     var hintCount: Int { state.withLock { $0.hints.count } }
+
+    /// How many a volume has.
+    func hintCount(of volume: VolumeID) -> Int { state.withLock { $0.counts[volume] ?? 0 } }
+
+    /// Sets who hears when a volume gets its first hint or loses its last; `nil` for nobody.
+    func observe(_ observer: (@Sendable () -> Void)?) { self.observer.withLock { $0 = observer } }
+
+    private func notify() { observer.withLock { $0 }?() }
 
     /// Begins to pay a hint; `nil` while the file is being changed, else a number to end it with.
     ///
@@ -309,16 +323,28 @@ final class HintLog: Sendable {
         }
         if mustWrite { write() }
         next?.start(slot)
+        if isPaid, hintCount(of: hint.volume) == 0 { notify() }
         return isPaid
     }
 
-    /// Forgets a hint of a volume that is not here any more.
-    func drop(_ hint: Hint) {
-        if state.withLock({ HintLog.drop(hint, &$0) }) { write() }
+    /// Forgets the hints of a volume that is gone, or whose replicas were made equal in another way.
+    func dropHints(of volume: VolumeID) {
+        guard hintCount(of: volume) > 0 else { return }
+        let mustWrite = state.withLock { state in
+            var mustWrite = false
+            for hint in state.hints.keys.filter({ $0.volume == volume }) {
+                mustWrite = HintLog.drop(hint, &state) || mustWrite
+            }
+            return mustWrite
+        }
+        if mustWrite { write() }
+        notify()
     }
 
     private static func drop(_ hint: Hint, _ state: inout State) -> Bool {
         guard state.hints.removeValue(forKey: hint) != nil else { return false }
+        let count = state.counts[hint.volume, default: 1] - 1
+        state.counts[hint.volume] = count > 0 ? count : nil
         state.changes.append(HintFile.Change(hint: hint, since: 0))
         return takeTurn(&state)
     }
@@ -327,66 +353,5 @@ final class HintLog: Sendable {
         guard !state.isWriting else { return false }
         state.isWriting = true
         return true
-    }
-
-    /// Writes what waits, on a disk thread, until nothing does.
-    private func write() {
-        pool.submit { [self] in
-            while let job = takeJob() {
-                let file = write(job)
-                state.withLock { $0.file = file }
-                for done in job.waiting { done() }
-            }
-        }
-    }
-
-    /// What is to be written.
-    private struct Job {
-        var file: HintFile
-        var changes: [HintFile.Change]
-        var waiting: [@Sendable () -> Void]
-        /// Everything owed, when the file is to be written anew.
-        var all: [Hint: UInt64]?
-    }
-
-    /// The next job; `nil`, and nobody is writing any more, when nothing waits.
-    private func takeJob() -> Job? {
-        state.withLock { state in
-            guard !state.changes.isEmpty || !state.waiting.isEmpty else {
-                state.isWriting = false
-                return nil
-            }
-            let file = state.file
-            let mustRewrite =
-                file.isBehind
-                || file.records > HintLog.rewriteRecords
-                    && file.records > 4 * state.hints.count
-            defer {
-                state.changes = []
-                state.waiting = []
-            }
-            return Job(
-                file: file, changes: state.changes, waiting: state.waiting,
-                all: mustRewrite ? state.hints : nil)
-        }
-    }
-
-    private func write(_ job: Job) -> HintFile {
-        var file = job.file
-        do throws(DiskError) {
-            if let all = job.all {
-                try file.rewrite(all)
-            } else if !job.changes.isEmpty {
-                try file.append(job.changes)
-            }
-        } catch {
-            file.isBehind = true
-            logger.error(
-                """
-                cannot write \(job.changes.count) updates to \(HintFile.name); keeping them in \
-                memory until the next successful write: \(error)
-                """)
-        }
-        return file
     }
 }

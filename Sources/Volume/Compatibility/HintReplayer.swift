@@ -3,6 +3,8 @@ import Log
 import Model
 import Needles
 import Platform
+import ReplicaControl
+import Replication
 import Sockets
 import Synchronization
 
@@ -15,15 +17,19 @@ final class HintReplayer: Sendable {
     static let roundLimit = 4096
     /// The longest pause before a volume's hints are tried again, seconds.
     static let longestPause = 60.0
+    /// The same while it only waits for a replica or a master, so that it acts soon after their return.
+    static let longestWait = 4.0
     /// How long hints of a volume that is not here are kept, seconds: it may come back.
     static let absentSeconds: UInt64 = 86_400
     /// Hints that are older than this when the server starts wait as long, seconds: the volume may have got
-    /// other copies meanwhile, which a master that leads anew finds out by comparing.
+    /// other copies meanwhile, which a master without a catalog finds out by comparing.
     static let oldSeconds: UInt64 = 60
 
     private struct Pause {
         var until: ContinuousClock.Instant
         var seconds: Double
+        /// Until when further failures are not logged.
+        var quietUntil: ContinuousClock.Instant
     }
 
     private let service: VolumeService
@@ -74,7 +80,9 @@ final class HintReplayer: Sendable {
     private func payAll() async {
         let now = ContinuousClock.now
         let paused = pauses.withLock { $0 }
-        let isSettled = now - beganAt >= .seconds(HintReplayer.oldSeconds)
+        let isSettled =
+            service.replicas.masters != .withoutCatalog
+            || now - beganAt >= .seconds(HintReplayer.oldSeconds)
         let due = service.copies.hintLog.hints.filter { hint, since in
             (isSettled || since + HintReplayer.oldSeconds > began)
                 && paused[hint.volume].map { $0.until <= now } ?? true
@@ -114,15 +122,19 @@ final class HintReplayer: Sendable {
             pauses.withLock { $0[volume] = nil }
             return
         }
-        let seconds = pauses.withLock { pauses in
-            let next = min(
-                (pauses[volume]?.seconds ?? firstPause / 2) * 2, HintReplayer.longestPause)
-            // Two servers that owe each other must not keep step.
-            let nanoseconds = Int64(next * Double.random(in: 0.5...1) * 1e9)
-            pauses[volume] = Pause(until: .now + .nanoseconds(nanoseconds), seconds: next)
-            return next
+        let now = ContinuousClock.now
+        let (seconds, isQuiet) = pauses.withLock { pauses in
+            let last = pauses[volume]
+            let backOff = min((last?.seconds ?? firstPause / 2) * 2, HintReplayer.longestPause)
+            let next = problem.isWaiting ? min(backOff, HintReplayer.longestWait) : backOff
+            let quiet = last.flatMap { backOff > next && now < $0.quietUntil ? $0.quietUntil : nil }
+            // Two servers with hints for each other must not keep step.
+            pauses[volume] = Pause(
+                until: now + .seconds(next * Double.random(in: 0.5...1)), seconds: backOff,
+                quietUntil: quiet ?? now + .seconds(backOff))
+            return (next, quiet != nil)
         }
-        guard !problem.isExpected else { return }
+        guard !problem.isExpected, !isQuiet else { return }
         service.logger.warning(
             """
             volume \(volume): hint replay failed, retrying within \(seconds) s: \(problem.text)
@@ -132,11 +144,14 @@ final class HintReplayer: Sendable {
     /// Why hints are not paid.
     private struct Problem {
         var text: String
-        /// A holder does not answer: the other hints would only wait for it too.
-        var isUnreachable = false
+        /// It ends when a replica or a master is back; until then the other hints would fail alike.
+        var isWaiting = false
         /// Nothing to tell anybody.
         var isExpected = false
     }
+
+    private static let inactive = Problem(
+        text: "the replica waits for the masters", isWaiting: true, isExpected: true)
 
     /// Pays hints of one volume; what went wrong, or `nil`.
     private func pay(_ hints: [(Hint, UInt64)], of volume: VolumeID) async -> Problem? {
@@ -147,15 +162,24 @@ final class HintReplayer: Sendable {
                 return $0[volume] ?? .now
             }
             let isOverdue = ContinuousClock.now - since > .seconds(HintReplayer.absentSeconds)
-            for (hint, _) in hints where isOverdue {
-                guard case .absent = service.store.lookup(volume) else { break }
-                service.logger.error(
-                    "\(hint.fileID): hint not replayed, its volume is not on this server")
-                hintLog.drop(hint)
+            if isOverdue, case .absent = service.store.lookup(volume) {
+                for (hint, _) in hints {
+                    service.logger.error(
+                        "\(hint.fileID): hint not replayed, its volume is not on this server")
+                }
+                hintLog.dropHints(of: volume)
             }
-            return Problem(text: "the volume is not served here", isExpected: true)
+            return Problem(text: "the volume is not served here", isWaiting: true, isExpected: true)
         }
         absentSince.withLock { $0[volume] = nil }
+        switch (service.replicas.masters, service.replicas.phase(of: local)) {
+        case (.withoutCatalog, _), (_, .compatibility): break
+        // There is no other replica, or the masters have reconciled them.
+        case (.catalog, .single), (.catalog, .active):
+            hintLog.dropHints(of: volume)
+            return nil
+        default: return HintReplayer.inactive
+        }
         // After a failure of the disk nobody knows what is on it.
         guard !local.isFrozen else { return Problem(text: "the volume is read only here") }
         let copies = local.replication.copies
@@ -163,21 +187,22 @@ final class HintReplayer: Sendable {
         switch await service.copies.holders.find(volume, copies: max(copies, 2)) {
         case .success(let found): holders = found
         case .failure where copies == 1:
-            for (hint, _) in hints { hintLog.drop(hint) }
+            hintLog.dropHints(of: volume)
             return nil
         case .failure(let error):
-            return Problem(text: error.message(for: volume, copies: copies))
+            return Problem(text: error.message(for: volume, copies: copies), isWaiting: true)
         }
         // what the others have may be newer than what is here
         guard !service.copies.holders.isLeftOut(volume) else {
-            return Problem(text: "the master has excluded this replica", isExpected: true)
+            return Problem(
+                text: "the master has excluded this replica", isWaiting: true, isExpected: true)
         }
         return await withTaskGroup(of: Problem?.self) { group in
             var problem: Problem?
             for (index, (hint, _)) in hints.enumerated() {
                 if index >= HintReplayer.width, let result = await group.next(), let result {
                     problem = result
-                    if result.isUnreachable { break }
+                    if result.isWaiting { break }
                 }
                 group.addTask { await self.pay(hint, local, holders) }
             }
@@ -188,6 +213,10 @@ final class HintReplayer: Sendable {
 
     private func pay(_ hint: Hint, _ volume: Volume, _ holders: [String]) async -> Problem? {
         let hintLog = service.copies.hintLog
+        guard let admission = service.replicas.admitHints(of: volume) else {
+            return HintReplayer.inactive
+        }
+        defer { admission.end() }
         guard let slot = hintLog.beginReplay(hint) else { return nil }
         let problem = await makeEqual(hint, volume, holders)
         if problem != nil { service.copies.holders.doubt(hint.volume) }
@@ -198,9 +227,9 @@ final class HintReplayer: Sendable {
     /// Sends every replica the local state of a file; what went wrong, or `nil`.
     private func makeEqual(_ hint: Hint, _ volume: Volume, _ holders: [String]) async -> Problem? {
         let id = hint.fileID
-        var message: CopyMessage?
+        let file: CopyMessage?
         do {
-            message = try await service.diskPool.run {
+            file = try await service.diskPool.run {
                 try volume.read(id.key, cookie: id.cookie).map { CopyMessage($0, id: id) }
             }
         } catch {
@@ -208,57 +237,35 @@ final class HintReplayer: Sendable {
         }
         // Every acknowledged change is here too, so the replay may take a new version. That also
         // makes replicas refuse the failed request, should it still arrive.
-        let version = service.copies.hintLog.newVersion(id)
-        message?.version = version
+        let message = ReplicaRequest(id, file: file, version: service.copies.hintLog.newVersion(id))
         var problem: Problem?
         // one replica that fails must not keep the others from being repaired
         for holder in holders {
-            guard let failure = await replay(message, id, version, to: holder) else { continue }
-            if problem?.isUnreachable != true { problem = failure }
+            guard let failure = await replay(message, isDelete: file == nil, to: holder) else {
+                continue
+            }
+            if problem?.isWaiting != true { problem = failure }
         }
         return problem
     }
 
     private func replay(
-        _ message: CopyMessage?, _ id: FileID, _ version: UInt64, to holder: String
+        _ message: ReplicaRequest, isDelete: Bool, to holder: String
     ) async -> Problem? {
-        let answer: ClientAnswer
-        do {
-            answer = try await tell(holder, message, id, version)
-        } catch {
-            return Problem(text: error.description, isUnreachable: true)
-        }
-        // the next round then sends a higher version
-        if let newest = ChangeVersions.newest(in: answer) {
-            service.copies.hintLog.learn(id, newest)
-        }
-        let reason: String? =
-            if let message {
-                message.problem(answer)
-            } else {
-                // A file with another cookie is another file.
-                answer.status == 400 ? nil : DeleteMessage.problem(answer)
+        let (token, pool) = (service.changeToken(message.id), service.diskPool)
+        switch await service.call({ message.request(to: holder, token, pool, on: $0) }) {
+        case .failure(let error): return Problem(text: error.description, isWaiting: true)
+        // A file with another cookie is another file.
+        case .success(let answer) where isDelete && answer.status == 400: return nil
+        case .success(let answer):
+            // The next round then sends a higher version.
+            if let newest = ChangeVersions.newest(in: answer) {
+                service.copies.hintLog.learn(message.id, newest)
             }
-        return reason.map {
-            Problem(text: "\(holder): \($0)", isExpected: $0 == VolumeService.isBusy)
-        }
-    }
-
-    /// Sends a holder what is here, or that there is nothing.
-    private func tell(
-        _ holder: String, _ message: CopyMessage?, _ id: FileID, _ version: UInt64
-    ) async throws(ClientError) -> ClientAnswer {
-        let (loop, client, pool) = (service.loops.next(), service.copies.client, service.diskPool)
-        let token = service.changeToken(id)
-        let result = await withCheckedContinuation { continuation in
-            loop.execute {
-                let request =
-                    message?.request(to: holder, token: token, pool: pool, on: loop)
-                    ?? DeleteMessage.request(id, to: holder, token: token, version: version)
-                client.send(request, on: loop) { continuation.resume(returning: $0) }
+            return message.problem(answer).map {
+                Problem(text: "\(holder): \($0)", isExpected: $0 == VolumeService.isBusy)
             }
         }
-        return try result.get()
     }
 }
 

@@ -2,6 +2,8 @@ import HTTPServer
 import Model
 import Needles
 import Platform
+import ReplicaControl
+import Replication
 import Sockets
 import Synchronization
 import Wire
@@ -22,6 +24,13 @@ extension VolumeService {
     /// How long a newer leader's word counts more than an older one's.
     private static let termTime = Duration.seconds(60)
 
+    /// Whether clients' changes wait for a hold to end; under a catalog they wait for an activation instead.
+    private func isHeld(_ volume: Volume) -> Bool {
+        guard volume.hold != .none else { return false }
+        guard case .catalog = replicas.masters else { return true }
+        return replicas.phase(of: volume) == .compatibility
+    }
+
     /// Whether a change that a client sent has to wait; then `again` begins it anew, with the volume wherever it
     /// is.
     ///
@@ -32,7 +41,7 @@ extension VolumeService {
     ) -> Bool {
         // in this order: who stops the volume counts those that have not seen it
         exchange.subject = UInt64(volume.id)
-        guard volume.hold != .none, !isReplicate else { return false }
+        guard !isReplicate, isHeld(volume) else { return false }
         exchange.subject = 0
         wait(request, exchange, volume.id, until: .now + VolumeService.holdPatience, again)
         return true
@@ -44,10 +53,11 @@ extension VolumeService {
     ) {
         exchange.loop.after(VolumeService.holdPause) { [self] in
             guard exchange.isConnected else { return }
-            guard store.volume(id).map({ $0.hold != .none }) ?? false else { return again() }
+            guard store.volume(id).map(isHeld) ?? false else { return again() }
             guard ContinuousClock.now < end else {
                 counters.count(counters.failures)
-                return refuseBusy(exchange, to: request, NeedleError.moving(id).description, nil)
+                let error = NeedleError.moving(id).description
+                return respond(exchange, to: request, 503, error: error, retryAfter: 1)
             }
             wait(request, exchange, id, until: end, again)
         }
@@ -59,7 +69,7 @@ extension VolumeService {
     func changesGoOn(_ id: VolumeID) async -> Bool {
         let end = ContinuousClock.now + VolumeService.holdPatience
         var hasWaited = false
-        while let volume = store.volume(id), volume.hold != .none, ContinuousClock.now < end {
+        while let volume = store.volume(id), isHeld(volume), ContinuousClock.now < end {
             hasWaited = true
             guard (try? await Task.sleep(for: VolumeService.holdPause)) != nil else { break }
         }
@@ -115,7 +125,7 @@ extension VolumeService {
         let end = ContinuousClock.now + VolumeService.settlePatience
         while true {
             let requests = await state.withLock { $0.server }?.underWay(UInt64(volume.id)) ?? 0
-            let count = max(requests, copies.hintLog.underWay(volume.id))
+            let count = max(requests, replicas.admittedChanges(of: volume))
             if count == 0 { return }
             guard ContinuousClock.now < end else {
                 throw PeerError(
@@ -133,22 +143,12 @@ extension VolumeService {
     private func replayHints(of volume: Volume) async throws(PeerError) {
         guard volume.replication.copies > 1 else { return }
         await state.withLock { $0.replayer }?.payLast(volume.id)
-        let left = copies.hintLog.hints.keys.count { $0.volume == volume.id }
+        let left = copies.hintLog.hintCount(of: volume.id)
         guard left == 0 else {
             throw PeerError(
                 .failed,
                 "\(url): \(left) files of volume \(volume.id) have pending hints"
             )
-        }
-    }
-}
-
-extension HintLog {
-    /// Files of a volume that are being changed on several servers.
-    func underWay(_ volume: VolumeID) -> Int {
-        state.withLock { state in
-            state.leading.keys.count { $0.volume == volume }
-                + state.following.keys.count { $0.volume == volume }
         }
     }
 }

@@ -13,9 +13,6 @@ struct Turn {
     /// What is waited before the change is begun anew.
     private(set) var pause = Duration.milliseconds(20)
 
-    /// Whether nothing was tried yet.
-    private(set) var isFirst = true
-
     /// The longest pause between two tries.
     static let longestPause = Duration.milliseconds(320)
 
@@ -27,7 +24,6 @@ struct Turn {
     /// The next try.
     var next: Turn {
         var next = self
-        next.isFirst = false
         next.pause = min(pause * 2, Turn.longestPause)
         return next
     }

@@ -40,14 +40,21 @@ extension VolumeService {
             return (text, 0, error.description)
         }
         if let volume = store.volume(id.volume) {
+            switch await awaitCurrent(id, in: volume) {
+            case nil, .notMember?: break
+            case let error?: return (text, 0, error.description)
+            }
             // what cannot be read can still be deleted
             let isManifest = try? await diskPool.run {
                 VolumeService.manifest(id, volume) != nil
             }
             if isManifest == true { return (text, 0, VolumeService.manifestInBatch) }
         }
-        switch await deleteAnywhere(id) {
-        case .success(let size):
+        switch await submit(Mutation(.delete, id)) {
+        case .success(let receipt):
+            guard let size = receipt.deletedSize else {
+                return (text, 0, NeedleError.notFound(id.volume, id.key).description)
+            }
             counters.count(counters.deletes)
             return (text, size, nil)
         case .failure(.local(.cookieMismatch)): return (text, 0, VolumeService.wrongCookie)

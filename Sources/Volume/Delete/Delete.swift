@@ -2,49 +2,54 @@ import HTTPServer
 import Model
 import Needles
 import Platform
+import Replication
 import Sockets
 import Wire
 
 extension VolumeService {
+    static let wrongCookie = "File Random Cookie does not match."
+
     /// Answers DELETE of a file; a chunk manifest's chunks are deleted before it.
     func delete(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
-        let isReplicate = request.hasQuery && request.query["type"] == "replicate"
-        let terms = DeleteTerms(
-            isReplicate: isReplicate,
-            version: isReplicate ? ChangeVersions.version(of: request) : nil,
-            condition: isReplicate ? nil : ConditionalRequest.ofChange(request)?.allowChange)
         guard let volume = store.volume(id.volume) else {
             return forwardDelete(request, exchange, id)
         }
+        var mutation = Mutation(.delete, id, request, request.hasQuery ? request.query : nil)
+        mutation.keepsChunks =
+            !mutation.isFromClient || request.hasHeader(Mutation.keepsChunksHeader)
         guard
             !waits(
-                request, exchange, for: volume, isReplicate: isReplicate,
+                request, exchange, for: volume, isReplicate: !mutation.isFromClient,
                 { [self] in
                     delete(request, exchange, id)
                 })
         else { return }
-        // Who asks for a replica's delete has seen to the chunks.
-        guard !isReplicate else {
-            return deleteNeedle(request, exchange, id, volume, terms)
+        let deleteFile = { @Sendable [self, mutation] in
+            submit(mutation, to: volume, on: exchange.loop) { self.deleted(request, exchange, $0) }
         }
-        let outcome: ReadOutcome
-        do {
-            outcome = try volume.readCached(id.key, cookie: id.cookie)
-        } catch {
-            // What cannot be read can still be deleted.
-            return deleteNeedle(request, exchange, id, volume, terms)
-        }
-        switch outcome {
-        case .found(let needle) where needle.isChunkManifest:
-            deleteManifest(request, exchange, id, volume, terms, needle)
-        case .found, .notFound: deleteNeedle(request, exchange, id, volume, terms)
-        case .wouldBlock:
-            let look = { @Sendable in VolumeService.manifest(id, volume) }
-            exchange.loop.run(look, on: diskPool) { result in
-                guard case .success(let manifest?) = result else {
-                    return self.deleteNeedle(request, exchange, id, volume, terms)
+        let deleteWithChunks = { @Sendable [self, mutation] in
+            _ = Task {
+                let answer = await self.deleteWithChunks(mutation, volume)
+                exchange.hop {
+                    switch answer {
+                    case .success(let outcome): self.deleted(request, exchange, outcome)
+                    case .failure(let error):
+                        self.respond(exchange, to: request, 500, error: error.description)
+                    }
                 }
-                self.deleteManifest(request, exchange, id, volume, terms, manifest)
+            }
+        }
+        guard !mutation.keepsChunks else { return deleteFile() }
+        // A replica that may be stale cannot tell a manifest from a plain file.
+        guard case .local = replicas.readRule(of: volume) else { return deleteWithChunks() }
+        switch try? volume.readCached(id.key, cookie: id.cookie) {
+        case .found(let needle)? where needle.isChunkManifest: deleteWithChunks()
+        // What cannot be read can still be deleted.
+        case .found?, .notFound?, nil: deleteFile()
+        case .wouldBlock?:
+            let look = { @Sendable in try volume.isChunkManifest(id.key, cookie: id.cookie) }
+            exchange.loop.run(look, on: diskPool) { result in
+                if case .success(true) = result { deleteWithChunks() } else { deleteFile() }
             }
         }
     }
@@ -55,91 +60,76 @@ extension VolumeService {
         return (try? volume.read(id.key, cookie: id.cookie)) ?? nil
     }
 
-    private func deleteNeedle(
-        _ request: HTTPRequest, _ exchange: Exchange, _ id: FileID, _ volume: Volume,
-        _ terms: DeleteTerms
-    ) {
-        deleteEverywhere(id, volume, terms, on: exchange.loop) { result in
-            if case .failure(.leftOut) = result, !request.isFromServer {
-                return self.forwardDelete(request, exchange, id, isLeftOut: true)
-            }
-            self.deleted(request, exchange, result)
+    /// Deletes a file that may be a manifest, after its chunks.
+    ///
+    /// The members are asked first: a manifest that stays without its chunks is a lost file, and a stale
+    /// one may name chunks that others still use.
+    private func deleteWithChunks(
+        _ mutation: Mutation, _ volume: Volume
+    ) async -> Result<Mutation.Outcome, ChunkDeletionError> {
+        let id = mutation.id
+        var check = Mutation(.check, id)
+        check.origin = mutation.origin
+        switch await submit(check) {
+        case .success: break
+        case .failure(.notMember(_, let members)):
+            return .success(await forward(mutation, to: members))
+        case .failure(let error): return .success(.failure(error))
+        }
+        guard store.volume(id.volume) === volume else {
+            return .success(.failure(.busy("volume \(id.volume) was reopened, try again")))
+        }
+        guard let needle = try? await diskPool.run({ VolumeService.manifest(id, volume) }) else {
+            return .success(await submit(mutation))
+        }
+        // Its chunks go first, so afterwards it is too late to refuse.
+        guard mutation.conditions?.allowChange(of: needle) != false else {
+            return .success(.failure(.local(.conditionFailed(id.volume, id.key))))
+        }
+        let chunks = ChunksAnywhere(service: self)
+        switch await ManifestDeletion.run(needle, pool: diskPool, chunks: chunks) {
+        case .failure(let error): return .failure(error)
+        case .success(let size):
+            let outcome = await submit(mutation)
+            return .success(
+                outcome.map { Mutation.Receipt(deletedSize: $0.deletedSize == nil ? nil : size) })
         }
     }
 
     /// Answers with the size deleted, or with why nothing was.
-    func deleted(
-        _ request: HTTPRequest, _ exchange: Exchange, _ result: Result<UInt64, ChangeError>
-    ) {
-        let size: UInt64
-        switch result {
-        case .success(let deleted):
-            counters.count(counters.deletes)
-            size = deleted
-        case .failure(.local(.notFound)), .failure(.local(.noVolume)): size = 0
-        case .failure(.local(.cookieMismatch)):
-            return respond(exchange, to: request, 400, error: VolumeService.wrongCookie)
-        case .failure(.local(.conditionFailed(let volume, let key))):
-            let error = NeedleError.conditionFailed(volume, key)
-            return respond(exchange, to: request, 412, error: error.description)
-        case .failure(.outrun(let newest)):
-            return refuseBusy(exchange, to: request, VolumeService.isBusy, newest)
-        case .failure(.local(.overloaded)), .failure(.local(.moving)), .failure(.busy):
-            let text = if case .failure(let error) = result { error.description } else { "" }
-            return refuseBusy(exchange, to: request, text, nil)
-        case .failure(let error):
-            counters.count(counters.failures)
-            return respond(exchange, to: request, 500, error: "Deletion Failed: \(error)")
+    func deleted(_ request: HTTPRequest, _ exchange: Exchange, _ outcome: Mutation.Outcome) {
+        var size: UInt64?
+        switch outcome {
+        case .success(let receipt): size = receipt.deletedSize
+        case .failure(.local(.noVolume)): break
+        case .failure(let error): return refuseDelete(request, exchange, error)
         }
+        if size != nil { counters.count(counters.deletes) }
         var json = JSONWriter(pretty: request.wantsPretty)
-        json.object { $0.field("size", size) }
-        let isDone = if case .success = result { true } else { false }
-        respond(exchange, to: request, isDone ? 202 : 404, json: json)
+        json.object { $0.field("size", size ?? 0) }
+        respond(exchange, to: request, size == nil ? 404 : 202, json: json)
     }
 
-    static let wrongCookie = "File Random Cookie does not match."
+    private func refuseDelete(_ request: HTTPRequest, _ exchange: Exchange, _ error: ChangeError) {
+        switch error {
+        case .local(.cookieMismatch):
+            respond(exchange, to: request, 400, error: VolumeService.wrongCookie)
+        case .local(.conditionFailed): respond(exchange, to: request, 412, error: error.description)
+        case .outrun(let newest): refuseOutrun(exchange, to: request, newest)
+        case .local(.overloaded), .local(.moving), .busy, .notMember:
+            respond(exchange, to: request, 503, error: error.description, retryAfter: 1)
+        case .forwarded(_, let answer): pass(answer, exchange, request)
+        case .local, .replicas, .wrongEpoch:
+            counters.count(counters.failures)
+            respond(exchange, to: request, 500, error: "Deletion Failed: \(error)")
+        }
+    }
 
-    private func deleteManifest(
-        _ request: HTTPRequest, _ exchange: Exchange, _ id: FileID, _ volume: Volume,
-        _ terms: DeleteTerms, _ needle: StoredNeedle
-    ) {
-        // its chunks go first: too late for a no afterwards
-        if let condition = terms.condition, !condition(needle) {
-            let error = NeedleError.conditionFailed(volume.id, id.key)
-            return deleted(request, exchange, .failure(.local(error)))
-        }
-        let chunks = ChunksAnywhere(service: self)
-        let copies = VolumeService.copies(volume, isReplicate: false)
-        Task {
-            // without its chunks a manifest that stays would be a file that is lost
-            if let refusal = volume.refusal() {
-                return exchange.hop { self.deleted(request, exchange, .failure(.local(refusal))) }
-            }
-            if copies > 1 {
-                let found = await self.copies.holders.find(volume.id, copies: copies)
-                // an old manifest may name chunks that others still use
-                if !request.isFromServer, self.copies.holders.isLeftOut(volume.id) {
-                    return exchange.hop {
-                        self.forwardDelete(request, exchange, id, isLeftOut: true)
-                    }
-                }
-                if case .failure(let error) = found {
-                    let text = error.message(for: volume.id, copies: copies)
-                    return exchange.hop {
-                        self.deleted(request, exchange, .failure(.holders(text)))
-                    }
-                }
-            }
-            let result = await ManifestDeletion.run(needle, pool: diskPool, chunks: chunks)
-            let answer: @Sendable () -> Void
-            switch result {
-            case .failure(let error):
-                answer = { self.respond(exchange, to: request, 500, error: error.description) }
-            case .success(let size):
-                let outcome = await deleteAnywhere(id, terms)
-                answer = { self.deleted(request, exchange, outcome.map { _ in size }) }
-            }
-            exchange.hop(answer)
-        }
+    /// Returns when the local replica can be trusted to say what a file is, or with why it cannot.
+    func awaitCurrent(_ id: FileID, in volume: Volume) async -> ChangeError? {
+        guard replicas.readRule(of: volume) != .local,
+            case .failure(let error) = await submit(Mutation(.check, id))
+        else { return nil }
+        return error
     }
 }

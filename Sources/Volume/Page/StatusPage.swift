@@ -1,6 +1,7 @@
 import Model
 import Needles
 import Pages
+import ReplicaControl
 import Synchronization
 import Wire
 
@@ -34,7 +35,8 @@ enum StatusPage {
             ("Reads since startup", requests(service.counters.reads)),
             ("Writes since startup", requests(service.counters.writes)),
         ]
-        let table = Table<VolumeInfo>.volumes(address, limit: service.store.volumeSizeLimit)
+        let table = Table<VolumeInfo>.volumes(
+            address, limit: service.store.volumeSizeLimit, phases: service.phases)
         let found = volumes.filter { $0.isFound(by: table.search.lowercased()) }
         page.sections = [
             Page.Section(
@@ -129,8 +131,11 @@ extension Table<DirectoryRow> {
 }
 
 extension Table<VolumeInfo> {
-    fileprivate static func volumes(_ address: PageAddress, limit: UInt64) -> Table {
-        Table(
+    fileprivate static func volumes(
+        _ address: PageAddress, limit: UInt64, phases: [VolumeID: ReplicaPhase]
+    ) -> Table {
+        let phase = { @Sendable (info: VolumeInfo) in phases[info.id].map { "\($0)" } ?? "" }
+        return Table(
             "volumes", prefix: "", at: address, find: "Volume id, collection or state",
             empty: "<p>No volumes yet. The master creates them on demand.</p>",
             columns: [
@@ -151,6 +156,7 @@ extension Table<VolumeInfo> {
                 Column("Replicas", "copies", number: { UInt64($0.replication.copies) }) {
                     "\($0.replication.copies)"
                 },
+                Column("Phase", "phase", by: { phase($0) }) { "\(phase($0))" },
                 Column("TTL", "ttl", number: { $0.ttl.seconds }) {
                     $0.ttl.isNone ? "none" : "\($0.ttl)"
                 },

@@ -2,6 +2,8 @@ import Model
 import Needles
 import Pages
 import Platform
+import ReplicaControl
+import Replication
 import Synchronization
 import WireMessages
 
@@ -46,7 +48,8 @@ extension VolumeService {
     /// Everything that is wrong as far as this server knows.
     func troubles(_ directories: [DirectoryRow], _ volumes: [VolumeInfo]) -> [Trouble] {
         diskTroubles(directories) + volumeTroubles(volumes, directories)
-            + [damagedFiles, lostData, owedCopies, unheard, opening, maintenance].compactMap(\.self)
+            + [damagedFiles, lostData, owedCopies, waitingReplicas, unheard, opening, maintenance]
+            .compactMap(\.self)
     }
 
     private func diskTroubles(_ directories: [DirectoryRow]) -> [Trouble] {
@@ -129,7 +132,9 @@ extension VolumeService {
             "-node=\(url)" + (state.withLock { $0.masters.first }.map { " -master=\($0)" } ?? "")
         var remedy =
             "Check the disk. To find other damaged files, run `weed volume verify -all \(flags)`. "
-        if let first = copied.first {
+        if !copied.isEmpty, case .catalog = replicas.masters {
+            remedy += "Files that are intact on another replica are repaired from it automatically."
+        } else if let first = copied.first {
             remedy +=
                 "Clients read these files from other replicas. Delete the damaged replica and the "
                 + "master creates a new one: `weed volume delete \(flags) \(first)`"
@@ -163,6 +168,23 @@ extension VolumeService {
             .atRisk, "\(Quantity.count(count, "file")) may differ between replicas",
             remedy:
                 "They are repaired automatically when the other replicas are reachable.")
+    }
+
+    /// What each open volume does with changes.
+    var phases: [VolumeID: ReplicaPhase] {
+        Dictionary(store.volumes.map { ($0.id, replicas.phase(of: $0)) }) { first, _ in first }
+    }
+
+    private var waitingReplicas: Trouble? {
+        let waiting = phases.filter { !$0.value.isServing }.sorted { $0.key < $1.key }
+        guard !waiting.isEmpty else { return nil }
+        let master = state.withLock { $0.masters.first }.map { " -master=\($0)" } ?? ""
+        return Trouble(
+            .unwritable,
+            "\(Quantity.count(waiting.count, "replica")) on this server cannot take changes",
+            reasons: waiting.map { "volume \($0) is \($1)" }.limited,
+            remedy: "This is brief after a restart and during a move. If it lasts, the masters "
+                + "say why: `weed cluster status\(master)`")
     }
 
     private var unheard: Trouble? {

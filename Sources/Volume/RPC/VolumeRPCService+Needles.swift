@@ -2,6 +2,8 @@ import Model
 import Needles
 import Platform
 import RPC
+import ReplicaControl
+import Replication
 import WireMessages
 
 extension VolumeRPCService {
@@ -61,10 +63,7 @@ extension VolumeRPCService {
                 throw DeleteRefusal(
                     status: isAbsent && !skipsCookie ? 404 : 500, text: "\(absence)")
             }
-            result.size =
-                volume.replication.copies > 1
-                ? try await deleteReplicated(id, volume, skipsCookie: skipsCookie)
-                : try await deleteAlone(id, volume, skipsCookie: skipsCookie)
+            result.size = try await delete(id, volume, skipsCookie: skipsCookie)
             result.status = 202
             service.counters.count(service.counters.deletes)
         } catch {
@@ -116,85 +115,41 @@ extension VolumeRPCService {
     }
 
     /// Deletes a file on every replica.
-    private func deleteReplicated(
-        _ asked: FileID, _ volume: Volume, skipsCookie: Bool
-    ) async throws -> UInt32 {
+    private func delete(_ asked: FileID, _ volume: Volume, skipsCookie: Bool) async throws -> UInt32
+    {
+        let staleness = await service.awaitCurrent(asked, in: volume)
         let file = try await find(asked, volume, skipsCookie: skipsCookie)
+        switch staleness {
+        case nil: break
+        // Forwarding needs the cookie.
+        case .notMember? where file.cookie != nil || !skipsCookie: break
+        case let error?: throw refusal(error)
+        }
+        if file.cookie == nil, service.replicas.phase(of: volume) == .single {
+            throw notFound(asked, isError: !skipsCookie)
+        }
         let id = FileID(volume: asked.volume, key: asked.key, cookie: file.cookie ?? asked.cookie)
-        // A forwarded delete would also delete the chunks of a manifest.
-        switch await coordinate(id, volume, mayForward: file.isKnown && !file.isManifest) {
-        case .success(let size): return UInt32(clamping: size)
-        case .failure(.local(.notFound)):
+        // Other releases would also delete the chunks of a manifest.
+        let outcome =
+            file.isKnown && !file.isManifest
+            ? await service.deleteThroughFirstReplica(id, volume)
+            : await service.submit(Mutation(.delete, id))
+        guard let size = try outcome.mapError(refusal).get().deletedSize else {
             // SeaweedFS clients send the batch to every replica; being second is no error
             throw notFound(id, isError: !skipsCookie && !file.isKnown)
-        case .failure(.local(.cookieMismatch)):
-            throw DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
-        case .failure(.holders(let text)) where text.contains(VolumeService.wrongCookie):
-            // another replica has another file under this key
-            throw DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
-        case .failure(.local(let error)): throw DeleteRefusal(status: 500, text: "\(error)")
+        }
+        return UInt32(clamping: size)
+    }
+
+    private func refusal(_ error: ChangeError) -> DeleteRefusal {
+        switch error {
+        case .local(.cookieMismatch): DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
+        // in compatibility mode another replica may have another file under this key
+        case .replicas(let text) where text.contains(VolumeService.wrongCookie):
+            DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
+        case .local: DeleteRefusal(status: 500, text: "\(error)")
         // filers retry errors that say "try again"
-        case .failure(let error):
-            throw DeleteRefusal(status: 500, text: "\(error); try again later")
-        }
-    }
-
-    /// Deletes a file through the replica with the lowest address.
-    ///
-    /// Filers send a batch to all replicas at once. With one coordinator those deletes queue up; with
-    /// several they would collide, back off and record hints.
-    private func coordinate(
-        _ id: FileID, _ volume: Volume, mayForward: Bool
-    ) async -> Result<UInt64, ChangeError> {
-        guard mayForward,
-            case .success(let others) = await service.copies.holders.find(
-                id.volume, copies: volume.replication.copies),
-            let first = others.min(), first < service.copies.ownAddress
-        else { return await service.deleteAnywhere(id) }
-        let result = await service.delete(id, through: [first])
-        // SeaweedFS does not replicate the delete of a file that it lacks
-        guard case .failure(.local(.notFound)) = result,
-            (try? await service.diskPool.run({ try volume.isLive(id.key) })) != false
-        else { return result }
-        return await service.deleteAnywhere(id)
-    }
-
-    /// Deletes a file of a volume that has one replica.
-    private func deleteAlone(
-        _ id: FileID, _ volume: Volume, skipsCookie: Bool
-    ) async throws -> UInt32 {
-        guard let cookie = try await find(id, volume, skipsCookie: skipsCookie).cookie else {
-            throw notFound(id, isError: !skipsCookie)
-        }
-        // through the hint log, so that a move waits for it
-        let turn = Turn()
-        while !service.copies.hintLog.follow(id) {
-            guard ContinuousClock.now < turn.until else {
-                throw DeleteRefusal(status: 503, text: VolumeService.isBusy)
-            }
-            try await Task.sleep(for: turn.pause)
-        }
-        defer { service.copies.hintLog.unfollow(id) }
-        switch await volume.deleteNeedle(id.key, cookie: cookie) {
-        case .success(let size):
-            service.copies.changedAlone(
-                FileID(volume: id.volume, key: id.key, cookie: cookie), in: volume)
-            return size
-        case .failure(.notFound): throw DeleteRefusal(status: 304)
-        case .failure(.cookieMismatch):
-            throw DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
-        case .failure(let error): throw DeleteRefusal(status: 500, text: "\(error)")
-        }
-    }
-}
-
-extension Volume {
-    /// Deletes a needle and waits until that is durable.
-    fileprivate func deleteNeedle(
-        _ key: NeedleKey, cookie: UInt32
-    ) async -> Result<UInt32, NeedleError> {
-        await withCheckedContinuation { continuation in
-            delete(key, cookie: cookie) { continuation.resume(returning: $0) }
+        default: DeleteRefusal(status: 500, text: "\(error); try again later")
         }
     }
 }

@@ -1,6 +1,8 @@
 import Model
 import Needles
 import RPC
+import ReplicaControl
+import Replication
 import WireMessages
 
 extension VolumeRPCService {
@@ -98,15 +100,29 @@ extension VolumeRPCService {
             }
             return (volume, record)
         }
-        do {
-            try await volume.apply([record])
-        } catch {
-            let status = VolumeRPCService.status(error)
-            throw RPCError(
-                code: status.code,
-                message: "write blob needle \(key) size \(request.size): \(status.message)")
+        var mutation = Mutation(
+            .delete, FileID(volume: volume.id, key: key, cookie: record.cookie))
+        if case .write(let content) = record.change { mutation.kind = .put(content) }
+        // A replica that has just opened learns soon whether it is a member.
+        await withCheckedContinuation { continuation in
+            service.replicas.awaitReadRule(of: volume) { _ in continuation.resume() }
         }
-        return .init()
+        // SeaweedFS's tools repair one replica at a time, and merge into one of their own making.
+        if service.replicas.phase(of: volume) == .compatibility
+            || !service.replicas.isMember(volume)
+        {
+            mutation.origin = .tool
+        }
+        guard case .failure(let error) = await service.submit(mutation) else { return .init() }
+        let status =
+            if case .local(let error) = error {
+                VolumeRPCService.status(error)
+            } else {
+                RPCError(code: .unavailable, message: error.description)
+            }
+        throw RPCError(
+            code: status.code,
+            message: "write blob needle \(key) size \(request.size): \(status.message)")
     }
 
     private static func place(_ offset: Int64, _ size: Int32) throws -> (UInt64, UInt32) {

@@ -68,6 +68,7 @@ struct VolumeRPCService: RPCService {
         routes.serverStreaming(Pb.volumeTailSender, volumeTailSender)
         routes.unary(Pb.volumeTailReceiver, volumeTailReceiver)
         routes.unary(Pb.volumeHold, volumeHold)
+        routes.unary(VolumeServerPb_ReplicaReads.readReplica, readReplica)
     }
 
     /// Runs `work` on a thread that may wait for the disk, and names errors as the original does.

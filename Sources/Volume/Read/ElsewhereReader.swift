@@ -17,9 +17,20 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
 
     func forward(
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
-        otherwise: @escaping (_ isUncertain: Bool) -> Void
+        otherwise: @escaping (ReadMisses) -> Void
     ) {
         ReadForward(copies, request, exchange, fileID.volume, locations, otherwise).tryNext()
+    }
+
+    /// Reads a chunk from one of these servers, or from wherever it has moved.
+    ///
+    /// `fallback` supplies a reader if none of them answers before the first byte.
+    func reader(
+        of chunk: FileID, at holders: [String], on loop: Loop, fallback: ChunkOpener? = nil
+    ) -> any ContentReader {
+        RemoteChunk(
+            chunk, holders: holders.shuffled(), copies, token: tokens.sign(chunk), on: loop,
+            fallback: fallback)
     }
 
     func open(
@@ -30,12 +41,7 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
             switch result {
             case .success(let holders) where holders.isEmpty:
                 then(.failure(ChunkError(status: 404, fileID: chunk)))
-            case .success(let holders):
-                then(
-                    .success(
-                        RemoteChunk(
-                            chunk, holders: holders.shuffled(), client: copies.client,
-                            token: tokens.sign(chunk), on: loop)))
+            case .success(let holders): then(.success(reader(of: chunk, at: holders, on: loop)))
             case .failure(let error):
                 let reason = error.message(for: chunk.volume, copies: 1)
                 then(.failure(ChunkError(status: 503, fileID: chunk, reason: reason)))
@@ -44,25 +50,39 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
     }
 }
 
+/// Opens a chunk and calls its argument with the result, on the event loop.
+typealias ChunkOpener = (@escaping (Result<any ContentReader, any Error>) -> Void) -> Void
+
 /// Reads a chunk on another server, a range at a time.
 private final class RemoteChunk: ContentReader {
     private let chunk: FileID
-    private let client: HTTPClient
+    private let copies: Copies
     private let token: String?
     private let loop: Loop
     private var holders: [String]
+    /// The servers that it began with, until the master has been asked for others.
+    private var firstHolders: [String]?
+    /// Until a server has said something of the chunk.
+    private var fallback: ChunkOpener?
+    private var replacement: (any ContentReader)?
 
-    init(_ chunk: FileID, holders: [String], client: HTTPClient, token: String?, on loop: Loop) {
+    init(
+        _ chunk: FileID, holders: [String], _ copies: Copies, token: String?, on loop: Loop,
+        fallback: ChunkOpener?
+    ) {
         self.chunk = chunk
         self.holders = holders
-        self.client = client
+        firstHolders = holders
+        self.copies = copies
         self.token = token
         self.loop = loop
+        self.fallback = fallback
     }
 
     func read(
         at offset: UInt64, count: Int, then: @escaping (Result<ByteBuffer, any Error>) -> Void
     ) {
+        if let replacement { return replacement.read(at: offset, count: count, then: then) }
         guard let holder = holders.first else {
             return then(.failure(ChunkError(status: 404, fileID: chunk)))
         }
@@ -75,7 +95,8 @@ private final class RemoteChunk: ContentReader {
             head: ClientRequest.head(
                 "GET", "/\(chunk)?proxied=true", to: holder, headers: headers))
         request.patience = CopyMessage.patience
-        client.send(request, on: loop) { [self] result in
+        copies.client.send(request, on: loop) { [self] result in
+            if case .success(let answer) = result, answer.status != 503 { fallback = nil }
             let error: ChunkError
             switch result {
             case .success(let answer) where answer.status == 206:
@@ -89,9 +110,29 @@ private final class RemoteChunk: ContentReader {
                 error = ChunkError(status: 502, fileID: chunk, reason: fault.description)
             }
             // The next holder is asked, now and for the rest of the chunk.
-            guard holders.count > 1 else { return then(.failure(error)) }
+            guard holders.count > 1 else {
+                return findAnother { isFound in
+                    isFound
+                        ? self.read(at: offset, count: count, then: then) : then(.failure(error))
+                }
+            }
             holders.removeFirst()
             read(at: offset, count: count, then: then)
+        }
+    }
+
+    /// Looks for another source after the last known one has failed.
+    private func findAnother(_ then: @escaping (_ isFound: Bool) -> Void) {
+        if let fallback = fallback.take() {
+            return fallback { [self] result in
+                replacement = try? result.get()
+                then(replacement != nil)
+            }
+        }
+        guard let tried = firstHolders.take() else { return then(false) }
+        copies.holders.find(chunk.volume, besides: tried, on: loop) { [self] others in
+            if !others.isEmpty { holders = others }
+            then(!others.isEmpty)
         }
     }
 }
@@ -105,8 +146,8 @@ private final class ReadForward: AnswerReceiver {
     private let exchange: Exchange
     private let volume: VolumeID
     private var locations: [String]
-    private let otherwise: (_ isUncertain: Bool) -> Void
-    private var isUncertain = false
+    private let otherwise: (ReadMisses) -> Void
+    private var misses = ReadMisses()
     private var call: ClientCall?
     /// Whether an answer is on its way to the client.
     private var hasBegun = false
@@ -119,7 +160,7 @@ private final class ReadForward: AnswerReceiver {
 
     init(
         _ copies: Copies, _ request: HTTPRequest, _ exchange: Exchange, _ volume: VolumeID,
-        _ locations: [String], _ otherwise: @escaping (_ isUncertain: Bool) -> Void
+        _ locations: [String], _ otherwise: @escaping (ReadMisses) -> Void
     ) {
         self.copies = copies
         self.request = request
@@ -130,7 +171,7 @@ private final class ReadForward: AnswerReceiver {
     }
 
     func tryNext() {
-        guard !locations.isEmpty else { return otherwise(isUncertain) }
+        guard !locations.isEmpty else { return otherwise(misses) }
         let location = locations.removeFirst()
         let isHead = request.method == .head
         var message = ClientRequest(
@@ -147,7 +188,8 @@ private final class ReadForward: AnswerReceiver {
 
     func begin(_ head: AnswerHead) {
         guard head.status != 404, head.status < 500 else {
-            if head.status != 404 { isUncertain = true }
+            if head.status == 404 { misses.hasNotFound = true } else { misses.isUncertain = true }
+            if head.status == 500 { misses.hasFailed = true }
             // it may not have the volume any more
             if head.status == 503 { copies.holders.doubt(volume) }
             // A short answer is read to its end, so that the connection can serve again.
@@ -186,7 +228,7 @@ private final class ReadForward: AnswerReceiver {
 
     func failed(_ error: ClientError) {
         guard hasBegun else {
-            isUncertain = true
+            misses.isUncertain = true
             copies.holders.doubt(volume)
             return tryNext()
         }

@@ -2,6 +2,7 @@ internal import Log
 internal import Model
 internal import Needles
 internal import Platform
+import Replication
 import Synchronization
 
 /// What to do with a read of a volume that is not here.
@@ -18,6 +19,8 @@ enum ReadMode: String, Sendable, CaseIterable {
 final class ReadContext: Sendable {
     /// The volumes here.
     let store: VolumeStore
+    /// Says which of them may be stale.
+    let replicas: ReplicaHost
     /// Threads for reads that may block on the disk.
     ///
     /// What waits for them is bounded by the connections: each has one request at a time.
@@ -37,22 +40,20 @@ final class ReadContext: Sendable {
     /// Where faults are told.
     let failures: ReadFailureLog
 
-    /// A context.
-    ///
-    /// Without `chunks`, those in local volumes are found.
     init(
-        store: VolumeStore, pool: WorkerPool, readMode: ReadMode, serverHeader: String,
-        holders: LocationCache?, logger: Logger, chunks: (any ChunkFetcher)? = nil,
-        forwarder: (any ReadForwarder)? = nil
+        store: VolumeStore, replicas: ReplicaHost, pool: WorkerPool, readMode: ReadMode,
+        serverHeader: String, holders: LocationCache?, logger: Logger, chunks: any ChunkFetcher,
+        forwarder: (any ReadForwarder)?
     ) {
         self.store = store
+        self.replicas = replicas
         self.pool = pool
         self.readMode = readMode
         self.serverHeader = serverHeader
         directLines = Array(
             "Server: \(serverHeader)\r\nAccess-Control-Allow-Origin: *\r\nAccept-Ranges: bytes\r\n"
                 .utf8)
-        self.chunks = chunks ?? LocalChunkFetcher(store: store, pool: pool)
+        self.chunks = chunks
         self.holders = holders
         self.forwarder = forwarder
         failures = ReadFailureLog(logger)

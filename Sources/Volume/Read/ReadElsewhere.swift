@@ -2,17 +2,37 @@ internal import Bytes
 import HTTPServer
 internal import Model
 internal import Needles
+import Replication
 internal import Sockets
 
 /// Fetches files from other servers on behalf of a client.
 protocol ReadForwarder: Sendable {
     /// Answers a read with what one of the servers `locations` (`host:port`) answers.
     ///
-    /// One after the other is asked while none has the file; then `otherwise` is called, with
-    /// whether a server failed to say. Called on the event loop.
+    /// One after the other is asked while none has the file; then `otherwise` is called.
+    /// Called on the event loop.
     func forward(
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
-        otherwise: @escaping (_ isUncertain: Bool) -> Void)
+        otherwise: @escaping (ReadMisses) -> Void)
+}
+
+/// What the servers said that did not deliver a file.
+struct ReadMisses {
+    /// One said that there is no such file.
+    var hasNotFound = false
+    /// One has the volume and failed to read the file.
+    var hasFailed = false
+    /// One did not say whether the file exists.
+    var isUncertain = false
+}
+
+extension ReadAnswer {
+    /// The client is to try again soon.
+    static var unavailable: ReadAnswer {
+        var answer = ReadAnswer.failure(503)
+        answer.extras = [("Retry-After", "1")]
+        return answer
+    }
 }
 
 /// A volume is here, but its files cannot be used.
@@ -36,7 +56,7 @@ enum ReadElsewhere {
             request: request, ask: ask, exchange: exchange, fileID: fileID, context: context)
         let missing = missing(job)
         guard let holders = context.holders else { return giveUp(job, missing) }
-        guard !request.isFromServer || holders.hasLeft(fileID.volume) else {
+        guard holders.mayForward(request, for: fileID.volume) else {
             return giveUpIfUnknown(job, missing, holders)
         }
         let mode = modeElsewhere(job)
@@ -44,6 +64,9 @@ enum ReadElsewhere {
         holders.find(fileID.volume, copies: 1, on: exchange.loop) { result in
             switch result {
             case .success(let locations):
+                if locations.isEmpty, missing.status == 404, holders.isNamed(fileID.volume) {
+                    return giveUpIfUnknown(job, missing, holders)
+                }
                 guard let mode else { return giveUp(job, missing) }
                 answer(job, locations, mode, else: missing)
             case .failure(let error):
@@ -70,6 +93,22 @@ enum ReadElsewhere {
         return mode == .redirect || context.forwarder != nil ? mode : nil
     }
 
+    /// Answers a read of a replica that may be stale with what a witness has; `otherwise` if none answers.
+    ///
+    /// Another server is told to try elsewhere: it gets neither stale content nor a second hop.
+    static func ask(_ witnesses: [String], _ job: ReadJob, otherwise: @escaping () -> Void) {
+        guard !job.request.isFromServer, let forwarder = job.context.forwarder else {
+            return job.send(.unavailable)
+        }
+        forwarder.forward(
+            job.request, job.exchange, fileID: job.fileID, to: witnesses.shuffled()
+        ) { misses in
+            // Damage on a witness must not turn into an old version from here.
+            if misses.hasFailed { return job.send(.failure(500)) }
+            misses.hasNotFound ? job.send(.failure(404)) : otherwise()
+        }
+    }
+
     /// Asks the other holders for a file whose copy here is missing or damaged, and sends `failure`
     /// when none has it.
     ///
@@ -77,17 +116,19 @@ enum ReadElsewhere {
     static func tryOthers(_ job: ReadJob, else failure: ReadAnswer) -> Bool {
         let context = job.context
         guard let holders = context.holders, let forwarder = context.forwarder,
-            let volume = context.store.volume(job.fileID.volume), volume.replication.copies > 1,
-            !job.request.isFromServer
+            let volume = context.store.volume(job.fileID.volume), !job.request.isFromServer
         else { return false }
-        holders.find(job.fileID.volume, copies: 1, on: job.exchange.loop) { result in
-            guard case .success(let locations) = result, !locations.isEmpty else {
-                return job.send(failure)
-            }
+        let ask = { (locations: [String]) in
             forwarder.forward(
                 job.request, job.exchange, fileID: job.fileID, to: locations.shuffled()
             ) { _ in job.send(failure) }
         }
+        if let members = context.replicas.members(of: volume) {
+            ask(members)
+            return true
+        }
+        guard volume.replication.copies > 1 else { return false }
+        holders.find(volume.id, copies: 1, on: job.exchange.loop) { ask((try? $0.get()) ?? []) }
         return true
     }
 
@@ -104,10 +145,7 @@ enum ReadElsewhere {
             }
             return .failure(
                 501, message: "volume \(unserved.id) is not served here: \(unserved.reason)\n")
-        case .open, .opening:
-            var answer = ReadAnswer.failure(503)
-            answer.extras = [("Retry-After", "1")]
-            return answer
+        case .open, .opening: return .unavailable
         case .failed(let reason):
             job.context.failures.report(job.fileID, VolumeUnusable(reason: reason))
             return .failure(500)
@@ -139,21 +177,7 @@ enum ReadElsewhere {
         _ job: ReadJob, _ locations: [String], _ mode: ReadMode, else missing: ReadAnswer
     ) {
         guard !locations.isEmpty else { return giveUp(job, missing) }
-        if mode == .proxy, let forwarder = job.context.forwarder {
-            forwarder.forward(
-                job.request, job.exchange, fileID: job.fileID, to: locations.shuffled()
-            ) { isUncertain in
-                if isUncertain {
-                    job.send(missing.status == 404 ? .failure(502) : missing)
-                } else if case .outOfReach = job.context.store.lookup(job.fileID.volume) {
-                    // another copy, if there is one here, would say the same
-                    job.send(.failure(404))
-                } else {
-                    job.send(missing)
-                }
-            }
-            return
-        }
+        guard mode != .proxy else { return proxy(job, locations, mayRetry: true, else: missing) }
         let servers = job.context.holders?.publicURLs(job.fileID.volume).compactMap(PublicURL.init)
         guard let server = servers?.randomElement() else { return giveUp(job, missing) }
         var answer = ReadAnswer()
@@ -164,6 +188,32 @@ enum ReadElsewhere {
             ("Cache-Control", "no-store"), ("Location", location(of: job.request, at: server)),
         ]
         job.send(answer)
+    }
+
+    private static func proxy(
+        _ job: ReadJob, _ locations: [String], mayRetry: Bool, else missing: ReadAnswer
+    ) {
+        let (context, volume) = (job.context, job.fileID.volume)
+        guard let forwarder = context.forwarder, let holders = context.holders else {
+            return giveUp(job, missing)
+        }
+        forwarder.forward(
+            job.request, job.exchange, fileID: job.fileID, to: locations.shuffled()
+        ) { misses in
+            guard misses.isUncertain else {
+                // a replica in a directory that cannot be used would say the same
+                guard case .outOfReach = context.store.lookup(volume) else {
+                    return job.send(missing)
+                }
+                return job.send(.failure(404))
+            }
+            let failure = missing.status == 404 ? .failure(502) : missing
+            guard mayRetry else { return job.send(failure) }
+            holders.find(volume, besides: locations, on: job.exchange.loop) { others in
+                guard !others.isEmpty else { return job.send(failure) }
+                proxy(job, others, mayRetry: false, else: missing)
+            }
+        }
     }
 
     /// The address of what a request asks for on another server; it says that this server sent the client

@@ -2,6 +2,7 @@ internal import Bytes
 import HTTPServer
 internal import Model
 internal import Needles
+import Replication
 
 extension ReadPath {
     /// Bytes of the loop's buffer to begin with; a larger record gets more.
@@ -15,9 +16,9 @@ extension ReadPath {
     static func serveDirectly(
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, context: ReadContext
     ) -> Bool {
-        guard isPlain(request), let volume = context.store.volume(fileID.volume) else {
-            return false
-        }
+        guard isPlain(request), let volume = context.store.volume(fileID.volume),
+            case .local = context.replicas.readRule(of: volume)
+        else { return false }
         var record = exchange.takeRecordBuffer(capacity: recordBytes)
         guard
             let found = volume.readRanges(

@@ -2,6 +2,7 @@ internal import Bytes
 import HTTPServer
 internal import Model
 internal import Needles
+import Replication
 internal import Sockets
 
 /// Answers GET and HEAD of files.
@@ -24,21 +25,25 @@ enum ReadPath {
         let job = ReadJob(
             request: request, ask: ReadRequest(request, urlName: urlName), exchange: exchange,
             fileID: fileID, context: context)
-        do {
-            switch try volume.readCached(
-                fileID.key, cookie: fileID.cookie, includeDeleted: job.includesDeleted)
-            {
-            case .found(let needle): job.answer(needle)
-            case .notFound: job.notFound(volume)
-            case .wouldBlock:
-                job.onReadThread(in: volume) {
-                    try volume.read(
-                        fileID.key, cookie: fileID.cookie, includeDeleted: job.includesDeleted)
+        context.replicas.withReadRule(of: volume, on: exchange.loop) { rule in
+            switch rule {
+            case .local: job.read(volume)
+            case .unconfirmed, .pending: job.unconfirmed.read(volume)
+            case .witnesses(let witnesses, let isMember):
+                ReadElsewhere.ask(witnesses, job) {
+                    isMember ? job.unconfirmed.read(volume) : job.send(.unavailable)
                 }
             }
-        } catch {
-            job.fail(error)
         }
+    }
+}
+
+extension ReplicaHost {
+    /// Calls `then` on `loop` with the rule for reading a volume, at once unless that is pending.
+    func withReadRule(of volume: Volume, on loop: Loop, _ then: @escaping (ReadRule) -> Void) {
+        let rule = readRule(of: volume)
+        guard case .pending = rule else { return then(rule) }
+        awaitReadRule(of: volume, loop.returning(then))
     }
 }
 
@@ -55,8 +60,35 @@ struct ReadJob: Sendable {
     /// What serving takes.
     let context: ReadContext
 
+    /// Whether the local replica is known to be current, so that a file that it lacks does not exist.
+    var isConfirmed = true
+
+    /// The same read from a replica that may be stale.
+    var unconfirmed: ReadJob {
+        var job = self
+        job.isConfirmed = false
+        return job
+    }
+
     /// Whether deleted files are shown.
     var includesDeleted: Bool { ask.query?.includesDeleted ?? false }
+
+    /// Answers from the local replica.
+    func read(_ volume: Volume) {
+        let (key, cookie) = (fileID.key, fileID.cookie)
+        do {
+            switch try volume.readCached(key, cookie: cookie, includeDeleted: includesDeleted) {
+            case .found(let needle): answer(needle)
+            case .notFound: notFound(volume)
+            case .wouldBlock:
+                onReadThread(in: volume) {
+                    try volume.read(key, cookie: cookie, includeDeleted: includesDeleted)
+                }
+            }
+        } catch {
+            fail(error)
+        }
+    }
 
     /// Answers with a file that was found on the event loop.
     func answer(_ needle: StoredNeedle) {
@@ -88,10 +120,12 @@ struct ReadJob: Sendable {
         }
     }
 
-    /// Answers 404, unless the volume has copies and this one never heard of the file: then another
-    /// holder may have it.
+    /// Answers 404, unless this replica may be stale, or may have missed the file in compatibility mode:
+    /// then another one may have it.
     func notFound(_ volume: Volume?) {
+        guard isConfirmed else { return send(.unavailable) }
         guard let volume, volume.replication.copies > 1,
+            context.replicas.members(of: volume) == nil,
             (try? volume.isKnown(fileID.key)) != true,
             ReadElsewhere.tryOthers(self, else: .failure(404))
         else { return send(.failure(404)) }
@@ -228,6 +262,10 @@ struct ReadJob: Sendable {
     ///
     /// Clients learn the reason only of faults in a manifest.
     func fail(_ error: any Error) {
+        // The volume has moved away since the read began.
+        if case .closed? = error as? NeedleError, context.store.volume(fileID.volume) == nil {
+            return ReadElsewhere.serve(request, exchange, fileID: fileID, context: context)
+        }
         context.failures.report(fileID, error)
         let message = (error as? ChunkManifestError).map { "\($0)\n" } ?? ""
         let answer = ReadAnswer.failure(500, message: message)

@@ -51,14 +51,6 @@ final class Copies: Sendable {
         }
     }
 
-    /// Called after a change that was not replicated because its volume had one replica.
-    ///
-    /// If the replication was raised meanwhile, the new replica may have been copied without the change,
-    /// so a hint is recorded.
-    func changedAlone(_ id: FileID, in volume: Volume) {
-        if volume.replication.copies > 1 { hintLog.owe(id) {} }
-    }
-
     /// This server's own address.
     var ownAddress: String { address.value.withLock { $0 } }
 
@@ -70,10 +62,4 @@ extension VolumeService {
     /// The token that shows other servers that a change of a file is allowed; `nil` when none is
     /// needed.
     func changeToken(_ id: FileID) -> String? { writeTokens.sign(id) }
-
-    /// How many copies a file of a volume has that this server must see to; 1 when there is nothing
-    /// to see to.
-    static func copies(_ volume: Volume, isReplicate: Bool) -> Int {
-        isReplicate ? 1 : volume.replication.copies
-    }
 }

@@ -18,6 +18,13 @@ struct CopyMessage: Sendable {
         case spool(Spool)
         case file(FileBody)
 
+        init(_ body: NeedleContent.Body) {
+            switch body {
+            case .bytes(let bytes): self = .bytes(bytes)
+            case .spool(let spool): self = .spool(spool)
+            }
+        }
+
         var length: UInt64 {
             switch self {
             case .bytes(let buffer): UInt64(buffer.readableBytes)
@@ -45,28 +52,25 @@ struct CopyMessage: Sendable {
     /// JSON object of strings.
     var pairs: String?
     var forcesSync = false
-    /// Which of the changes of the file it is; see ``ChangeVersions``.
-    var version: UInt64?
     /// CRC-32C of the data.
     var checksum: UInt32
 
-    /// What an upload stores; `name` and `mime` as the client sent them, also those too long to
-    /// keep.
-    init(_ upload: PreparedUpload, head: UploadHead, checksum: UInt32) {
-        fileID = head.fileID
-        switch upload.content.body {
-        case .bytes(let bytes): body = .bytes(bytes)
-        case .spool(let spool): body = .spool(spool)
-        }
-        name = upload.sentName
-        mime = upload.sentMime
-        isCompressed = upload.content.isCompressed
-        isChunkManifest = upload.content.isChunkManifest
-        lastModified = upload.content.lastModified
-        ttl = upload.content.ttl
-        pairs = upload.content.pairs
-        forcesSync = head.forcesSync
-        self.checksum = checksum
+    /// What a put stores; `nil` for any other change.
+    ///
+    /// Name and type are those that the client sent: the receiver drops long ones as this server did.
+    init?(_ mutation: Mutation) {
+        guard case .put(let content) = mutation.kind else { return nil }
+        fileID = mutation.id
+        body = Body(content.body)
+        name = mutation.sentName ?? content.name ?? ""
+        mime = mutation.sentMime ?? content.mime ?? ""
+        isCompressed = content.isCompressed
+        isChunkManifest = content.isChunkManifest
+        lastModified = content.lastModified
+        ttl = content.ttl
+        pairs = content.pairs
+        forcesSync = mutation.forcesSync
+        checksum = content.checksum ?? content.body.checksum
     }
 
     /// What is stored.
@@ -94,17 +98,24 @@ struct CopyMessage: Sendable {
 
     private var hasControls: Bool { name.utf8.contains { $0 < 0x20 || $0 == 0x7f } }
 
-    /// The request for one holder.
-    func request(to address: String, token: String?, pool: WorkerPool, on loop: Loop)
-        -> ClientRequest
-    {
-        let (head, tail) = isRaw ? raw(to: address, token: token) : form(to: address, token: token)
-        return request(to: address, head, tail: tail, pool: pool, on: loop)
+    /// The request for one server.
+    func request(
+        to address: String, _ envelope: ReplicaRequest.Envelope, pool: WorkerPool, on loop: Loop
+    ) -> ClientRequest {
+        // Only `type=replicate` keeps a raw body from being parsed when its type is that of a form.
+        let looksLikeForm = UploadHead.isForm(mime.utf8.span) && envelope.query != "type=replicate"
+        let (head, tail) =
+            isRaw && !looksLikeForm ? raw(to: address, envelope) : form(to: address, envelope)
+        var request = body.request(to: address, head, tail: tail, pool: pool, on: loop)
+        request.patience = max(request.patience, envelope.timeout)
+        return request
     }
 
-    private func raw(to address: String, token: String?) -> (head: ByteBuffer, tail: ByteBuffer) {
+    private func raw(
+        to address: String, _ envelope: ReplicaRequest.Envelope
+    ) -> (head: ByteBuffer, tail: ByteBuffer) {
         let length = body.length
-        var head = start("PUT", to: address, token: token, length: length)
+        var head = start("PUT", to: address, envelope, length: length)
         if !mime.isEmpty { ClientRequest.addLine("Content-Type", mime, to: &head) }
         if isCompressed { head.writeStaticString("Content-Encoding: gzip\r\n") }
         head.writeStaticString("Content-Disposition: inline; ")
@@ -115,7 +126,9 @@ struct CopyMessage: Sendable {
         return (head, ByteBuffer())
     }
 
-    private func form(to address: String, token: String?) -> (head: ByteBuffer, tail: ByteBuffer) {
+    private func form(
+        to address: String, _ envelope: ReplicaRequest.Envelope
+    ) -> (head: ByteBuffer, tail: ByteBuffer) {
         let boundary = "weed" + String(UInt64.random(in: .min ... .max), radix: 16) + "copy"
         var part = ByteBuffer()
         part.writeString("--\(boundary)\r\nContent-Disposition: form-data; name=\"file\"; ")
@@ -126,21 +139,22 @@ struct CopyMessage: Sendable {
         part.writeStaticString("\r\n")
         let tail = ByteBuffer(string: "\r\n--\(boundary)--\r\n")
         let length = body.length + UInt64(part.readableBytes + tail.readableBytes)
-        var head = start("POST", to: address, token: token, length: length)
+        var head = start("POST", to: address, envelope, length: length)
         head.writeString("Content-Type: multipart/form-data; boundary=\(boundary)\r\n\r\n")
         head.writeBuffer(&part)
         return (head, tail)
     }
 
     private func start(
-        _ method: String, to address: String, token: String?, length: UInt64
+        _ method: String, to address: String, _ envelope: ReplicaRequest.Envelope, length: UInt64
     ) -> ByteBuffer {
         var head = ByteBuffer(
             capacity: 512 + (length <= UInt64(CopyMessage.joinedBytes) ? Int(length) : 0))
         head.writeString(method)
         head.writeStaticString(" /")
         head.writeString(fileID.description)
-        head.writeStaticString("?type=replicate")
+        head.writeStaticString("?")
+        head.writeString(envelope.query)
         if let lastModified, lastModified > 0 { head.writeString("&ts=\(lastModified)") }
         if !ttl.isNone { head.writeString("&ttl=\(ttl)") }
         if isChunkManifest { head.writeStaticString("&cm=true") }
@@ -150,10 +164,7 @@ struct CopyMessage: Sendable {
         head.writeStaticString("\r\nContent-Length: ")
         head.writeString(String(length))
         head.writeStaticString("\r\n")
-        if let token { ClientRequest.addLine("Authorization", "Bearer \(token)", to: &head) }
-        if let version {
-            ClientRequest.addLine(ChangeVersions.header.description, String(version), to: &head)
-        }
+        for (name, value) in envelope.headers { ClientRequest.addLine(name, value, to: &head) }
         if let pairs { writePairs(pairs, to: &head) }
         return head
     }
@@ -193,58 +204,33 @@ struct CopyMessage: Sendable {
         head.writeStaticString("\"")
     }
 
-    private func request(
-        to address: String, _ head: ByteBuffer, tail: ByteBuffer, pool: WorkerPool, on loop: Loop
-    ) -> ClientRequest {
-        var head = head
-        var request: ClientRequest
-        switch body {
-        case .bytes(let bytes) where bytes.readableBytes <= CopyMessage.joinedBytes:
-            head.writeImmutableBuffer(bytes)
-            head.writeImmutableBuffer(tail)
-            request = ClientRequest(address: address, head: head)
-        case .bytes(let bytes):
-            request = ClientRequest(
-                address: address, head: head, body: .bytes(bytes, tail: tail))
-        case .spool(let spool):
-            let reader = SpoolReader(spool, pool: pool, on: loop)
-            request = ClientRequest(address: address, head: head, body: source(reader, tail))
-        case .file(let file):
-            let reader = StoredReader(.file(file), pool: pool, on: loop)
-            request = ClientRequest(address: address, head: head, body: source(reader, tail))
-        }
-        request.patience =
-            body.length <= UInt64(UploadContext.memoryLimit)
-            ? CopyMessage.patience : CopyMessage.largePatience
-        return request
-    }
-
-    private func source(_ reader: any ContentReader, _ tail: ByteBuffer) -> ClientRequest.Body {
-        let whole = ByteRange(start: 0, length: body.length)
-        return .source(ReadStream([.content(whole), .literal(tail)], from: reader))
-    }
-
-    /// Why an answer does not mean that the holder has the file; `nil` when it does.
+    /// Why an answer does not mean that the replica has the file; `nil` when it does.
     func problem(_ answer: ClientAnswer) -> String? {
-        guard [200, 201, 204].contains(answer.status) else {
-            return CopyMessage.reason(answer)
-        }
-        let expected = checksum
-        let isSame = answer.head.withHeader("etag") { tag -> Bool in
-            guard let tag, tag.count == 10 else { return false }
+        [200, 201, 204].contains(answer.status)
+            ? CopyMessage.mismatch(answer, checksum) : CopyMessage.reason(answer)
+    }
+
+    /// Why an answer's entity tag is not that of a checksum; `nil` when it is.
+    static func mismatch(_ answer: ClientAnswer, _ expected: UInt32) -> String? {
+        guard checksum(in: answer) != expected else { return nil }
+        return "replica checksum mismatch: expected \(PreparedUpload.eTag(expected)), found "
+            + (answer.head.header("etag") ?? "no ETag")
+    }
+
+    /// The checksum in an answer's entity tag.
+    static func checksum(in answer: ClientAnswer) -> UInt32? {
+        answer.head.withHeader("etag") { tag -> UInt32? in
+            guard let tag, tag.count == 10 else { return nil }
             var value: UInt32 = 0
             for i in 1...8 {
                 switch tag[i] {
                 case 0x30...0x39: value = value << 4 | UInt32(tag[i] - 0x30)
                 case 0x61...0x66: value = value << 4 | UInt32(tag[i] - 0x57)
-                default: return false
+                default: return nil
                 }
             }
-            return value == expected
+            return value
         }
-        guard !isSame else { return nil }
-        return "replica checksum mismatch: expected \(PreparedUpload.eTag(checksum)), found "
-            + (answer.head.header("etag") ?? "no ETag")
     }
 
     /// What an answer says went wrong.
@@ -253,5 +239,38 @@ struct CopyMessage: Sendable {
         let data = Data(answer.body.readableBytesView.prefix(4096))
         let text = (try? JSONDecoder().decode(Failure.self, from: data))?.error ?? ""
         return text.isEmpty ? "HTTP status \(answer.status)" : text
+    }
+}
+
+extension CopyMessage.Body {
+    /// A request that sends this data between `head` and `tail`.
+    func request(
+        to address: String, _ head: consuming ByteBuffer, tail: ByteBuffer, pool: WorkerPool,
+        on loop: Loop
+    ) -> ClientRequest {
+        var request: ClientRequest
+        switch self {
+        case .bytes(let bytes) where bytes.readableBytes <= CopyMessage.joinedBytes:
+            head.writeImmutableBuffer(bytes)
+            head.writeImmutableBuffer(tail)
+            request = ClientRequest(address: address, head: head)
+        case .bytes(let bytes):
+            request = ClientRequest(address: address, head: head, body: .bytes(bytes, tail: tail))
+        case .spool(let spool):
+            let reader = SpoolReader(spool, pool: pool, on: loop)
+            request = ClientRequest(address: address, head: head, body: source(reader, tail))
+        case .file(let file):
+            let reader = StoredReader(.file(file), pool: pool, on: loop)
+            request = ClientRequest(address: address, head: head, body: source(reader, tail))
+        }
+        request.patience =
+            length <= UInt64(UploadContext.memoryLimit)
+            ? CopyMessage.patience : CopyMessage.largePatience
+        return request
+    }
+
+    private func source(_ reader: any ContentReader, _ tail: ByteBuffer) -> ClientRequest.Body {
+        let whole = ByteRange(start: 0, length: length)
+        return .source(ReadStream([.content(whole), .literal(tail)], from: reader))
     }
 }

@@ -3,6 +3,7 @@ import HTTPClient
 import HTTPServer
 import Model
 import Needles
+import Replication
 import Sockets
 import Wire
 
@@ -11,8 +12,8 @@ extension VolumeService {
     func absence(of id: VolumeID) -> ChangeError {
         switch store.lookup(id) {
         case .open, .opening: .busy("volume \(id) is loading, try again")
-        case .failed(let reason): .holders("volume \(id) is unavailable on \(url): \(reason)")
-        case .outOfReach(let reason): .holders("volume \(id) not found on \(url): \(reason)")
+        case .failed(let reason): .replicas("volume \(id) is unavailable on \(url): \(reason)")
+        case .outOfReach(let reason): .replicas("volume \(id) not found on \(url): \(reason)")
         case .absent: .local(.noVolume(id))
         }
     }
@@ -30,7 +31,7 @@ extension VolumeService {
     func forwardWrite(_ request: HTTPRequest, _ exchange: Exchange, _ volume: VolumeID) {
         var missing = "volume \(volume) not found on \(url)"
         if case .outOfReach(let reason) = store.lookup(volume) { missing += ": \(reason)" }
-        guard master != nil, !request.isFromServer || copies.holders.hasLeft(volume) else {
+        guard master != nil, copies.holders.mayForward(request, for: volume) else {
             return respond(exchange, to: request, 500, error: missing)
         }
         copies.holders.find(volume, copies: 1, on: exchange.loop) { [missing] result in
@@ -46,24 +47,21 @@ extension VolumeService {
         }
     }
 
-    /// Passes a delete for a volume that is not here, or old here, on to a server that has it.
-    func forwardDelete(
-        _ request: HTTPRequest, _ exchange: Exchange, _ id: FileID, isLeftOut: Bool = false
-    ) {
+    /// Passes a delete for a volume that is not here on to a server that has it.
+    func forwardDelete(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         switch store.lookup(id.volume) {
-        case .open where isLeftOut: break
         case .opening, .open, .failed:
             return deleted(request, exchange, .failure(absence(of: id.volume)))
         case .absent, .outOfReach: break
         }
-        guard master != nil, !request.isFromServer || copies.holders.hasLeft(id.volume) else {
+        guard master != nil, copies.holders.mayForward(request, for: id.volume) else {
             return refuseDelete(request, exchange, id.volume)
         }
         copies.holders.find(id.volume, copies: 1, on: exchange.loop) { result in
             switch result {
             case .failure(let error):
                 let text = error.message(for: id.volume, copies: 1)
-                self.deleted(request, exchange, .failure(.holders(text)))
+                self.deleted(request, exchange, .failure(.replicas(text)))
             case .success(let holders):
                 self.forwardDelete(request, exchange, id, holders.shuffled(), problem: nil)
             }
@@ -74,7 +72,7 @@ extension VolumeService {
     private func refuseDelete(_ request: HTTPRequest, _ exchange: Exchange, _ id: VolumeID) {
         // the sender has a replica, so the volume exists whatever the master says
         if request.hasQuery, request.query["type"] == "replicate", case .local = absence(of: id) {
-            return deleted(request, exchange, .failure(.holders("volume \(id) is not on \(url)")))
+            return deleted(request, exchange, .failure(.replicas("volume \(id) is not on \(url)")))
         }
         Task {
             let error = await confirmedAbsence(of: id)
@@ -88,14 +86,14 @@ extension VolumeService {
     ) {
         guard let holder = holders.first else {
             guard let problem else { return refuseDelete(request, exchange, id.volume) }
-            return deleted(request, exchange, .failure(.holders(problem)))
+            return deleted(request, exchange, .failure(.replicas(problem)))
         }
         let headers = Passing.headers(of: request) + [(name: "Content-Length", value: "0")]
         var message = ClientRequest(
             address: holder,
             head: ClientRequest.head(
                 "DELETE", Passing.path(of: request), to: holder, headers: headers))
-        message.patience = CopyMessage.patience
+        message.patience = Passing.timeout
         copies.client.send(message, on: exchange.loop) { result in
             switch result {
             case .success(let answer): self.pass(answer, exchange, request)
@@ -103,7 +101,7 @@ extension VolumeService {
                 self.copies.holders.doubt(id.volume)
                 guard error.isBeforeSending else {
                     return self.deleted(
-                        request, exchange, .failure(.holders(error.description)))
+                        request, exchange, .failure(.replicas(error.description)))
                 }
                 self.forwardDelete(
                     request, exchange, id, Array(holders.dropFirst()),
@@ -135,8 +133,29 @@ extension HTTPRequest {
     }
 }
 
+extension LocationCache {
+    /// Whether a request for a volume that is not here may go to another server.
+    ///
+    /// What another server sent goes on only if the volume has just left, which that one may not know.
+    func mayForward(_ request: HTTPRequest, for volume: VolumeID) -> Bool {
+        !request.isFromServer
+            || hasLeft(volume) && Passing.hops(in: request.query) < Passing.hopLimit
+    }
+}
+
 /// What of a request or an answer is passed on.
 enum Passing {
+    /// The parameter that each forwarding server adds, in every release.
+    static let mark = "proxied=true"
+    /// How often a request is forwarded at most, so that stale locations cannot make it circle.
+    static let hopLimit = 4
+    /// How long a server may be silent over a forwarded change: it may wait for a replica, then for a
+    /// new epoch.
+    static let timeout = CopyMessage.patience + ReplicaHost.changeTimeout + .seconds(2)
+
+    /// How many servers have forwarded a request.
+    static func hops(in query: Query) -> Int { query.items.count { $0 == ("proxied", "true") } }
+
     /// Headers that belong to one connection, or that each server writes itself.
     private static let own: Set<String> = [
         "connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding",
@@ -156,8 +175,7 @@ enum Passing {
 
     /// Path and query with the mark that the request was passed on.
     static func path(of request: HTTPRequest) -> String {
-        request.hasQuery
-            ? "\(request.path)?\(request.rawQuery)&proxied=true" : "\(request.path)?proxied=true"
+        request.hasQuery ? "\(request.path)?\(request.rawQuery)&\(mark)" : "\(request.path)?\(mark)"
     }
 }
 
@@ -207,7 +225,7 @@ private final class WriteForward: AnswerReceiver {
             head: ClientRequest.head(
                 request.method == .put ? "PUT" : "POST", Passing.path(of: request), to: holder,
                 headers: headers), body: .pushed(isChunked: isChunked))
-        message.patience = CopyMessage.patience
+        message.patience = Passing.timeout
         call = service.copies.client.open(message, on: exchange.loop, receiver: self)
     }
 

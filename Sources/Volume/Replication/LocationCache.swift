@@ -151,11 +151,28 @@ final class LocationCache: Sendable {
         Task { finish(await find(volume, copies: copies)) }
     }
 
+    /// Looks a volume up again after the servers `tried` failed, since it may have moved; calls `completion`
+    /// on `loop` with the other ones.
+    func find(
+        _ volume: VolumeID, besides tried: [String], on loop: Loop,
+        _ completion: @escaping ([String]) -> Void
+    ) {
+        doubt(volume)
+        find(volume, copies: 1, on: loop) { result in
+            completion(((try? result.get()) ?? []).filter { !tried.contains($0) })
+        }
+    }
+
+    /// Whether the master's last answer named this server.
+    func isNamed(_ volume: VolumeID) -> Bool {
+        state.withLock { $0.entries[volume]?.isNamed == true }
+    }
+
     /// Whether the master knows of no such volume, connected or not; only then do its files not exist.
     func isUnknown(_ volume: VolumeID) async -> Bool {
         doubt(volume)
         guard case .success(let others) = await find(volume, copies: 1) else { return false }
-        return others.isEmpty && state.withLock { $0.entries[volume]?.isNamed != true }
+        return others.isEmpty && !isNamed(volume)
     }
 
     /// The addresses that clients reach the other holders by, as they are known now.

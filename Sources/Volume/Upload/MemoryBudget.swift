@@ -10,6 +10,10 @@ final class MemoryBudget: Sendable {
     static let defaultBytes = 96 << 20
     /// Bytes of them that uploads which could go through a spool leave to those that cannot.
     static let keptBytes = 32 << 20
+    /// Bytes that puts from other members may hold besides.
+    ///
+    /// In one budget, two servers full of uploads that wait for each other's replica would deadlock.
+    static let memberBytes = 64 << 20
     /// Uploads that may wait for memory; more are refused at once.
     static let waitersLimit = 4096
     /// How long an upload waits for memory.
@@ -28,7 +32,7 @@ final class MemoryBudget: Sendable {
         var waiters: [Waiter] = []
     }
 
-    private let capacity: Int
+    let capacity: Int
     private let state = Mutex(State())
 
     init(bytes: Int = MemoryBudget.defaultBytes) { capacity = bytes }

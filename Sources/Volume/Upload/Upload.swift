@@ -15,6 +15,8 @@ struct UploadedFile: Sendable {
     var checksum: UInt32?
     /// Whether it is too large to be packed, though it lies in memory.
     var isLarge = false
+    /// The stored fields, when another member sent it.
+    var fields = ByteBuffer()
 }
 
 /// Why an upload is refused before it reaches a volume.
@@ -53,9 +55,8 @@ final class PreparedUpload: Sendable {
 
     /// Checks the MD5, finds name and type, compresses.
     ///
-    /// Takes time in proportion to the body. `time` (unix seconds) is the last modification when the
-    /// client told none; without it the volume takes its own time.
-    init(_ file: UploadedFile, head: UploadHead, time: UInt64? = nil) throws(UploadError) {
+    /// Takes time in proportion to the body.
+    init(_ file: UploadedFile, head: UploadHead) throws(UploadError) {
         let headers = file.headers
         let expected = headers.contentMD5.isEmpty ? head.contentMD5 : headers.contentMD5
         let digest = PreparedUpload.digest(
@@ -79,7 +80,7 @@ final class PreparedUpload: Sendable {
         content.isChunkManifest = head.isChunkManifest
         content.name = name.utf8.count <= UploadRules.textLimit ? name : nil
         content.mime = mime.utf8.count <= UploadRules.textLimit ? mime : nil
-        content.lastModified = head.lastModified ?? time
+        content.lastModified = head.lastModified
         content.ttl = head.ttl
         content.pairs =
             headers.coding.other.isEmpty
@@ -189,10 +190,14 @@ final class UploadContext: Sendable {
     /// Bytes that boundaries and headers of a multipart body may add to the file's.
     static let envelopeLimit: UInt64 = 1 << 20
 
+    /// Gives the reserved memory back; called once, with the answer.
+    func release() { service.budget(for: head).release(reserved) }
+
     /// Stores a file and answers.
     ///
     /// Called on the event loop.
     func store(_ file: UploadedFile) {
+        if case .member(let stamp, _) = head.form { return store(file, stamp) }
         guard file.body.length <= service.configuration.fileSizeLimit else {
             return refuse(.tooLarge(limit: service.configuration.fileSizeLimit))
         }
@@ -209,26 +214,30 @@ final class UploadContext: Sendable {
     func refuse(_ error: UploadError) {
         service.counters.count(service.counters.failures)
         service.respond(exchange, to: request, 400, error: error.description)
-        service.budget.release(reserved)
+        release()
     }
 
     /// Answers an upload that failed in the volume.
     ///
     /// Called on the event loop.
-    func fail(_ error: NeedleError) {
+    func fail(_ error: NeedleError) { fail(ChangeError.local(error)) }
+
+    private func fail(_ error: ChangeError) {
         service.counters.count(service.counters.failures)
+        let text = error.description
         switch error {
-        case .overloaded, .moving:
+        case .local(.overloaded), .local(.moving), .busy, .notMember:
+            service.respond(exchange, to: request, 503, error: text, retryAfter: 1)
+        case .local(.closed): service.respond(exchange, to: request, 503, error: text)
+        case .local(.conditionFailed): service.respond(exchange, to: request, 412, error: text)
+        case .local:
             service.respond(
-                exchange, to: request, 503, error: error.description, retryAfter: 1)
-        case .closed: service.respond(exchange, to: request, 503, error: error.description)
-        case .conditionFailed:
-            service.respond(exchange, to: request, 412, error: error.description)
-        default:
-            service.respond(
-                exchange, to: request, 500, error: "failed to write to local disk: \(error)")
+                exchange, to: request, 500, error: "failed to write to local disk: \(text)")
+        case .replicas, .wrongEpoch: service.respond(exchange, to: request, 500, error: text)
+        case .outrun(let newest): service.refuseOutrun(exchange, to: request, newest)
+        case .forwarded(_, let answer): service.pass(answer, exchange, request)
         }
-        service.budget.release(reserved)
+        release()
     }
 
     /// Answers an upload that came too late.
@@ -236,7 +245,7 @@ final class UploadContext: Sendable {
     /// Called on the event loop.
     func stopped() {
         service.respond(exchange, to: request, 503, error: "the server is stopping", retryAfter: 1)
-        service.budget.release(reserved)
+        release()
     }
 
     /// Runs `work` on the exchange's event loop.
@@ -246,38 +255,19 @@ final class UploadContext: Sendable {
 
     /// On the event loop or a disk thread.
     private func prepareAndWrite(_ file: UploadedFile) {
-        // decided only now: the replication may have changed while the body was arriving
-        let isAlone = VolumeService.copies(volume, isReplicate: head.isReplicate) == 1
         let upload: PreparedUpload
         do {
-            upload = try PreparedUpload(file, head: head, time: isAlone ? nil : WallClock.seconds)
+            upload = try PreparedUpload(file, head: head)
         } catch {
             return hop { self.refuse(error) }
         }
-        guard isAlone else { return hop { self.writeEverywhere(upload) } }
-        let id = head.fileID
-        let isReplicate = head.isReplicate
-        if isReplicate {
-            switch service.copies.hintLog.follow(id, head.version) {
-            case .started: break
-            case .busy: return hop { self.refuseBusy(VolumeService.isBusy) }
-            case .outrun(let newest): return hop { self.refuseBusy(VolumeService.isBusy, newest) }
-            }
-        }
-        volume.write(
-            id.key, cookie: id.cookie, upload.content, forceSync: head.forcesSync,
-            condition: head.conditions?.allowChange
-        ) { result in
-            if isReplicate {
-                self.service.copies.hintLog.unfollow(id)
-            } else {
-                self.service.copies.changedAlone(id, in: self.volume)
-            }
-            self.hop {
-                switch result {
-                case .success(let receipt): self.answer(upload, receipt)
-                case .failure(let error): self.fail(error)
-                }
+        var mutation = head.mutation
+        mutation.kind = .put(upload.content)
+        (mutation.sentName, mutation.sentMime) = (upload.sentName, upload.sentMime)
+        service.submit(mutation, to: volume, on: exchange.loop) { [self] outcome in
+            switch outcome {
+            case .success(let receipt): answer(upload, receipt)
+            case .failure(let error): fail(error)
             }
         }
     }
@@ -285,7 +275,7 @@ final class UploadContext: Sendable {
     /// Tells the client that the file is stored.
     ///
     /// Called on the event loop.
-    func answer(_ upload: PreparedUpload, _ receipt: WriteReceipt) {
+    private func answer(_ upload: PreparedUpload, _ receipt: Mutation.Receipt) {
         let eTag = PreparedUpload.eTag(receipt.checksum)
         let json = upload.json(eTag: eTag, pretty: request.wantsPretty)
         service.counters.count(service.counters.writes)
@@ -293,6 +283,6 @@ final class UploadContext: Sendable {
             $0.add("Etag", "\"\(eTag)\"")
             $0.add("Content-Md5", upload.contentMD5)
         }
-        service.budget.release(reserved)
+        release()
     }
 }

@@ -2,6 +2,7 @@ import Bytes
 import HTTPServer
 import Model
 import Needles
+import Replication
 import Sockets
 
 /// The usual upload: a small raw body of a type that is not worth packing, and nothing else said of
@@ -108,7 +109,7 @@ extension VolumeService {
 /// A ``PlainUpload`` under way.
 ///
 /// A class: a closure that holds one reference needs no memory of its own.
-private final class DirectUpload: Sendable {
+final class DirectUpload: Sendable {
     private let service: VolumeService
     private let upload: PlainUpload
     private let request: HTTPRequest
@@ -126,9 +127,9 @@ private final class DirectUpload: Sendable {
         self.volume = volume
     }
 
-    /// Stores a body that was waited for; the replication may have been raised meanwhile.
+    /// Stores a body that was waited for.
     func arrived(_ result: Result<ByteBuffer, BodyError>) {
-        guard case .success(let body) = result, volume.replication.copies == 1 else {
+        guard case .success(let body) = result else {
             context?.take(result)
             return
         }
@@ -136,10 +137,18 @@ private final class DirectUpload: Sendable {
     }
 
     func store(_ body: ByteBuffer) {
-        let id = upload.fileID
-        if volume.gather(id.key, cookie: id.cookie, upload.content(body), completion: finish) {
-            exchange.loop.later(volume.commitGathered)
+        // The volume may be about to get a second replica.
+        guard let admission = service.replicas.admitAlone(volume) else {
+            context?.take(.success(body))
+            return
         }
+        let id = upload.fileID
+        let mustCommit = volume.gather(id.key, cookie: id.cookie, upload.content(body)) { result in
+            if case .success = result { self.service.changedAlone(id, in: self.volume) }
+            admission.end()
+            self.finish(result)
+        }
+        if mustCommit { exchange.loop.later(volume.commitGathered) }
     }
 
     private func finish(_ result: Result<WriteReceipt, NeedleError>) {
@@ -148,7 +157,6 @@ private final class DirectUpload: Sendable {
         }
         switch result {
         case .success(let receipt):
-            service.copies.changedAlone(upload.fileID, in: volume)
             service.counters.count(service.counters.writes)
             let tag = EntityTag(receipt.checksum)
             var json = exchange.takeRecordBuffer(capacity: 256)

@@ -1,6 +1,7 @@
 import Bytes
 import HTTPServer
 import Model
+import Replication
 import Wire
 
 /// What a request says of an upload beside its body.
@@ -11,6 +12,8 @@ struct UploadHead: Sendable {
         case raw
         /// The file is a part; the boundary between parts.
         case multipart(boundary: String)
+        /// Another member sends the stored fields, then the data; see ``MemberMessage``.
+        case member(ChangeStamp, fieldBytes: Int)
     }
 
     let fileID: FileID
@@ -22,15 +25,26 @@ struct UploadHead: Sendable {
     var lastModified: UInt64?
     var ttl = TimeToLive.none
     var isChunkManifest = false
-    var forcesSync = false
-    let isReplicate: Bool
-    /// Which of the changes of a file this one is, when another server leads it.
-    let version: UInt64?
-    /// What has to hold of the file that it replaces.
-    let conditions: ConditionalRequest?
+    /// The change, still without its content.
+    private(set) var mutation: Mutation
     let pairs: String?
     /// Whether `Seaweed-Content-Encoding` says how the file is coded.
     let isCoded: Bool
+
+    /// Whether another server coordinates it.
+    var isReplicate: Bool { !mutation.isFromClient }
+
+    /// Of a put from another member, whose body says all the rest.
+    init(_ fileID: FileID, _ stamp: ChangeStamp, fieldBytes: Int) {
+        self.fileID = fileID
+        form = .member(stamp, fieldBytes: fieldBytes)
+        raw = MultipartHeaders()
+        contentMD5 = ""
+        mutation = Mutation(.check, fileID)
+        mutation.origin = .member(stamp)
+        pairs = nil
+        isCoded = false
+    }
 
     init(_ request: HTTPRequest, fileID: FileID) throws(MultipartError) {
         self.fileID = fileID
@@ -38,10 +52,8 @@ struct UploadHead: Sendable {
             throw .partOfFile(range)
         }
         let query = request.hasQuery ? request.query : Query(parsing: "")
-        isReplicate = query["type"] == "replicate"
-        version = isReplicate ? ChangeVersions.version(of: request) : nil
-        conditions = isReplicate ? nil : ConditionalRequest.ofChange(request)
-        form = try UploadHead.form(of: request, isReplicate: isReplicate)
+        mutation = Mutation(.check, fileID, request, request.hasQuery ? query : nil)
+        form = try UploadHead.form(of: request, isReplicate: !mutation.isFromClient)
         contentMD5 = request.header("content-md5") ?? ""
         raw = form == .raw ? UploadHead.rawHeaders(request) : MultipartHeaders()
         pairs = Pairs.json(of: request)
@@ -55,7 +67,7 @@ struct UploadHead: Sendable {
             ttl = parsed
         }
         isChunkManifest = UploadHead.isTrue(query["cm"])
-        forcesSync = UploadHead.isTrue(query["fsync"])
+        mutation.forcesSync = UploadHead.isTrue(query["fsync"])
     }
 
     /// Whether a `Content-Range` is that of all bytes: clients send parts of a file one by one, and the last

@@ -42,25 +42,19 @@ extension VolumeService {
             return respond(
                 exchange, to: request, 500, error: "failed to write to local disk: \(error)")
         }
-        let copies = VolumeService.copies(volume, isReplicate: head.isReplicate)
-        guard copies > 1 else { return receive(request, exchange, head, volume) }
-        // fails early; the replicas are chosen once the body has arrived
-        self.copies.holders.find(volume.id, copies: copies, on: exchange.loop) { result in
-            switch result {
-            case .success where self.copies.holders.isLeftOut(volume.id):
-                self.forwardWrite(request, exchange, volume.id)
-            case .success: self.receive(request, exchange, head, volume)
-            case .failure(let error):
-                self.counters.count(self.counters.failures)
-                self.respond(
-                    exchange, to: request, 500,
-                    error: error.message(for: volume.id, copies: copies))
-            }
+        guard !head.isReplicate else { return receive(request, exchange, head, volume) }
+        checkReplicas(request, exchange, of: volume) {
+            self.receive(request, exchange, head, volume)
         }
     }
 
+    /// The memory that the body of an upload counts against.
+    func budget(for head: UploadHead) -> MemoryBudget {
+        if case .member = head.form { memberBudget } else { budget }
+    }
+
     /// Receives the body of an upload.
-    private func receive(
+    func receive(
         _ request: HTTPRequest, _ exchange: Exchange, _ head: UploadHead, _ volume: Volume
     ) {
         let context = { @Sendable (reserved: Int) in
@@ -68,6 +62,7 @@ extension VolumeService {
                 service: self, request: request, exchange: exchange, head: head, volume: volume,
                 reserved: reserved)
         }
+        let budget = budget(for: head)
         let length = Int(clamping: request.contentLength ?? .max)
         let envelope = head.form == .raw ? 0 : UploadContext.formLimit
         let isSmall = length <= UploadContext.memoryLimit + envelope
@@ -82,8 +77,7 @@ extension VolumeService {
             guard isGranted else {
                 return self.respond(
                     exchange, to: request, 503,
-                    error:
-                        "too many concurrent uploads: \(MemoryBudget.defaultBytes) bytes are in use",
+                    error: "too many concurrent uploads: \(budget.capacity) bytes are in use",
                     retryAfter: 1)
             }
             isSmall ? context(reserved).receiveWhole() : UploadStream.receive(context(reserved))
@@ -137,7 +131,7 @@ extension UploadContext {
                 exchange, to: request, 408, error: "request body: read timed out")
         case .disconnected: break
         }
-        service.budget.release(reserved)
+        release()
     }
 
     /// Stores the file in a complete body, or answers why there is none.
@@ -147,6 +141,11 @@ extension UploadContext {
             body = try result.get()
         } catch {
             return bodyFailed(error)
+        }
+        if case .member(_, let fieldBytes) = head.form {
+            var data = body
+            let fields = data.readSlice(length: fieldBytes) ?? ByteBuffer()
+            return store(UploadedFile(headers: head.raw, body: .bytes(data), fields: fields))
         }
         guard case .multipart(let boundary) = head.form else {
             return store(

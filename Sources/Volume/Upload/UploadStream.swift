@@ -22,6 +22,8 @@ final class UploadStream: BodySink {
     private var choice = PartChoice()
     private var headers: MultipartHeaders
     private var writer: SpoolWriter
+    /// The stored fields that another member sends before the data.
+    private var fields = ByteBuffer()
     private var isPaused = false
     /// Answered or failed: what comes from now on is dropped.
     private var isDone = false
@@ -40,15 +42,21 @@ final class UploadStream: BodySink {
     /// Receives the request's body and stores the file in it.
     static func receive(_ context: UploadContext) {
         let stream = UploadStream(context)
-        let isMultipart = context.head.form != .raw
+        let hasEnvelope = context.head.form != .raw
         let limit = context.service.configuration.fileSizeLimit
         context.exchange.readBody(
-            limit: isMultipart ? limit + UploadContext.envelopeLimit : limit, into: stream)
+            limit: hasEnvelope ? limit + UploadContext.envelopeLimit : limit, into: stream)
     }
 
     /// Takes the next piece of the body.
     func receive(_ piece: ByteBuffer) {
         guard !isDone else { return }
+        var piece = piece
+        if case .member(_, let fieldBytes) = context.head.form, fields.readableBytes < fieldBytes {
+            let count = min(fieldBytes - fields.readableBytes, piece.readableBytes)
+            fields.writeImmutableBuffer(piece.readSlice(length: count) ?? ByteBuffer())
+            guard piece.readableBytes > 0 else { return }
+        }
         guard parser != nil else { return take(piece) }
         parser?.feed(piece)
         do {
@@ -77,7 +85,9 @@ final class UploadStream: BodySink {
             guard !isDone else { return }
             isDone = true
             switch result {
-            case .success(let file): context.store(file)
+            case .success(var file):
+                file.fields = fields
+                context.store(file)
             case .failure(let error): context.fail(error)
             }
         }

@@ -1,33 +1,55 @@
 import Model
 import Needles
 import RPC
+import ReplicaControl
+import Replication
 import Testing
 import WireMessages
 
 @testable import Volume
 
-@Suite("Batches of deletes")
+@Suite("Batches of deletes", .timeLimit(.minutes(2)))
 struct BatchDeleteRPCTests {
-    @Test("a batch of deletes is a change like others: no hint undoes it")
+    @Test("a batch of deletes is a change like others: it waits for the replay of a hint")
     func hintLog() async throws {
-        try await VolumeRPCTests.run { remote in
-            let hintLog = remote.fixture.service.copies.hintLog
+        try await CopiesFixture.run(2) { cluster in
+            try await cluster.makeVolume(3, on: [0, 1])
             let id = try FileID("3,01637037d6")
-            func delete() async throws -> Int32? {
-                try await remote.call {
-                    try await $0.unary(Pb.batchDelete, .with { $0.fileIds = ["\(id)"] })
-                }.results.first?.status
+            #expect(try await cluster[0].post("/\(id)", [1]).status == 201)
+            let service = try #require(cluster.servers.map(\.service).min { $0.url < $1.url })
+            let (hintLog, volume) = (service.copies.hintLog, try #require(service.store.volume(3)))
+            let slot = try #require(hintLog.beginReplay(Hint(id)))
+            async let results = Self.delete(["\(id)"], on: service)
+            try await cluster.until { service.replicas.admittedChanges(of: volume) == 1 }
+            #expect(try volume.isLive(id.key))
+            hintLog.endReplay(Hint(id), slot, isEqual: true)
+            #expect(try await results.map(\.status) == [202])
+        }
+    }
+
+    @Test("members that all get a batch delete each file once, and take a record from each other")
+    func epochs() async throws {
+        try await CopiesFixture.withCatalog(2) { cluster in
+            try await cluster.activate([0, 1], 1)
+            let ids = (16..<32).map { "3,\(String($0, radix: 16))637037d6" }
+            for id in ids { #expect(try await cluster[0].post("/\(id)", [1]).status == 201) }
+            let stored = try #require(try cluster.stored(0, ids[0]))
+            let blob = try cluster.volume(0).rawRecord(at: 8, size: stored.recordSize)
+            let services = cluster.servers.map(\.service)
+            async let first = Self.delete(ids, on: services[0])
+            async let second = Self.delete(ids, on: services[1])
+            for statuses in try await zip(first, second).map({ Set([$0.status, $1.status]) }) {
+                #expect(statuses.subtracting([304]) == [202])
             }
-            #expect(try await remote.fixture.post("/\(id)", [1]).status == 201)
-            guard case .started(let slot) = hintLog.begin(id, start: { _ in }) else {
-                return #expect(Bool(false), "nothing was under way")
+            for id in ids { #expect(try (cluster.stored(0, id) ?? cluster.stored(1, id)) == nil) }
+            _ = try await VolumeRPCService(service: services[1]).writeNeedleBlob(
+                request: .with { ($0.volumeID, $0.needleID, $0.needleBlob) = (3, 16, blob) },
+                context: ServerContext(address: "", port: 0))
+            for index in [0, 1] {
+                #expect(try cluster.stored(index, ids[0]) == stored)
+                #expect(try cluster.status(index).phase == .active)
+                #expect(try !cluster.status(index).hasUnreplicatedChanges)
             }
-            #expect(try await delete() == 503)
-            hintLog.end(id, slot)
-            let mending = try #require(hintLog.beginReplay(Hint(id)))
-            #expect(try await delete() == 503)
-            hintLog.endReplay(Hint(id), mending, isEqual: true)
-            #expect(try await delete() == 202)
         }
     }
 

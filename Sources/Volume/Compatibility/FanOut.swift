@@ -1,0 +1,138 @@
+import HTTPClient
+import Model
+import Needles
+import Platform
+import Replication
+import Sockets
+
+/// A client's change of a volume in compatibility mode: lock the key, send the change to the replicas
+/// that the master names, record a hint if they may differ, unlock.
+///
+/// Its methods are called on the change's event loop.
+struct FanOut: Sendable {
+    private typealias Outcome = Distribution<Mutation.Receipt>.Outcome
+
+    let change: Submission
+    /// Ended once, when the change is over and its hint is durable.
+    let admission: Admission
+
+    private var copies: Copies { change.service.copies }
+    private var id: FileID { change.mutation.id }
+
+    func start() {
+        let count = change.volume.replication.copies
+        guard count > 1 else {
+            return change.service.applyAlone(change.mutation, to: change.volume, admission) {
+                change.finish($0)
+            }
+        }
+        copies.holders.find(id.volume, copies: count, on: change.loop) { result in
+            switch (result, change.mutation.kind) {
+            case (.success, _) where copies.holders.isLeftOut(id.volume): leaveToOthers()
+            case (.success, .check):
+                change.apply(isRepeated: false) { finish($0.mapError(ChangeError.local)) }
+            case (.success(let replicas), _): lock(replicas, Turn())
+            // The replicas of an upload were complete before its body arrived.
+            case (.failure(let error), .put):
+                finish(.failure(.busy(error.message(for: id.volume, copies: count))))
+            case (.failure(let error), _):
+                finish(.failure(.replicas(error.message(for: id.volume, copies: count))))
+            }
+        }
+    }
+
+    /// The master names other replicas and not this one.
+    private func leaveToOthers() {
+        guard change.mutation.hops == 0 else {
+            return finish(.failure(.notMember(id.volume, members: [])))
+        }
+        admission.end()
+        change.forward(to: [])
+    }
+
+    private func lock(_ replicas: [String], _ turn: Turn) {
+        let begin = copies.hintLog.begin(id) { slot in
+            change.loop.execute { send(to: replicas, slot, turn) }
+        }
+        switch begin {
+        case .started(let slot): send(to: replicas, slot, turn)
+        case .waiting: break
+        case .refused(let reason): finish(.failure(.busy(reason)))
+        }
+    }
+
+    private func send(to known: [String], _ slot: Int, _ turn: Turn) {
+        // It may have waited for an earlier change of the file.
+        let replicas = copies.holders.newest(id.volume, since: known)
+        let (mutation, loop, pool) = (change.mutation, change.loop, change.service.diskPool)
+        let distribution = Distribution<Mutation.Receipt>(
+            id, copies, holders: replicas.count, turn
+        ) { outcome in
+            guard turn.mustRepeat(outcome) else { return unlock(slot, outcome, replicas) }
+            copies.hintLog.giveWay(id, slot, turn, on: loop) { lock(replicas, turn.next) }
+        }
+        let message = ReplicaRequest(
+            id, file: CopyMessage(mutation), version: copies.hintLog.newVersion(id))
+        let token = change.service.changeToken(id)
+        distribution.start(isConditional: mutation.conditions != nil) { finish in
+            change.apply(isRepeated: false, loop.returning(finish))
+        } others: {
+            for replica in replicas {
+                distribution.send(on: loop) {
+                    message.request(to: replica, token, pool, on: loop)
+                } problem: {
+                    message.problem($0)
+                }
+            }
+        }
+    }
+
+    private func unlock(_ slot: Int, _ outcome: Outcome, _ replicas: [String]) {
+        if !outcome.failures.isEmpty { copies.holders.doubt(id.volume) }
+        let result = result(of: outcome)
+        let end = { @Sendable in
+            copies.hintLog.end(id, slot)
+            finish(result)
+        }
+        needsHint(outcome, replicas) { needsHint in
+            if needsHint { copies.hintLog.owe(id, done: end) } else { end() }
+        }
+    }
+
+    /// Whether a replica may have missed the change.
+    ///
+    /// SeaweedFS and earlier releases also answer a delete with 404 when they lack the whole volume, so
+    /// a 404 for a file that was here counts only if the master still names the same replicas.
+    private func needsHint(
+        _ outcome: Outcome, _ replicas: [String], _ then: @escaping (Bool) -> Void
+    ) {
+        guard !outcome.needsHint, (try? outcome.local.get())?.deletedSize != nil,
+            outcome.answers.contains(where: { $0.status == 404 })
+        else { return then(outcome.needsHint) }
+        copies.holders.doubt(id.volume)
+        copies.holders.find(id.volume, copies: replicas.count + 1, on: change.loop) { found in
+            then((try? found.get()).map { Set($0) } != Set(replicas))
+        }
+    }
+
+    private func result(of outcome: Outcome) -> Mutation.Outcome {
+        switch outcome.local {
+        case .failure(let error): return .failure(.local(error))
+        case .success where !outcome.failures.isEmpty:
+            return .failure(.notReplicated(change.mutation, outcome.text))
+        case .success(var receipt):
+            // Gone here already: another replica may still have had it.
+            if case .delete = change.mutation.kind, receipt.deletedSize == nil {
+                receipt.deletedSize = outcome.answers.first { $0.status != 404 }
+                    .map(DeleteMessage.size)
+            }
+            return .success(receipt)
+        }
+    }
+
+    /// Called on any thread.
+    private func finish(_ outcome: Mutation.Outcome) {
+        admission.end()
+        change.finish(outcome)
+    }
+}

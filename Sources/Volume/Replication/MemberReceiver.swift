@@ -1,0 +1,86 @@
+import Bytes
+import HTTPServer
+import Model
+import Needles
+import Replication
+import Sockets
+import Wire
+
+/// The receiving end of a ``MemberMessage``.
+extension VolumeService {
+    /// Answers a change that carries an epoch; it is never forwarded.
+    func receiveFromMember(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
+        guard let stamp = MemberMessage.stamp(of: request), let volume = store.volume(id.volume)
+        else { return answerMember(exchange, epoch: 0, .failure(.wrongEpoch(id.volume))) }
+        guard let length = request.withHeader(MemberMessage.fieldsHeader, MemberMessage.number)
+        else {
+            var mutation = Mutation(request.method == .delete ? .delete : .check, id)
+            mutation.origin = .member(stamp)
+            return submit(mutation, to: volume, on: exchange.loop) { outcome in
+                if case .success(let receipt) = outcome, receipt.deletedSize != nil {
+                    self.counters.count(self.counters.deletes)
+                }
+                self.answerMember(exchange, epoch: stamp.epoch, outcome, status: 202)
+            }
+        }
+        let refusal: String
+        if length > UInt64(MemberMessage.fieldLimit) || length > request.contentLength ?? 0 {
+            refusal = "\(length) bytes of fields exceed the body or the limit"
+        } else if (request.contentLength ?? 0) - length > configuration.fileSizeLimit {
+            refusal = UploadError.tooLarge(limit: configuration.fileSizeLimit).description
+        } else {
+            let head = UploadHead(id, stamp, fieldBytes: Int(length))
+            return receive(request, exchange, head, volume)
+        }
+        answerMember(exchange, epoch: stamp.epoch, .failure(.local(.invalid(refusal))))
+    }
+
+    fileprivate func answerMember(
+        _ exchange: Exchange, epoch: UInt64, _ outcome: Mutation.Outcome, status: HTTPStatus = 201
+    ) {
+        switch outcome {
+        case .success(let receipt):
+            exchange.respond(status, body: .empty) { headers in
+                headers.add(MemberMessage.epochHeader, epoch)
+                EntityTag(receipt.checksum).withSpan { headers.add("Etag", bytes: $0) }
+                if let size = receipt.deletedSize { headers.add(MemberMessage.sizeHeader, size) }
+            }
+        case .failure(let error):
+            let refusal: MemberMessage.Refusal? =
+                switch error {
+                case .outrun: .outrun
+                case .wrongEpoch, .local(.closed), .local(.moving): .wrongEpoch
+                case .local(.overloaded): .overloaded
+                case .local(let error) where error.isRefusal: .refused
+                default: nil
+                }
+            if refusal == nil || refusal == .refused { counters.count(counters.failures) }
+            var json = JSONWriter()
+            json.object { $0.field("error", error.description) }
+            exchange.respond(
+                HTTPStatus(refusal?.rawValue ?? 500), body: .bytes(ByteBuffer(bytes: json.bytes))
+            ) { headers in
+                headers.add("Content-Type", "application/json")
+                headers.add(MemberMessage.epochHeader, epoch)
+                if case .outrun(let version) = error { headers.add(ChangeVersions.header, version) }
+            }
+        }
+    }
+}
+
+extension UploadContext {
+    /// Stores what another member sent, and answers.
+    ///
+    /// Called on the event loop.
+    func store(_ file: UploadedFile, _ stamp: ChangeStamp) {
+        let finish = { @Sendable [self] (outcome: Mutation.Outcome) in
+            if case .success = outcome { service.counters.count(service.counters.writes) }
+            service.answerMember(exchange, epoch: stamp.epoch, outcome)
+            release()
+        }
+        guard var mutation = MemberMessage.decode(head.fileID, fields: file.fields, body: file.body)
+        else { return finish(.failure(.replicas("the file was damaged on its way here"))) }
+        mutation.origin = .member(stamp)
+        service.submit(mutation, to: volume, on: exchange.loop, finish)
+    }
+}

@@ -1,0 +1,79 @@
+import Model
+import Needles
+import Platform
+import RPC
+import ReplicaControl
+import Replication
+import Sockets
+import Synchronization
+
+/// The volumes, threads, clocks and network that a server's ``ReplicaHost`` runs on.
+final class ServerEnvironment: ReplicaEnvironment {
+    /// Threads for work that reads a whole volume.
+    private static let scanThreads = 2
+
+    /// Apart from the disk and admin pools, which such work would occupy for hours.
+    let scanPool = WorkerPool(name: "scan", count: ServerEnvironment.scanThreads)
+    let channels: PeerChannels
+    private let store: VolumeStore
+    private let copies: Copies
+    private let diskPool: WorkerPool
+    private let loops: Loops
+    private let start = ContinuousClock.now
+    private let observer = Mutex<(@Sendable () -> Void)?>(nil)
+
+    init(store: VolumeStore, copies: Copies, diskPool: WorkerPool, loops: Loops) {
+        self.store = store
+        self.copies = copies
+        self.diskPool = diskPool
+        self.loops = loops
+        channels = PeerChannels(loops: loops)
+    }
+
+    /// Sets who hears that a heartbeat is due; `nil` lets go of it.
+    func observe(_ observer: (@Sendable () -> Void)?) {
+        self.observer.withLock { $0 = observer }
+        copies.hintLog.observe(observer)
+    }
+
+    func volume(_ id: VolumeID) -> Volume? { store.volume(id) }
+
+    func delete(_ id: VolumeID) throws {
+        // First, so that requests which other servers still send here are forwarded.
+        copies.holders.forget(id, hasLeft: true)
+        try store.delete(id)
+        dropHints(of: id)
+    }
+
+    func hints(of id: VolumeID) -> Int { copies.hintLog.hintCount(of: id) }
+
+    func dropHints(of id: VolumeID) { copies.hintLog.dropHints(of: id) }
+
+    func statusChanged() { observer.withLock { $0 }?() }
+
+    func run<R: Sendable>(
+        isLong: Bool, _ work: @escaping @Sendable () throws -> R
+    ) async throws(StepError) -> R {
+        do {
+            return try await (isLong ? scanPool : diskPool).run(work)
+        } catch {
+            throw StepError(error)
+        }
+    }
+
+    func after(_ delay: Duration, _ work: @escaping @Sendable () -> Void) {
+        let loop = loops.next()
+        loop.execute { if delay > .zero { loop.after(delay, work) } else { work() } }
+    }
+
+    func read(_ read: PeerRead, from address: PeerAddress) async throws(StepError) -> PeerReadReply
+    {
+        try await channels.read(read, from: address)
+    }
+
+    var now: Duration { ContinuousClock.now - start }
+
+    var wallClock: UInt64 { WallClock.nanoseconds }
+
+    func random() -> UInt64 { .random(in: .min ... .max) }
+}

@@ -1,0 +1,79 @@
+import Bytes
+import FoundationEssentials
+import HTTPClient
+import Model
+import Needles
+import Platform
+import Sockets
+
+/// A change in the form that every release, and SeaweedFS, understands.
+struct ReplicaRequest: Sendable {
+    /// What the receiver is to do with it.
+    struct Envelope: Sendable {
+        /// `type=replicate` changes only the receiver's replica.
+        var query = "type=replicate"
+        var headers: [(name: String, value: String)] = []
+        /// The least time that the receiver may stay silent.
+        var timeout = CopyMessage.patience
+    }
+
+    let id: FileID
+    /// `nil` for a delete.
+    private let file: CopyMessage?
+    private var envelope = Envelope()
+
+    /// For a replica of a volume in compatibility mode; see ``ChangeVersions``.
+    init(_ id: FileID, file: CopyMessage?, version: UInt64) {
+        self.id = id
+        self.file = file
+        envelope.headers = [(ChangeVersions.header.description, String(version))]
+    }
+
+    /// For a server that is to coordinate a client's change.
+    init(forwarding mutation: Mutation) {
+        id = mutation.id
+        file = CopyMessage(mutation)
+        let marks = Array(repeating: Passing.mark, count: mutation.hops + 1)
+        let conditions = mutation.conditions
+        let headers = [
+            ("If-Match", conditions?.ifMatch), ("If-None-Match", conditions?.ifNoneMatch),
+            ("If-Unmodified-Since", conditions?.ifUnmodifiedSince),
+            (Mutation.repeatedHeader.description, mutation.isRepeated ? "true" : nil),
+            (Mutation.keepsChunksHeader.description, mutation.keepsChunks ? "true" : nil),
+        ]
+        envelope = Envelope(
+            query: marks.joined(separator: "&"),
+            headers: headers.compactMap { name, value in value.map { (name, $0) } },
+            timeout: Passing.timeout)
+    }
+
+    func request(to address: String, _ token: String?, _ pool: WorkerPool, on loop: Loop)
+        -> ClientRequest
+    {
+        var envelope = envelope
+        if let token { envelope.headers.append(("Authorization", "Bearer \(token)")) }
+        if let file { return file.request(to: address, envelope, pool: pool, on: loop) }
+        let head = ClientRequest.head(
+            "DELETE", "/\(id)?\(envelope.query)", to: address,
+            headers: envelope.headers + [("Content-Length", "0")])
+        var request = ClientRequest(address: address, head: head)
+        request.patience = envelope.timeout
+        return request
+    }
+
+    /// Why an answer does not mean that the replica has the change; `nil` when it does.
+    func problem(_ answer: ClientAnswer) -> String? {
+        if let file { return file.problem(answer) }
+        return [200, 202, 204, 404].contains(answer.status) ? nil : CopyMessage.reason(answer)
+    }
+}
+
+/// The answer to a delete.
+enum DeleteMessage {
+    /// The size that was deleted.
+    static func size(_ answer: ClientAnswer) -> UInt64 {
+        struct Deleted: Decodable { var size: UInt64? }
+        let data = Data(answer.body.readableBytesView.prefix(4096))
+        return (try? JSONDecoder().decode(Deleted.self, from: data))?.size ?? 0
+    }
+}

@@ -1,0 +1,211 @@
+import HTTPClient
+import Model
+import Needles
+import Platform
+import Replication
+import Sockets
+import Synchronization
+
+/// The one way by which files are written and deleted; ``DirectUpload`` is its only shortcut.
+extension VolumeService {
+    /// Makes a change here and, if it is a client's, on every other member.
+    ///
+    /// Called on any thread; `completion` is called once, on `loop`. A delete of a file that no
+    /// replica had succeeds without a ``Mutation/Receipt/deletedSize``.
+    func submit(
+        _ mutation: Mutation, to volume: Volume, on loop: Loop,
+        _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
+    ) {
+        let finish = { @Sendable (outcome: Mutation.Outcome) in
+            if loop.isCurrent { return completion(outcome) }
+            loop.execute { completion(outcome) }
+        }
+        switch mutation.origin {
+        case .member(let stamp): receive(mutation, stamp, in: volume, finish)
+        case .replica, .tool: follow(mutation, in: volume, finish)
+        case .client:
+            // Without a time of its own, a put that repeats the stored file writes nothing.
+            if let admission = replicas.admitAlone(volume) {
+                return applyAlone(mutation, to: volume, admission, finish)
+            }
+            var mutation = mutation
+            mutation.prepareForReplication(at: WallClock.seconds)
+            Submission(self, mutation, volume, on: loop, finish).start()
+        }
+    }
+
+    /// Makes a change wherever its volume is.
+    func submit(_ mutation: Mutation) async -> Mutation.Outcome {
+        let id = mutation.id.volume
+        if mutation.isFromClient { await changesGoOn(id) }
+        switch store.lookup(id) {
+        case .open(let volume):
+            return await withCheckedContinuation { continuation in
+                submit(mutation, to: volume, on: loops.next()) {
+                    continuation.resume(returning: $0)
+                }
+            }
+        case .absent where mutation.isFromClient, .outOfReach where mutation.isFromClient:
+            return await forward(mutation, to: [])
+        default: return .failure(absence(of: id))
+        }
+    }
+
+    /// Makes a change of a volume that has one replica, and ends its admission.
+    func applyAlone(
+        _ mutation: Mutation, to volume: Volume, _ admission: Admission,
+        _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
+    ) {
+        let id = mutation.id
+        mutation.apply(to: volume) { result in
+            if case .success = result { self.changedAlone(id, in: volume) }
+            admission.end()
+            completion(result.mapError(ChangeError.local))
+        }
+    }
+
+    private func receive(
+        _ mutation: Mutation, _ stamp: ChangeStamp, in volume: Volume,
+        _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
+    ) {
+        replicas.receive(mutation.id.key, stamp, in: volume) { done in
+            mutation.apply(to: volume, done)
+        } _: { (result: ReceivedChange<Mutation.Receipt>) in
+            switch result {
+            case .applied(let receipt): completion(.success(receipt))
+            case .outrun(let version): completion(.failure(.outrun(version)))
+            case .wrongEpoch: completion(.failure(.wrongEpoch(volume.id)))
+            case .failed(let error): completion(.failure(.local(error)))
+            }
+        }
+    }
+}
+
+/// A client's ``Mutation`` of a replicated volume, through all its tries.
+final class Submission: Change {
+    private struct Progress {
+        /// A try may have taken effect on some replica.
+        var mayHaveEffect = false
+        /// Of the first try that found the file; later ones find nothing.
+        var deletedSize: UInt64?
+    }
+
+    let service: VolumeService
+    let mutation: Mutation
+    let volume: Volume
+    /// Where its requests to other servers run.
+    let loop: Loop
+    private let completion: @Sendable (Mutation.Outcome) -> Void
+    private let progress = Mutex(Progress())
+
+    init(
+        _ service: VolumeService, _ mutation: Mutation, _ volume: Volume, on loop: Loop,
+        _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
+    ) {
+        self.service = service
+        self.mutation = mutation
+        self.volume = volume
+        self.loop = loop
+        self.completion = completion
+    }
+
+    func start() {
+        service.replicas.submit(self, to: volume) { [self] outcome in
+            switch outcome {
+            case .acknowledged(let receipt): finish(.success(receipt))
+            case .failed(let error): finish(.failure(.local(error)))
+            case .notReplicated(let reason): finish(.failure(.notReplicated(mutation, reason)))
+            case .unavailable(let reason): finish(.failure(.busy(reason)))
+            case .elsewhere(let members): forward(to: members)
+            case .compatibility(let admission):
+                onLoop { FanOut(change: self, admission: admission).start() }
+            }
+        }
+    }
+
+    var key: NeedleKey { mutation.id.key }
+
+    /// A change that only this replica is likely to refuse also goes here first: made elsewhere, it
+    /// would end the epoch.
+    var isConditional: Bool {
+        switch mutation.kind {
+        case .put: mutation.conditions != nil
+        case .delete: mutation.conditions != nil || volume.isReadOnly
+        case .check: true
+        }
+    }
+
+    func apply(
+        isRepeated: Bool,
+        _ completion: @escaping @Sendable (Result<Mutation.Receipt, NeedleError>) -> Void
+    ) {
+        // An earlier try may have been made in another mode.
+        let isRepeated = isRepeated || progress.withLock { $0.mayHaveEffect }
+        mutation.apply(to: volume, isRepeated: isRepeated) { [self] result in
+            switch result {
+            case .success(let receipt): note(deleted: receipt.deletedSize)
+            case .failure(let error): if !error.isRefusal { note(deleted: nil) }
+            }
+            completion(result)
+        }
+    }
+
+    func send(
+        to peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+    ) {
+        onLoop { [self] in send(to: peer, stamp, mayRetry: true, completion) }
+    }
+
+    private func send(
+        to peer: String, _ stamp: ChangeStamp, mayRetry: Bool,
+        _ completion: @escaping @Sendable (PeerReply) -> Void
+    ) {
+        let request = MemberMessage.request(
+            mutation, stamp, to: peer, token: service.changeToken(mutation.id),
+            pool: service.diskPool, on: loop)
+        // The client itself repeats other requests whose kept-alive connection turns out closed.
+        let retries = if case .source = request.body { mayRetry } else { false }
+        service.copies.client.send(request, on: loop) { [self] result in
+            switch result {
+            case .success(let answer):
+                // Whatever else a member had did not meet the condition here.
+                if mutation.conditions == nil, case .delete = mutation.kind {
+                    MemberMessage.deletedSize(in: answer).map { note(deleted: $0) }
+                }
+                completion(MemberMessage.reply(answer, to: mutation))
+            // Safe: a member makes the change of one stamp only once.
+            case .failure(.closed) where retries: send(to: peer, stamp, mayRetry: false, completion)
+            case .failure(let error): completion(.failed(error.description))
+            }
+        }
+    }
+
+    /// A replica may have made the change.
+    func note(deleted size: UInt64?) {
+        progress.withLock {
+            $0 = Progress(mayHaveEffect: true, deletedSize: $0.deletedSize ?? size)
+        }
+    }
+
+    /// Hands the change to a member, or to the volume that has replaced this one.
+    func forward(to members: [String]) {
+        var next = mutation
+        next.isRepeated = next.isRepeated || progress.withLock { $0.mayHaveEffect }
+        if let reopened = service.store.volume(volume.id), reopened !== volume {
+            return service.submit(next, to: reopened, on: loop) { self.finish($0) }
+        }
+        Task { [next] in finish(await service.forward(next, to: members)) }
+    }
+
+    func finish(_ outcome: Mutation.Outcome) {
+        guard case .delete = mutation.kind, case .success(var receipt) = outcome else {
+            return completion(outcome)
+        }
+        receipt.deletedSize = progress.withLock { $0.deletedSize } ?? receipt.deletedSize
+        completion(.success(receipt))
+    }
+
+    private func onLoop(_ work: @escaping @Sendable () -> Void) {
+        if loop.isCurrent { work() } else { loop.execute(work) }
+    }
+}
