@@ -6,6 +6,8 @@ import RaftLog
 struct SnapshotTransfer {
     /// Bytes that may wait in the connection before the next part: heartbeats queue behind them.
     static let window = 512 << 10
+    /// Time for the follower to store it, before the same connection carries another.
+    static let storeTimeout: Milliseconds = 10_000
 
     let follower: NodeID
     let connection: UInt64
@@ -13,6 +15,8 @@ struct SnapshotTransfer {
     /// What the follower had at the start; once it has more, an earlier transfer has arrived.
     let match: LogIndex?
     var parts: SnapshotSplitter
+    /// When the last part so far was queued.
+    var sentAt: Milliseconds = 0
 }
 
 extension Driver {
@@ -66,7 +70,7 @@ extension Driver {
     }
 
     /// Queues the parts that their connections have room for, and drops transfers that are over.
-    func continueTransfers() {
+    func continueTransfers(_ time: Milliseconds) {
         guard !transfers.isEmpty else { return }
         let status = stopped == nil ? core?.status : nil
         transfers = transfers.compactMap { transfer in
@@ -77,7 +81,10 @@ extension Driver {
             var transfer = transfer
             while let queued = transport.queuedBytes(in: transfer.connection) {
                 guard queued < SnapshotTransfer.window else { return transfer }
-                guard let part = transfer.parts.next() else { break }
+                guard let part = transfer.parts.next() else {
+                    return time < transfer.sentAt + SnapshotTransfer.storeTimeout ? transfer : nil
+                }
+                transfer.sentAt = time
                 transport.write(
                     Frame(kind: .snapshotPart, payload: part.encoded), to: transfer.connection)
             }

@@ -293,7 +293,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         seeOff(time)
         publish(time)
         connect()
-        continueTransfers()
+        continueTransfers(time)
         transport.flush()
     }
 
