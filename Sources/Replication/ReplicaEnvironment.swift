@@ -25,10 +25,19 @@ package protocol ReplicaEnvironment: Sendable {
     func after(_ delay: Duration, _ work: @escaping @Sendable () -> Void)
     /// Reads from another replica.
     func read(_ read: PeerRead, from address: PeerAddress) async throws(StepError) -> PeerReadReply
+    /// Whether two files have the same bytes once they are decompressed; `false` if that cannot be told.
+    ///
+    /// Blocks.
+    func decompressesEqually(_ own: StoredNeedle, _ other: NeedleContent) -> Bool
 
     /// Monotonic time.
     var now: Duration { get }
     /// Unix nanoseconds; may step in either direction.
     var wallClock: UInt64 { get }
     func random() -> UInt64
+}
+
+extension ReplicaEnvironment {
+    /// Without gzip, files that are compressed otherwise count as different, which loses nothing.
+    package func decompressesEqually(_ own: StoredNeedle, _ other: NeedleContent) -> Bool { false }
 }

@@ -180,6 +180,14 @@ final class PeerGroup: ReplicaEnvironment {
         }
     }
 
+    /// The tests compress by writing in capitals.
+    func decompressesEqually(_ own: StoredNeedle, _ other: NeedleContent) -> Bool {
+        guard case .bytes(let first) = own.body, case .bytes(let second) = other.body else {
+            return false
+        }
+        return String(buffer: first).lowercased() == String(buffer: second).lowercased()
+    }
+
     var wallClock: UInt64 { clock.value.load(ordering: .relaxed) }
 
     // Only a replica host needs the rest.

@@ -255,6 +255,19 @@ import Testing
         #expect(group.texts([1], in: 0) == ["v2"])
     }
 
+    @Test("a comparison overlooks compression, and nothing else")
+    func compareCompressed() async throws {
+        let group = try PeerGroup(2)
+        defer { group.close() }
+        for key in 1...4 as ClosedRange<NeedleKey> { try group.put(key, "text", in: 0) }
+        try group.put(1, "TEXT", in: 1) { $0.isCompressed = true }
+        try group.put(2, "OTHER", in: 1) { $0.isCompressed = true }
+        try group.put(3, "TEXT", in: 1) { ($0.isCompressed, $0.name) = (true, "name") }
+        try group.put(4, "TEXT", in: 1)
+        #expect(try await group.reconciler(0).compare(with: group.peers(1)) == 3)
+        #expect(try await group.reconciler(1).compare(with: group.peers(0)) == 3)
+    }
+
     @Test("a comparison counts the intact files that no peer has intact")
     func compare() async throws {
         let group = try PeerGroup(3)

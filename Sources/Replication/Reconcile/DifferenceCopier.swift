@@ -106,7 +106,7 @@ struct DifferenceCopier {
         _ versions: [DamagedVersion], from others: [ReplicaPeer]
     ) async throws(StepError) {
         // a known fingerprint was already found to differ from the one here
-        let wanted = try await access.run(isLong: true) { volume in
+        let wanted = try await access.run { volume in
             try versions.filter { version in
                 guard version.fingerprint == KeyState.unknownFingerprint,
                     let own = try volume.storedRecord(version.key).intact
@@ -141,7 +141,7 @@ struct DifferenceCopier {
     ) async throws(StepError) {
         guard !changes.isEmpty else { return }
         if !keys.isEmpty {
-            displaced += try await access.run(isLong: true) { [saved] volume in
+            displaced += try await access.run { [saved] volume in
                 UInt64(try saved.save(keys.filter(volume.isUnexpired)))
             }
         }

@@ -31,7 +31,7 @@ extension Reconciler {
         while true {
             if readsAll { try await access.run(isLong: true) { try $0.verifyRecords() } }
             guard !peers.isEmpty, access.volume.damagedFileCount > 0 else { return (files, 0) }
-            try await access.run(isLong: true) { try $0.prepareFingerprints() }
+            try await access.prepareFingerprints()
             let keys = access.volume.damagedKeys
             let (repaired, unanswered) = try await heal(keys, from: peers)
             files += repaired
@@ -47,7 +47,7 @@ extension Reconciler {
         _ keys: [NeedleKey], from peers: [ReplicaPeer]
     ) async throws(StepError) -> (repaired: UInt64, unanswered: Set<NeedleKey>) {
         let (volume, repaired) = (access.volume, Counter())
-        let (states, versions) = try await access.run(isLong: true) {
+        let (states, versions) = try await access.run {
             try Reconciler.versions(of: keys, in: $0)
         }
         let result = try await fetch(versions, from: peers) { records throws(StepError) in

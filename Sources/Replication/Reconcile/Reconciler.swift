@@ -29,7 +29,7 @@ struct Reconciler {
         guard rule == .merge || !sources.isEmpty else {
             throw StepError(.refused, "volume \(access.volume.id): there is no replica to mirror")
         }
-        try await access.run(isLong: true) { try $0.prepareFingerprints() }
+        try await access.prepareFingerprints()
         var diff = ReplicaDiff(access, peers: rule == .mirror ? [sources[0]] : sources)
         var copier = DifferenceCopier(self, reconciliation)
         while let rows = try await diff.next() {
@@ -46,9 +46,9 @@ struct Reconciler {
 
     /// Counts the live, unexpired, intact files of which no peer has the same content.
     ///
-    /// A record that a peer knows to be damaged does not count as content.
+    /// How the content is compressed does not matter. A record that a peer knows to be damaged does not count.
     func compare(with peers: [ReplicaPeer]) async throws(StepError) -> UInt64 {
-        try await access.run(isLong: true) { try $0.prepareFingerprints() }
+        try await access.prepareFingerprints()
         var diff = ReplicaDiff(access, peers: peers)
         var count: UInt64 = 0
         while let rows = try await diff.next() {
@@ -56,11 +56,46 @@ struct Reconciler {
                 guard let content = row.own?.content else { return false }
                 return !row.others.contains { $0?.content == content && $0?.isDamaged == false }
             }
-            guard !lone.isEmpty else { continue }
-            count += try await access.run(isLong: true) { volume in
-                UInt64(try lone.count { try volume.storedRecord($0.key).intact != nil })
+            var keys = Set(lone.map(\.key))
+            for (position, peer) in peers.enumerated() {
+                let shared = lone.filter {
+                    keys.contains($0.key) && $0.others[position]?.content != nil
+                }
+                keys.subtract(try await recompressed(shared.map(\.key), at: peer))
+            }
+            for key in keys.sorted()
+            where try await access.run({ try $0.storedRecord(key).intact != nil }) {
+                count += 1
             }
         }
         return count
+    }
+
+    /// Those of the files that a peer has too, but compressed otherwise.
+    private func recompressed(
+        _ keys: [NeedleKey], at peer: ReplicaPeer
+    ) async throws(StepError) -> [NeedleKey] {
+        var same: [NeedleKey] = []
+        var fetcher = RecordFetcher(keys, from: peer, access)
+        while let outcomes = try await fetcher.next() {
+            same += try await access.run { [environment = access.environment] volume in
+                outcomes.compactMap { key, outcome in
+                    guard case .intact(let other) = outcome,
+                        let own = try? volume.read(key, cookie: other.cookie),
+                        own.isCompressed || other.content.isCompressed
+                    else { return nil }
+                    // with the peer's data, the fingerprint compares everything else
+                    var mixed = NeedleContent(copying: own, body: other.content.body)
+                    (mixed.isCompressed, mixed.checksum) = (
+                        other.content.isCompressed, other.content.checksum
+                    )
+                    let fingerprint = volume.fingerprint(
+                        key: key, cookie: own.cookie, content: mixed)
+                    return fingerprint == other.fingerprint
+                        && environment.decompressesEqually(own, other.content) ? key : nil
+                }
+            }
+        }
+        return same
     }
 }

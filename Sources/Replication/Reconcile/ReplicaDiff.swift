@@ -124,6 +124,12 @@ struct ReplicaAccess: Sendable {
         return try await environment.run(isLong: isLong) { [volume] in try work(volume) }
     }
 
+    /// Returns at once if they are ready: a fenced replica must not queue behind other volumes' long work.
+    func prepareFingerprints() async throws(StepError) {
+        guard volume.digest == nil else { return }
+        try await run(isLong: true) { try $0.prepareFingerprints() }
+    }
+
     func read(
         _ query: PeerRead.Query, from peer: ReplicaPeer
     ) async throws(StepError) -> PeerReadReply {

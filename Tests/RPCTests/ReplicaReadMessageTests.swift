@@ -1,0 +1,53 @@
+import Model
+import ReplicaControl
+import Testing
+import WireMessages
+
+@testable import RPC
+
+@Suite struct ReplicaReadMessageTests {
+    private let peer = PeerAddress(host: "peer", port: 1)
+
+    @Test func readsArriveAsTheyWereSent() throws {
+        let range = RangeDigest(keys: 0...NeedleKey.max, digest: ReplicaDigest(sum: .max, files: 2))
+        let queries: [PeerRead.Query] = [
+            .differences([range]), .keys(3...4), .records([0, 9], offset: 1 << 31),
+        ]
+        for (query, fence) in zip(queries, [nil, 0, 7] as [Epoch?]) {
+            let read = PeerRead(volume: 3, openID: .max, fence: fence, query: query)
+            let bytes = VolumeServerPb_ReadReplicaRequest(read).serializedBytes()
+            #expect(
+                try VolumeServerPb_ReadReplicaRequest(serializedBytes: bytes).peerRead() == read)
+        }
+    }
+
+    @Test func malformedReadsAreRefused() {
+        var request = VolumeServerPb_ReadReplicaRequest()
+        #expect(throws: StepError.self) { try request.peerRead() }
+        request.query = 2
+        #expect(throws: StepError.self) { try request.peerRead() }
+        request.ranges = [.with { $0.first = 1 }]
+        #expect(throws: StepError.self) { try request.peerRead() }
+    }
+
+    @Test func repliesAndFailuresArriveAsTheyWereSent() throws {
+        func arrived(_ response: VolumeServerPb_ReadReplicaResponse) throws -> PeerReadReply {
+            try VolumeServerPb_ReadReplicaResponse(serializedBytes: response.serializedBytes())
+                .reply(from: peer)
+        }
+        var piece = PeerReadReply.Piece(key: 5, condition: .damaged)
+        (piece.version, piece.stamp, piece.length) = (3, 6, 7)
+        (piece.bytes, piece.checksums) = ([1, 2], [0, .max])
+        var reply = PeerReadReply()
+        (reply.isIncomplete, reply.differences, reply.pieces) = (true, [0, 63], [piece])
+        reply.keys = [true, false].map {
+            .init(key: 1, fingerprint: .max, stamp: 2, isDeleted: $0, isDamaged: !$0)
+        }
+        #expect(try arrived(.init(reply)) == reply)
+        for kind in StepError.Kind.allCases {
+            #expect(throws: StepError(kind, "\(peer): why")) {
+                try arrived(.init(StepError(kind, "why")))
+            }
+        }
+    }
+}
