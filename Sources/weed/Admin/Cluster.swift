@@ -10,21 +10,26 @@ struct Cluster: Sendable {
     /// Who leads.
     let leader: PeerAddress
     let channels: PeerChannels
+    let client: ClusterClient
 
     /// How long masters may have no leader: one that ends hands over in far less.
     private static let election = Duration.seconds(10)
     /// How long a question may take, and a change that does not depend on how much is stored.
     static let patience = Duration.seconds(60)
 
+    /// Bytes of the longest answer: a page of volumes, or all jobs.
+    private static let answerLimit = 64 << 20
+
     /// Runs `body` with the cluster that one of these masters belongs to.
     static func with<Value: Sendable>(
         _ masters: MasterList,
         _ body: @escaping @Sendable (Cluster) async throws(CommandFailure) -> Value
     ) throws(CommandFailure) -> Value {
-        try ClusterClient.with(masters: masters) { client async throws(CommandFailure) in
+        try ClusterClient.with(masters: masters, answerLimit: answerLimit) {
+            client async throws(CommandFailure) in
             let channels = PeerChannels(loops: Loops.shared)
             let cluster = Cluster(
-                leader: try await awaitLeader(masters, client), channels: channels)
+                leader: try await awaitLeader(masters, client), channels: channels, client: client)
             let result: Result<Value, CommandFailure>
             do throws(CommandFailure) {
                 result = .success(try await body(cluster))

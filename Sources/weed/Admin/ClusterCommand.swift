@@ -1,5 +1,6 @@
 internal import Flags
 internal import Model
+internal import Platform
 
 /// `weed cluster`: the cluster as a whole.
 enum ClusterCommand {
@@ -94,11 +95,20 @@ struct ClusterReport: Decodable {
         var freeBytes: UInt64
     }
 
+    /// A server, or disks of one, that the catalog knows and that are not connected.
+    struct AbsentServer: Decodable {
+        var address: String
+        var directories: [String]
+        var replicas: Int
+        var lastSeen: Int64?
+    }
+
     var isLeader: Bool
     var troubles: [Trouble]
     var masters: [Master]
     var volumes: Int?
     var servers: [Server]?
+    var absentServers: [AbsentServer]?
 
     /// The report for people.
     var text: String {
@@ -127,6 +137,16 @@ struct ClusterReport: Decodable {
                 Quantity.size(server.diskBytes))
         }
         if !table.isEmpty { parts.append(table.text) }
+        var absent = TextTable("DISCONNECTED", "DIRECTORIES", "REPLICAS MISSED#", "LAST SEEN")
+        for server in absentServers ?? [] {
+            let seconds = server.lastSeen.map {
+                max(0, Int64(clamping: WallClock.seconds) - max(0, $0))
+            }
+            absent.add(
+                server.address, server.directories.joined(separator: ", "), "\(server.replicas)",
+                seconds.map { "\(Quantity.time($0)) ago" } ?? "")
+        }
+        if !absent.isEmpty { parts.append(absent.text) }
         return parts.joined(separator: "\n\n")
     }
 }

@@ -82,7 +82,7 @@ enum CollectionCommand {
         func run() throws {
             let name = name
             let found = try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
-                await cluster.counted(try await cluster.volumes(collection: name))
+                await cluster.counted(try await cluster.volumesIncludingLost(collection: name))
             }
             guard !found.isEmpty else {
                 throw CommandFailure(
@@ -96,12 +96,16 @@ enum CollectionCommand {
                 + "\(Quantity.count(files, "file")), \(Quantity.size(bytes))"
             try Confirmation.ask(fact, isGiven: isConfirmed)
             try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
-                try await cluster.exclusively("weed collection delete") {
-                    () async throws(CommandFailure) in
+                func delete() async throws(CommandFailure) {
                     _ = try await cluster.ask(
                         MasterPb_Seaweed.collectionDelete, .with { $0.name = name },
                         within: .seconds(600))
                 }
+                guard try await cluster.hasJobs() else {
+                    return try await cluster.exclusively("weed collection delete", delete)
+                }
+                try await cluster.checkUnlocked()
+                try await delete()
             }
             guard admin.format == .json else { return Terminal.out("\(fact): deleted") }
             var json = JSONWriter(pretty: true)

@@ -105,19 +105,30 @@ struct DrainCommand: Runnable {
         var drain = try await client.ask(
             MoveReports.OneDrain.self, "POST", "/vol/drain", place.parameters
         ).drain
-        var movedAt = ContinuousClock.now
+        // Only a volume that has left restarts the wait; another try of a move that fails does not.
+        var (blocked, remarks) = (Duration.zero, Set<String>())
+        func tellRemarks() {
+            for remark in drain.remarks ?? [] where remarks.insert(remark).inserted {
+                line.end()
+                Terminal.error("weed: \(Terminal.line(remark))")
+            }
+        }
+        defer { tellRemarks() }
         while !drain.safeToRemove {
-            if drain.state == "running" { movedAt = .now }
-            guard ContinuousClock.now - movedAt <= patience else { break }
+            tellRemarks()
+            guard drain.state == "running" || blocked < patience else { break }
+            let start = ContinuousClock.now
             let share = 1 - Double(drain.bytesLeft) / Double(max(1, drain.bytes))
             line.show("drain", share, drain.error.map { "waiting: \($0)" } ?? drain.progress)
             try? await Task.sleep(for: MoveReports.pause)
             let found = try await client.ask(
-                MoveReports.Drains.self, "GET", "/vol/drains", place.parameters
+                MoveReports.Drains.self, "GET", "/vol/drains", place.parameters, isFollowing: true
             ).drains
             guard let next = found.first(where: { $0.directory == place.directory }) else {
                 throw CommandFailure("the drain of \(drain.name) was cancelled")
             }
+            if next.state != "running" { blocked += ContinuousClock.now - start }
+            if next.volumesLeft < drain.volumesLeft { blocked = .zero }
             drain = next
         }
         return drain

@@ -17,17 +17,19 @@ struct ListedVolume: Sendable {
     /// Why it takes no files; `nil` when it does.
     fileprivate(set) var reason: String?
     fileprivate let limit: UInt64
+    /// What the catalog says of it, if it lacks a replica.
+    fileprivate(set) var entry: CatalogVolume?
 
     /// What the largest copy has.
     var info: VolumeInfo {
-        copies.map(\.info).max { $0.size < $1.size } ?? VolumeInfo(id: id)
+        copies.map(\.info).max { $0.size < $1.size } ?? entry?.info ?? VolumeInfo(id: id)
     }
     /// Files that can be read.
     var files: UInt64 { info.files }
     /// Whether it has as many bytes as a volume may have.
     var isFull: Bool { info.size >= limit }
     /// Whether it has fewer copies than it should.
-    var lacksCopies: Bool { copies.count < info.replication.copies }
+    var lacksCopies: Bool { entry != nil || copies.count < info.replication.copies }
     /// Whether a copy takes no files.
     var isReadOnly: Bool { copies.contains { $0.info.isReadOnly } }
 
@@ -86,9 +88,35 @@ extension Cluster {
         }.sorted { $0.id < $1.id }
     }
 
+    /// The same with those that only the catalog knows, which have no replica.
+    func volumesIncludingLost(
+        collection: String? = nil, _ ids: [VolumeID] = []
+    ) async throws(CommandFailure) -> [ListedVolume] {
+        let listed = try await volumes(collection: collection, ids)
+        guard try await hasJobs() else { return listed }
+        var found = Dictionary(listed.map { ($0.id, $0) }) { first, _ in first }
+        let wanted = Set(ids)
+        for entry in try await catalog([("issue", "lost,onlyStale,underReplicated")])
+        where (wanted.isEmpty || wanted.contains(entry.volume))
+            && collection?.isExactly(entry.collection) ?? true
+        {
+            var volume =
+                found[entry.volume] ?? ListedVolume(id: entry.volume, copies: [], limit: .max)
+            volume.entry = entry
+            if volume.copies.isEmpty {
+                volume.reason =
+                    "unavailable: its replicas were on " + entry.missing.map(\.node).listed(8)
+            }
+            found[entry.volume] = volume
+        }
+        return found.values.sorted { $0.id < $1.id }
+    }
+
     /// Some volumes; throws when there is none of a number.
-    func volumes(named ids: [VolumeID]) async throws(CommandFailure) -> [ListedVolume] {
-        let found = try await volumes(ids)
+    func volumes(named ids: [VolumeID], includingLost: Bool = false) async throws(CommandFailure)
+        -> [ListedVolume]
+    {
+        let found = includingLost ? try await volumesIncludingLost(ids) : try await volumes(ids)
         let missing = Set(ids).subtracting(found.map(\.id))
         guard missing.isEmpty else {
             let isOne = missing.count == 1

@@ -19,6 +19,7 @@ enum MoveReports {
         var state: State
         var bytes: UInt64
         var copied: UInt64
+        var asked: UInt64?
         var error: String?
     }
 
@@ -40,6 +41,8 @@ enum MoveReports {
         var bytesLeft: UInt64
         var secondsLeft: Int64?
         var stuck: [Obstacle]?
+        /// What an operator should know, such as that replicas leave their data center.
+        var remarks: [String]?
         var error: String?
 
         /// The server, and the directory if it is one alone.
@@ -93,18 +96,39 @@ enum MoveReports {
 }
 
 extension ClusterClient {
-    /// Asks the leading master, by way of any, for something about moves.
-    func ask<Found: Decodable & Sendable>(
-        _ type: Found.Type, _ method: String, _ path: String, _ parameters: [(String, String)] = []
-    ) async throws(CommandFailure) -> Found {
+    /// How long an election and the new leader's wait for heartbeats may take.
+    private static let leaderTime = Duration.seconds(45)
+
+    /// Asks the leader by way of any master, and again while there is none.
+    ///
+    /// A command that `isFollowing` work which it began also waits for masters to restart.
+    func send(
+        _ method: String, _ path: String, _ parameters: [(String, String)],
+        isFollowing: Bool = false
+    ) async throws(CommandFailure) -> (answer: Answer, master: String) {
         let query = parameters.map { "\($0)=\($1.queryEscaped)" }.joined(separator: "&")
-        let (answer, master): (Answer, String)
-        do throws(ClusterError) {
-            (answer, master) = try await askMaster(
-                path, query.isEmpty ? path : "\(path)?\(query)", method: method)
-        } catch {
-            throw CommandFailure("\(error)")
+        let end = ContinuousClock.now + ClusterClient.leaderTime
+        while true {
+            let isLast = ContinuousClock.now > end
+            do throws(ClusterError) {
+                let (answer, master) = try await askMaster(
+                    path, query.isEmpty ? path : "\(path)?\(query)", method: method)
+                if isLast || ![502, 503].contains(answer.status) { return (answer, master) }
+            } catch {
+                guard isFollowing, !isLast, error.isWorthAnotherTry else {
+                    throw CommandFailure("\(error)")
+                }
+            }
+            try? await Task.sleep(for: ClusterClient.pause)
         }
+    }
+
+    /// The same, with the answer decoded.
+    func ask<Found: Decodable & Sendable>(
+        _ type: Found.Type, _ method: String, _ path: String, _ parameters: [(String, String)] = [],
+        isFollowing: Bool = false
+    ) async throws(CommandFailure) -> Found {
+        let (answer, master) = try await send(method, path, parameters, isFollowing: isFollowing)
         guard answer.status != 404 else {
             throw CommandFailure(
                 "\(master) does not support moves: it runs another version, or SeaweedFS, whose "

@@ -14,7 +14,8 @@ extension VolumeAdmin {
                 With -node, only the replica on that server is deleted, and never the last one. \
                 Unless -yes is given, all replicas must be connected, and the others are verified \
                 first: they must be intact and have the same version of every file. Without -node, \
-                the files are deleted permanently, after confirmation or with -yes.
+                the files are deleted permanently, after confirmation or with -yes; \
+                replicas on disconnected servers are deleted when those return.
                 """, Delete.init)
 
         let admin: AdminFlags
@@ -36,12 +37,24 @@ extension VolumeAdmin {
             if node == nil {
                 let volumes = try Cluster.with(admin.masters) {
                     cluster async throws(CommandFailure) in
-                    await cluster.counted(try await cluster.volumes(named: ids))
+                    await cluster.counted(
+                        try await cluster.volumes(named: ids, includingLost: true))
                 }
                 try Confirmation.ask(Delete.fact(volumes), isGiven: isConfirmed)
             }
             let outcomes = Outcomes(admin.format)
             try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+                if try await cluster.hasJobs() {
+                    try await cluster.checkUnlocked()
+                    guard let node else {
+                        for id in ids { await Delete.submitDeletion(of: id, cluster, outcomes) }
+                        return
+                    }
+                    return await outcomes.note(each: ids, on: node) {
+                        id async throws(CommandFailure) in
+                        try await Delete.submitRemoval(of: id, on: node, isConfirmed, cluster)
+                    }
+                }
                 try await cluster.exclusively("weed volume delete") {
                     () async throws(CommandFailure) in
                     for volume in try await cluster.volumes(named: ids) {
@@ -79,20 +92,9 @@ extension VolumeAdmin {
                 )
             }
             let own = set.replicas.first { $0.node == node }
-            if !isConfirmed {
-                func refusal(_ reason: String) -> CommandFailure {
-                    CommandFailure("not deleted: \(reason); pass -yes to delete it anyway")
-                }
-                guard let own else { throw refusal("the replica cannot be read\(why)") }
-                if let absence = set.absence { throw refusal(absence) }
-                let others = set.current.filter { $0.node != node }
-                guard !others.isEmpty else { throw refusal("all other replicas are stale") }
-                var audit = await ReplicaAudit(others + [own], cluster)
-                if let objection = await audit.objections(toKeeping: others, deleting: [own]).first
-                {
-                    throw refusal(objection)
-                }
-                try await set.checkUnchanged(cluster)
+            if !isConfirmed, let objection = try await objection(toDeleting: node, in: set, cluster)
+            {
+                throw CommandFailure("not deleted: \(objection); pass -yes to delete it anyway")
             }
             if let own {
                 try await cluster.delete(own.copy)
@@ -104,13 +106,35 @@ extension VolumeAdmin {
             return "deleted"
         }
 
+        /// Why the other current replicas cannot stand in for one; `nil` when they can.
+        static func objection(
+            toDeleting node: PeerAddress, in set: ReplicaSet, _ cluster: Cluster
+        ) async throws(CommandFailure) -> String? {
+            guard let own = set.replicas.first(where: { $0.node == node }) else {
+                return "the replica cannot be read (\(set.errors.joined(separator: "; ")))"
+            }
+            if let absence = set.absence { return absence }
+            let others = set.current.filter { $0.node != node }
+            guard !others.isEmpty else { return "all other replicas are stale" }
+            var audit = await ReplicaAudit(others + [own], cluster)
+            if let objection = await audit.objections(toKeeping: others, deleting: [own]).first {
+                return objection
+            }
+            try await set.checkUnchanged(cluster)
+            return nil
+        }
+
         private static func fact(_ volumes: [ListedVolume]) -> String {
+            let lost = volumes.filter(\.copies.isEmpty)
+            let away = volumes.flatMap { $0.entry?.missing.map(\.node) ?? [] }
             let files = volumes.reduce(0) { $0 + $1.files }
             let bytes = volumes.reduce(0) { $0 + $1.info.size }
             return
                 "volume\(volumes.count == 1 ? "" : "s") \(VolumeNumbers.text(volumes.map(\.id))): "
                 + "\(Quantity.count(files, "file")), \(Quantity.size(bytes)), on "
-                + Set(volumes.flatMap(\.copies).map(\.node.http)).sorted().joined(separator: ", ")
+                + Set(volumes.flatMap(\.copies).map(\.node.http) + away).sorted().joined(
+                    separator: ", ")
+                + (lost.isEmpty ? "" : "; the files of unavailable volumes are not counted")
         }
     }
 }

@@ -6,7 +6,8 @@ internal import Wire
 enum VolumeAdmin {
     static let commands = [
         List.command, Files.command, Verify.command, Mark.command, Replication.command,
-        Grow.command, Vacuum.command, Move.command, Balance.command, Delete.command,
+        Grow.command, Vacuum.command, Move.command, Balance.command, Repair.command,
+        Merge.command, Accept.command, Forget.command, Jobs.command, Delete.command,
     ]
 
     /// Volumes that somebody wants to see.
@@ -48,7 +49,7 @@ enum VolumeAdmin {
             node = flags.node("node", "Only volumes on this volume server (host:port).")
             state = flags.value(
                 "state", default: .all,
-                "Only volumes in this state; missing means under-replicated."
+                "Only volumes in this state; missing means under-replicated or unavailable."
             )
             numbers = VolumeNumbers(flags, isRequired: false)
         }
@@ -58,7 +59,8 @@ enum VolumeAdmin {
         func run() throws {
             let (collection, node, state, ids) = (collection, node, state, try numbers.ids())
             let found = try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
-                try await cluster.volumes(collection: collection, ids).filter { volume in
+                try await cluster.volumesIncludingLost(collection: collection, ids).filter {
+                    volume in
                     state.takes(volume)
                         && (node.map { node in volume.copies.contains { $0.node == node } }
                             ?? true)

@@ -40,28 +40,28 @@ extension VolumeAdmin {
             let places =
                 (source.map { [("source", $0.http)] } ?? [])
                 + (target.map { [("target", $0.http)] } ?? [])
-            try ClusterClient.with(masters: admin.masters) {
-                client async throws(CommandFailure) in
-                var moves: [Int: MoveReports.Move] = [:]
+            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+                var moves: [VolumeID: MoveReports.Move] = [:]
                 for id in ids {
                     do throws(CommandFailure) {
-                        let move = try await client.ask(
+                        moves[id] = try await cluster.client.ask(
                             MoveReports.One.self, "POST", "/vol/move",
                             [("volumeId", "\(id)")] + places
                         ).move
-                        moves[move.id] = move
                     } catch {
                         outcomes.failed(id, error)
                     }
                 }
-                try await Move.await(moves, patience, client, outcomes)
+                try await Move.await(moves, places, patience, cluster, outcomes)
             }
             try outcomes.finish()
         }
 
         /// Looks on until all are over.
         private static func `await`(
-            _ begun: [Int: MoveReports.Move], _ patience: Duration, _ client: ClusterClient,
+            _ begun: [VolumeID: MoveReports.Move], _ places: [(String, String)],
+            _ patience: Duration,
+            _ cluster: Cluster,
             _ outcomes: Outcomes
         ) async throws(CommandFailure) {
             let line = DrawnLine()
@@ -70,28 +70,57 @@ extension VolumeAdmin {
             var movedAt = ContinuousClock.now
             while !open.isEmpty {
                 for id in open.sorted() {
-                    let found = try await client.ask(
-                        MoveReports.Moves.self, "GET", "/vol/moves", [("id", "\(id)")])
-                    // a new leader may give the number to another one
-                    let next = found.moves.first { $0.id == id && $0.volume == moves[id]?.volume }
+                    guard let move = moves[id] else { continue }
+                    let next = try await look(at: move, places, cluster)
                     if let next {
                         moves[id] = next
                         guard next.state.isOver else { continue }
                     }
                     open.remove(id)
                     line.end()
-                    outcomes.tell(next, of: moves[id]?.volume ?? 0)
+                    outcomes.tell(next, of: id)
                 }
                 let waits = open.compactMap { moves[$0]?.state == .waiting ? moves[$0] : nil }
                 if waits.count < open.count { movedAt = .now }
                 if !open.isEmpty, ContinuousClock.now - movedAt > patience {
                     line.end()
-                    return await giveUp(waits, client, outcomes)
+                    return await giveUp(waits, cluster.client, outcomes)
                 }
                 line.show("move", share(moves.values), text(moves.count, open.count, waits))
                 if !open.isEmpty { try? await Task.sleep(for: MoveReports.pause) }
             }
             line.end()
+        }
+
+        /// The move as it is now; one that a new leader does not know is judged by its outcome, or begun again.
+        private static func look(
+            at move: MoveReports.Move, _ places: [(String, String)], _ cluster: Cluster
+        ) async throws(CommandFailure) -> MoveReports.Move? {
+            let found = try await cluster.client.ask(
+                MoveReports.Moves.self, "GET", "/vol/moves", [("id", "\(move.id)")],
+                isFollowing: true)
+            let key = (move.id, move.volume, move.asked)
+            if let same = found.moves.first(where: { ($0.id, $0.volume, $0.asked) == key }) {
+                return same
+            }
+            guard try await cluster.hasJobs() else { return nil }
+            var move = move
+            do throws(CommandFailure) {
+                let members = try await cluster.requireVolume(move.volume).replicas
+                    .filter { $0.role == "member" }.map(\.node)
+                guard move.source.isEmpty || members.contains(move.source) else {
+                    move.state = .done
+                    if !members.contains(move.target) { move.target = members.listed(8) }
+                    return move
+                }
+                return try await cluster.client.ask(
+                    MoveReports.One.self, "POST", "/vol/move",
+                    [("volumeId", "\(move.volume)")] + places, isFollowing: true
+                ).move
+            } catch {
+                (move.state, move.error) = (.failed, error.description)
+                return move
+            }
         }
 
         private static func share(_ moves: some Collection<MoveReports.Move>) -> Double {

@@ -5,7 +5,7 @@ internal import WireMessages
 extension VolumeAdmin {
     /// `weed volume replication`.
     struct Replication: Runnable {
-        private typealias Replica = ReplicaSet.Replica
+        typealias Replica = ReplicaSet.Replica
 
         static let command = Command(
             "replication", "Change the replication setting of existing volumes.",
@@ -14,9 +14,10 @@ extension VolumeAdmin {
                 weed volume replication 010 -collection=pics
 
                 The three digits count additional replicas in other data centers, in other racks, \
-                and on other servers of the same rack. Surplus replicas are deleted. The masters \
-                create missing replicas; until then the volume rejects writes. New volumes use the \
-                setting given at upload.
+                and on other servers of the same rack. Surplus replicas are deleted. The command \
+                waits while the masters add and move replicas, and exits with 1 if no server can \
+                take one; until then the volume rejects writes. New volumes use the setting given \
+                at upload.
 
                 Nothing changes while a replica is absent. Before a replica is deleted, all are \
                 verified: those that remain must be intact and have the same version of every \
@@ -60,15 +61,22 @@ extension VolumeAdmin {
             let (collection, ids, isConfirmed) = (collection, try numbers.ids(), isConfirmed)
             let outcomes = Outcomes(admin.format)
             try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
-                try await cluster.exclusively("weed volume replication") {
-                    () async throws(CommandFailure) in
-                    let volumes =
-                        ids.isEmpty
-                        ? try await cluster.volumes(collection: collection)
-                        : try await cluster.volumes(named: ids)
-                    guard !volumes.isEmpty else {
-                        throw CommandFailure("collection \(collection ?? "") has no volumes")
+                let volumes =
+                    ids.isEmpty
+                    ? try await cluster.volumesIncludingLost(collection: collection)
+                    : try await cluster.volumes(named: ids, includingLost: true)
+                guard !volumes.isEmpty else {
+                    throw CommandFailure("collection \(collection ?? "") has no volumes")
+                }
+                if try await cluster.hasJobs() {
+                    try await cluster.checkUnlocked()
+                    return await outcomes.note(each: volumes.map(\.id)) {
+                        id async throws(CommandFailure) in
+                        try await Replication.submit(
+                            wanted, of: id, isConfirmed: isConfirmed, cluster)
                     }
+                }
+                try await cluster.exclusively("weed volume replication") {
                     for volume in volumes {
                         await outcomes.note(volume.id) { () async throws(CommandFailure) in
                             try await Replication.set(
@@ -129,7 +137,7 @@ extension VolumeAdmin {
         }
 
         /// The replicas to keep: intact ones that hold every file of the others or, if confirmed, the best.
-        private static func choose(
+        static func choose(
             from set: ReplicaSet, for replication: ReplicaPlacement, _ isConfirmed: Bool,
             _ cluster: Cluster
         ) async throws(CommandFailure) -> [Replica] {

@@ -14,9 +14,8 @@ extension VolumeAdmin {
                 weed volume verify -all
 
                 Lists each damaged file with its volume and server, and exits with 1 if there is \
-                any. Volumes stay online. A damaged file is read from another replica. `weed \
-                volume delete -node=<server> <volume>` deletes the damaged replica, and the \
-                masters create a new one.
+                any, or if a volume is unavailable. Volumes stay online. A damaged file is read \
+                from another replica, and the masters repair it from there.
                 """, Verify.init)
 
         let admin: AdminFlags
@@ -57,7 +56,8 @@ extension VolumeAdmin {
                 cluster async throws(CommandFailure) -> [Finding] in
                 let volumes =
                     ids.isEmpty
-                    ? try await cluster.volumes() : try await cluster.volumes(named: ids)
+                    ? try await cluster.volumesIncludingLost()
+                    : try await cluster.volumes(named: ids, includingLost: true)
                 var work: [PeerAddress: [(VolumeID, UInt64)]] = [:]
                 for volume in volumes {
                     for copy in volume.copies where node.map({ $0 == copy.node }) ?? true {
@@ -66,7 +66,10 @@ extension VolumeAdmin {
                 }
                 let total = work.values.joined().reduce(0) { $0 + $1.1 }
                 let progress = ComparisonProgress("verify", total: total)
-                var findings: [Finding] = []
+                var findings = Verify.unavailable(volumes, on: node)
+                for finding in findings where format == .text {
+                    progress.differs(Terminal.line("\(finding.node): \(finding.problems[0])"))
+                }
                 await Work.inOrder(
                     work.sorted { $0.key.http < $1.key.http }, parallel: Verify.parallel
                 ) {
@@ -91,6 +94,19 @@ extension VolumeAdmin {
                 return findings
             }
             try tell(findings)
+        }
+
+        /// The missing members of volumes that have no other.
+        private static func unavailable(_ volumes: [ListedVolume], on node: PeerAddress?)
+            -> [Finding]
+        {
+            volumes.compactMap(\.entry).filter(\.isUnavailable).flatMap { entry in
+                entry.missing.filter { node == nil || $0.node == node?.http }.map {
+                    Finding(
+                        volume: entry.volume, node: $0.node,
+                        problems: ["volume \(entry.volume) is unavailable: \($0.state)"])
+                }
+            }
         }
 
         private static func verify(

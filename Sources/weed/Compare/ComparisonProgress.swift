@@ -15,14 +15,21 @@ final class ComparisonProgress: Sendable {
     private let name: String
     private let total: UInt64
     private let isDrawn: Bool
+    private let format: OutputFormat
 
     /// The pause between two drawings.
     private static let pause = Duration.milliseconds(200)
 
     /// Of so many bytes on all sides; `name` is that of the command.
-    init(_ name: String = "compare", total: UInt64, isDrawn: Bool = Terminal.errorIsTerminal) {
+    ///
+    /// Beside JSON, differences go to standard error.
+    init(
+        _ name: String = "compare", total: UInt64, format: OutputFormat = .text,
+        isDrawn: Bool = Terminal.errorIsTerminal
+    ) {
         self.name = name
         self.total = total
+        self.format = format
         self.isDrawn = isDrawn
     }
 
@@ -46,7 +53,7 @@ final class ComparisonProgress: Sendable {
             state.files += 1
             state.differences += 1
             clear(&state)
-            Terminal.out(text)
+            format == .text ? Terminal.out(text) : Terminal.error(text)
         }
     }
 

@@ -1,0 +1,91 @@
+internal import Model
+
+/// A volume as the leader's catalog has it, with or without a connected replica.
+struct CatalogVolume: Sendable, Decodable {
+    struct Replica: Sendable, Decodable {
+        var node, role, state: String
+        var grpcPort: Int?
+        /// `nil` unless it is open.
+        var size, files: UInt64?
+        var issues: [String]
+
+        var isOpen: Bool { size != nil }
+
+        var address: PeerAddress? {
+            PeerAddress(node).map {
+                PeerAddress(host: $0.host, port: $0.port, grpcPort: grpcPort ?? $0.grpcPort)
+            }
+        }
+    }
+
+    fileprivate struct Page: Sendable, Decodable {
+        var volumes: [CatalogVolume]
+        var next: VolumeID?
+    }
+
+    var volume: VolumeID
+    var collection, replication, ttl, diskType, stage, mode: String
+    var issues: [String]
+    /// Why what it needs cannot start.
+    var obstacle: String?
+    /// The job that is working on it.
+    var job: Int?
+    var replicas: [Replica]
+
+    var isDeleted: Bool { stage == "deleted" }
+    /// No current replica is connected.
+    var isUnavailable: Bool { has("lost") || has("onlyStale") }
+    var wanted: Int { (try? ReplicaPlacement(parsing: replication))?.copies ?? 1 }
+    /// The members that are open, and those that are not.
+    var members: [Replica] { replicas.filter { $0.role == "member" && $0.isOpen } }
+    var missing: [Replica] { replicas.filter { $0.role == "member" && !$0.isOpen } }
+    /// Whether the protocol keeps its members equal, so that nobody needs to compare them.
+    var isInSync: Bool { mode != "compatibility" && !has("unreplicatedChanges") }
+
+    /// Says that a replica is absent; `nil` when none is.
+    var absence: String? {
+        guard members.count < wanted || !missing.isEmpty else { return nil }
+        let all = max(wanted, members.count + missing.count)
+        return "only \(members.count) of \(all) replicas are connected and current"
+    }
+
+    /// Its settings, without content.
+    var info: VolumeInfo {
+        VolumeInfo(
+            id: volume, collection: collection,
+            replication: (try? ReplicaPlacement(parsing: replication)) ?? .single,
+            ttl: (try? TimeToLive(parsing: ttl)) ?? .none, diskType: diskType)
+    }
+
+    func has(_ issue: String) -> Bool { issues.contains(issue) }
+
+    /// The replica on a server; an open one if it has several entries.
+    func replica(on node: PeerAddress) -> Replica? { replicas.first { $0.node == node.http } }
+}
+
+extension Cluster {
+    /// The volumes that `/vol/replicas` finds with these parameters.
+    func catalog(_ parameters: [(String, String)]) async throws(CommandFailure) -> [CatalogVolume] {
+        var (volumes, next) = ([CatalogVolume](), VolumeID?(0))
+        while let first = next {
+            let page = try await client.ask(
+                CatalogVolume.Page.self, "GET", "/vol/replicas",
+                parameters + [("from", "\(first)")],
+                isFollowing: true)
+            (volumes, next) = (volumes + page.volumes, page.next)
+        }
+        return volumes
+    }
+
+    func catalogVolume(_ id: VolumeID) async throws(CommandFailure) -> CatalogVolume? {
+        try await catalog([("volumeId", "\(id)")]).first
+    }
+
+    /// The same; throws when there is none.
+    func requireVolume(_ id: VolumeID) async throws(CommandFailure) -> CatalogVolume {
+        guard let volume = try await catalogVolume(id) else {
+            throw CommandFailure("not on any connected server; see `weed volume list`")
+        }
+        return volume
+    }
+}

@@ -1,0 +1,141 @@
+internal import Model
+
+/// A job of the leader, as `/vol/jobs` lists it.
+struct ListedJob: Sendable, Decodable {
+    struct One: Sendable, Decodable { var job: ListedJob }
+    struct All: Sendable, Decodable { var jobs: [ListedJob] }
+
+    var id: Int
+    var kind: String
+    var volume: VolumeID
+    var state: String
+    var bytes, copied, asked: UInt64
+    var step, source, target, error, remark: String?
+    /// The kind of its error.
+    var cause: String?
+
+    /// A new leader numbers its jobs anew.
+    func isSame(as other: ListedJob) -> Bool {
+        (id, volume, asked) == (other.id, other.volume, other.asked)
+    }
+
+    /// Whether it only waits for its turn.
+    var isQueued: Bool {
+        error.map { $0.contains("busy with other") || $0.contains("another job") } ?? true
+    }
+}
+
+/// Why a job was not done.
+struct JobFailure: Error {
+    let text: String
+    /// The master would not do it, as opposed to a fault on the way.
+    var isRefusal = false
+
+    init(_ text: String, cause: String? = nil) {
+        self.text = text
+        isRefusal = cause == "refused"
+    }
+}
+
+extension Cluster {
+    /// Volumes that a command works on at a time.
+    static let jobsAtOnce = 16
+
+    /// Whether the leader runs jobs; SeaweedFS and earlier releases do not.
+    func hasJobs() async throws(CommandFailure) -> Bool {
+        try await client.send("GET", "/vol/jobs", [("id", "0")]).answer.decoded(ListedJob.All.self)
+            != nil
+    }
+
+    func requireJobs() async throws(CommandFailure) {
+        guard try await !hasJobs() else { return }
+        throw CommandFailure(
+            "\(leader.http) does not offer this: it runs SeaweedFS or an earlier release, or with "
+                + "-disableHttp")
+    }
+
+    /// Submits a job and follows it to its end, also across a change of leader.
+    ///
+    /// - Parameter isDone: Tells from the volume whether a job that the new leader does not know had its effect.
+    /// - Returns: The job, unless it ended under another leader.
+    @discardableResult
+    func perform(
+        _ kind: String, _ id: VolumeID, _ parameters: [(String, String)] = [],
+        isDone: (CatalogVolume?) -> Bool = { _ in false }
+    ) async throws(JobFailure) -> ListedJob? {
+        while true {
+            let job = try await submit([("kind", kind), ("volumeId", "\(id)")] + parameters)
+            let ended: ListedJob?
+            do throws(CommandFailure) {
+                ended = try await follow(job)
+                if ended == nil, isDone(try await catalogVolume(id)) { return nil }
+            } catch {
+                throw JobFailure(error.description)
+            }
+            guard let ended else { continue }
+            guard ended.state == "done" else {
+                throw JobFailure(ended.error ?? "the job was stopped", cause: ended.cause)
+            }
+            return ended
+        }
+    }
+
+    private func submit(_ parameters: [(String, String)]) async throws(JobFailure) -> ListedJob {
+        struct Refusal: Decodable { var cause: String? }
+        let answer: ClusterClient.Answer
+        do throws(CommandFailure) {
+            answer = try await client.send("POST", "/vol/job", parameters, isFollowing: true).answer
+        } catch {
+            throw JobFailure(error.description)
+        }
+        guard let job = answer.decoded(ListedJob.One.self)?.job else {
+            throw JobFailure(answer.complaint, cause: answer.decoded(Refusal.self)?.cause)
+        }
+        return job
+    }
+
+    /// The job when it has ended; `nil` when the leader does not know it.
+    private func follow(_ submitted: ListedJob) async throws(CommandFailure) -> ListedJob? {
+        var (pause, movedAt) = (Duration.milliseconds(20), ContinuousClock.now)
+        while true {
+            try? await Task.sleep(for: pause)
+            pause = min(pause * 2, MoveReports.pause)
+            let found = try await jobs([("id", "\(submitted.id)")])
+            guard let job = found.first(where: submitted.isSame) else { return nil }
+            guard job.state == "waiting" || job.state == "running" else { return job }
+            if job.state == "running" || job.isQueued { movedAt = .now }
+            guard ContinuousClock.now - movedAt > Cluster.patience else { continue }
+            // What cannot start must not start after the command has failed.
+            _ = try await client.ask(
+                ListedJob.One.self, "POST", "/vol/job/stop", [("id", "\(job.id)")])
+            throw CommandFailure("\(job.error ?? "it did not start"): try again later")
+        }
+    }
+
+    func jobs(_ parameters: [(String, String)]) async throws(CommandFailure) -> [ListedJob] {
+        try await client.ask(ListedJob.All.self, "GET", "/vol/jobs", parameters, isFollowing: true)
+            .jobs
+    }
+}
+
+extension Outcomes {
+    /// Works on several volumes at a time, and tells in their order what came of it.
+    func note(
+        each ids: [VolumeID], on node: PeerAddress? = nil,
+        _ body: @escaping @Sendable (VolumeID) async throws(CommandFailure) -> String
+    ) async {
+        await Work.inOrder(ids, parallel: Cluster.jobsAtOnce) {
+            id -> (VolumeID, Result<String, CommandFailure>) in
+            do throws(CommandFailure) {
+                return (id, .success(try await body(id)))
+            } catch {
+                return (id, .failure(error))
+            }
+        } deliver: { id, result in
+            switch result {
+            case .success(let text): done(id, on: node, text)
+            case .failure(let error): failed(id, on: node, error)
+            }
+        }
+    }
+}

@@ -1,0 +1,78 @@
+internal import Model
+
+/// Deleting through the leader's jobs.
+extension VolumeAdmin.Delete {
+    /// Also on servers that are away, when they return.
+    static func submitDeletion(
+        of id: VolumeID, _ cluster: Cluster, _ outcomes: Outcomes
+    ) async {
+        do throws(CommandFailure) {
+            let open = try await cluster.requireVolume(id).replicas.filter(\.isOpen)
+            let job: ListedJob?
+            do throws(JobFailure) {
+                job = try await cluster.perform("delete", id) { $0?.isDeleted ?? true }
+            } catch {
+                throw CommandFailure("not deleted everywhere: \(error.text)")
+            }
+            for replica in open { outcomes.done(id, on: replica.address, "deleted") }
+            if open.isEmpty || job?.remark != nil { outcomes.done(id, job?.remark ?? "deleted") }
+        } catch {
+            outcomes.failed(id, error)
+        }
+    }
+
+    /// Deletes one replica with proof; by force only if the proof is refused and `isConfirmed`.
+    static func submitRemoval(
+        of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: Cluster
+    ) async throws(CommandFailure) -> String {
+        let volume = try await cluster.requireVolume(id)
+        guard let own = volume.replica(on: node) else {
+            throw CommandFailure(
+                "volume \(id) is not on \(node.http), but on "
+                    + volume.replicas.map(\.node).joined(separator: ", "))
+        }
+        guard
+            volume.isDeleted
+                || volume.replicas.contains(where: { $0.isOpen && $0.node != own.node })
+        else {
+            throw CommandFailure(
+                "not deleted: it is the last replica; omit -node to delete the volume and its files"
+            )
+        }
+        var objection: String?
+        if own.role == "member", own.isOpen, !volume.isDeleted {
+            objection = volume.absence
+            // The leader's proof counts files, and does not see a delete that only this replica took.
+            if objection == nil, !volume.isInSync {
+                objection = try await self.objection(
+                    toDeleting: node, in: try await ReplicaSet(of: id, cluster), cluster)
+            }
+        }
+        do throws(JobFailure) {
+            if let objection { throw JobFailure(objection, cause: "refused") }
+            try await cluster.remove(id, on: node, isForced: false)
+            return "deleted"
+        } catch {
+            guard error.isRefusal else { throw CommandFailure("not deleted: \(error.text)") }
+            guard isConfirmed else {
+                throw CommandFailure("not deleted: \(error.text); pass -yes to delete it anyway")
+            }
+            objection = error.text
+        }
+        do throws(JobFailure) {
+            try await cluster.remove(id, on: node, isForced: true)
+        } catch {
+            throw CommandFailure("not deleted: \(error.text)")
+        }
+        return "deleted, although \(objection ?? "")"
+    }
+}
+
+extension Cluster {
+    /// Has the leader delete one replica.
+    func remove(_ id: VolumeID, on node: PeerAddress, isForced: Bool) async throws(JobFailure) {
+        try await perform("remove", id, [("node", node.http), ("force", "\(isForced)")]) {
+            $0?.replica(on: node)?.isOpen != true
+        }
+    }
+}

@@ -1,0 +1,85 @@
+internal import Flags
+internal import Model
+internal import Wire
+
+extension VolumeAdmin {
+    /// `weed volume jobs`.
+    struct Jobs: Runnable {
+        static let command = Command(
+            "jobs", "List the leader's running, waiting and recent jobs, or stop one.",
+            details: """
+                weed volume jobs
+                weed volume jobs 3-7
+                weed volume jobs -stop=12
+
+                A new leader starts with an empty list. A job that the leader began by itself, \
+                such as a repair, begins again after it is stopped.
+                """, Jobs.init)
+
+        let admin: AdminFlags
+        let stop: Int?
+        let numbers: VolumeNumbers
+
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags)
+            stop = flags.optional("stop", as: Int.self, "Stop the job with this id.")
+            numbers = VolumeNumbers(flags, isRequired: false)
+        }
+
+        func check() throws {
+            guard try numbers.ids().isEmpty || stop == nil else {
+                throw UsageError("specify either volumes or -stop")
+            }
+        }
+
+        func run() throws {
+            let (ids, stop) = (Set(try numbers.ids()), stop)
+            let jobs = try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.requireJobs()
+                guard let stop else {
+                    return try await cluster.jobs([]).filter {
+                        ids.isEmpty || ids.contains($0.volume)
+                    }
+                }
+                return [
+                    try await cluster.client.ask(
+                        ListedJob.One.self, "POST", "/vol/job/stop", [("id", "\(stop)")]
+                    ).job
+                ]
+            }
+            guard admin.format == .text else { return Terminal.out(Jobs.json(jobs)) }
+            if let stop { return Terminal.out("job \(stop): stopping") }
+            var table = TextTable("JOB#", "KIND", "VOLUME#", "FROM", "TO", "STATE", "DETAILS")
+            for job in jobs {
+                let copied = "\(Quantity.size(job.copied)) of \(Quantity.size(job.bytes))"
+                let details = [job.step == "copy" ? copied : job.step, job.error, job.remark]
+                table.add(
+                    "\(job.id)", job.kind, "\(job.volume)", job.source ?? "", job.target ?? "",
+                    job.state, details.compactMap(\.self).joined(separator: "; "))
+            }
+            Terminal.out(table.isEmpty ? "no jobs" : table.text)
+        }
+
+        private static func json(_ jobs: [ListedJob]) -> String {
+            var json = JSONWriter(pretty: true)
+            json.array { json in
+                for job in jobs {
+                    json.object { json in
+                        json.field("id", job.id)
+                        json.field("kind", job.kind)
+                        json.field("volume", job.volume)
+                        json.field("state", job.state)
+                        json.field("bytes", job.bytes)
+                        json.field("copied", job.copied)
+                        let texts = [
+                            ("step", job.step), ("source", job.source), ("target", job.target),
+                            ("error", job.error), ("remark", job.remark),
+                        ]
+                        for case (let name, let text?) in texts { json.field(name, text) }
+                    }
+                }
+            }
+            return json.text
+        }
+    }
+}

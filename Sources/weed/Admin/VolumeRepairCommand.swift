@@ -1,0 +1,174 @@
+internal import Flags
+internal import Model
+
+extension VolumeAdmin {
+    /// `weed volume repair`.
+    struct Repair: Runnable {
+        static let command = Command(
+            "repair", "Replace missing replicas now, without the repair delay.",
+            details: """
+                weed volume repair 3 5-7
+                weed volume repair -all
+
+                Waits until the volumes have all their replicas, and exits with 1 and the reason \
+                if one cannot get them.
+                """, Repair.init)
+
+        let admin: AdminFlags
+        let isAll: Bool
+        let numbers: VolumeNumbers
+
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags)
+            isAll = flags.isOn("all", "Repair all under-replicated volumes.")
+            numbers = VolumeNumbers(flags, isRequired: false)
+        }
+
+        func check() throws {
+            guard try numbers.ids().isEmpty == isAll else {
+                throw UsageError("specify volumes or -all")
+            }
+        }
+
+        func run() throws {
+            let (named, outcomes) = (try numbers.ids(), Outcomes(admin.format))
+            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.requireJobs()
+                let ids =
+                    named.isEmpty
+                    ? try await cluster.catalog([("issue", "lost,onlyStale,underReplicated")]).map(
+                        \.volume)
+                    : named
+                await outcomes.note(each: ids) { id async throws(CommandFailure) in
+                    try await Repair.repair(id, cluster)
+                }
+            }
+            if outcomes.isEmpty, admin.format == .text {
+                Terminal.out("no volume is under-replicated")
+            }
+            try outcomes.finish()
+        }
+
+        /// Each job adds one replica.
+        private static func repair(_ id: VolumeID, _ cluster: Cluster) async throws(CommandFailure)
+            -> String
+        {
+            var volume = try await cluster.requireVolume(id)
+            for _ in 0...volume.wanted where volume.absence != nil {
+                do throws(JobFailure) {
+                    try await cluster.perform("repair", id)
+                } catch {
+                    throw CommandFailure("not repaired: \(error.text)")
+                }
+                volume = try await cluster.requireVolume(id)
+            }
+            if let absence = volume.absence { throw CommandFailure("not repaired: \(absence)") }
+            return "on \(volume.members.map(\.node).joined(separator: ", "))"
+        }
+    }
+
+    /// `weed volume accept`.
+    struct Accept: Runnable {
+        static let command = Command(
+            "accept", "Go on without a volume's missing replicas, or with a stale one.",
+            details: """
+                weed volume accept 3
+                weed volume accept -node=10.0.0.1:8080 3
+
+                Changes that only the missing replicas have are no longer served. If such a \
+                replica returns it is kept, and `weed volume merge -node=<server> <volume>` takes \
+                its files.
+                """, Accept.init)
+
+        let admin: AdminFlags
+        let node: PeerAddress?
+        let numbers: VolumeNumbers
+
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags)
+            node = flags.node("node", "The server (host:port) whose stale replica becomes current.")
+            numbers = VolumeNumbers(flags)
+        }
+
+        func check() throws { _ = try numbers.ids() }
+
+        func run() throws {
+            let (ids, node, outcomes) = (try numbers.ids(), node, Outcomes(admin.format))
+            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.requireJobs()
+                await outcomes.note(each: ids) { id async throws(CommandFailure) in
+                    try await cluster.accept(id, on: node)
+                    let members = try await cluster.requireVolume(id).members
+                    return "goes on with \(members.map(\.node).joined(separator: ", "))"
+                }
+            }
+            try outcomes.finish()
+        }
+    }
+
+    /// `weed volume forget`.
+    struct Forget: Runnable {
+        static let command = Command(
+            "forget", "Give up lost volumes, or a server that will not return.",
+            details: """
+                weed volume forget 3 5-7
+                weed volume forget -node=10.0.0.1:8080
+
+                A volume without a connected replica stays a problem until it returns or is \
+                forgotten. Nothing is deleted: a forgotten volume is served again if its files \
+                return. A server can be forgotten once no volume misses it.
+                """, Forget.init)
+
+        let admin: AdminFlags
+        let node: PeerAddress?
+        let numbers: VolumeNumbers
+
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags)
+            node = flags.node("node", "Forget this disconnected volume server (host:port).")
+            numbers = VolumeNumbers(flags, isRequired: false)
+        }
+
+        func check() throws {
+            guard try numbers.ids().isEmpty == (node != nil) else {
+                throw UsageError("specify either volumes or -node")
+            }
+        }
+
+        private struct Forgotten: Sendable, Decodable { var node: String }
+
+        func run() throws {
+            let (ids, node, outcomes) = (try numbers.ids(), node, Outcomes(admin.format))
+            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.requireJobs()
+                if let node {
+                    _ = try await cluster.client.ask(
+                        Forgotten.self, "POST", "/vol/server/forget", [("node", node.http)])
+                }
+                await outcomes.note(each: ids) { id async throws(CommandFailure) in
+                    do throws(JobFailure) {
+                        try await cluster.perform("forget", id) { $0 == nil }
+                        return "forgotten"
+                    } catch {
+                        throw CommandFailure("not forgotten: \(error.text)")
+                    }
+                }
+            }
+            if let node, admin.format == .text { Terminal.out("\(node.http): forgotten") }
+            try outcomes.finish()
+        }
+    }
+}
+
+extension Cluster {
+    /// Has a volume go on without its missing members; with the replica on `node` if none is connected.
+    func accept(_ id: VolumeID, on node: PeerAddress? = nil) async throws(CommandFailure) {
+        do throws(JobFailure) {
+            try await perform("accept", id, node.map { [("node", $0.http)] } ?? []) {
+                $0.map { $0.missing.isEmpty && !$0.members.isEmpty } ?? false
+            }
+        } catch {
+            throw CommandFailure("not accepted: \(error.text)")
+        }
+    }
+}

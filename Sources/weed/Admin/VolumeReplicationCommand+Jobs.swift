@@ -1,0 +1,112 @@
+internal import Model
+
+/// Changing the replication through the leader's jobs.
+extension VolumeAdmin.Replication {
+    /// How long an obstacle has to last, and a copy to stand still, before the command stops waiting.
+    private static let obstacleTime = Duration.seconds(4)
+    private static let stallTime = Duration.seconds(8)
+
+    static func submit(
+        _ replication: ReplicaPlacement, of id: VolumeID, isConfirmed: Bool, _ cluster: Cluster
+    ) async throws(CommandFailure) -> String {
+        let before = try await cluster.requireVolume(id)
+        if let absence = before.absence,
+            before.members.isEmpty
+                || !before.missing.isEmpty && before.replication != "\(replication)"
+        {
+            guard !before.members.isEmpty else { throw CommandFailure("not changed: \(absence)") }
+            guard isConfirmed else {
+                throw CommandFailure(
+                    "not changed: \(absence); wait for the others, or pass -yes to proceed without them"
+                )
+            }
+            try await cluster.accept(id)
+        }
+        let isLowering = before.members.count > replication.copies
+        var isChosen = isLowering && !before.isInSync
+        if isChosen { try await removeSurplus(of: id, for: replication, isConfirmed, cluster) }
+        while true {
+            do throws(JobFailure) {
+                try await cluster.perform("replication", id, [("replication", "\(replication)")])
+                break
+            } catch {
+                let canForce = error.isRefusal && isLowering && !isChosen
+                guard canForce, isConfirmed else {
+                    throw CommandFailure(
+                        "not changed: \(error.text)"
+                            + (canForce ? "; pass -yes to proceed anyway" : ""))
+                }
+            }
+            try await removeSurplus(of: id, for: replication, isConfirmed, cluster)
+            isChosen = true
+        }
+        return text(before, try await awaitPlacement(of: id, cluster))
+    }
+
+    /// Among replicas that may differ, the leader does not look for the one that has every file.
+    private static func removeSurplus(
+        of id: VolumeID, for replication: ReplicaPlacement, _ isConfirmed: Bool, _ cluster: Cluster
+    ) async throws(CommandFailure) {
+        let set = try await ReplicaSet(of: id, cluster)
+        let kept = try await choose(from: set, for: replication, isConfirmed, cluster).map(\.node)
+        for replica in set.current where !kept.contains(replica.node) {
+            do throws(JobFailure) {
+                try await cluster.remove(id, on: replica.node, isForced: isConfirmed)
+            } catch {
+                throw CommandFailure("not changed: \(error.text)")
+            }
+        }
+    }
+
+    /// Waits while the leader adds and moves replicas; it goes on with a copy that stands still.
+    private static func awaitPlacement(
+        of id: VolumeID, _ cluster: Cluster
+    ) async throws(CommandFailure) -> CatalogVolume {
+        var (last, since) = ("", ContinuousClock.now)
+        var pause = Duration.milliseconds(20)
+        while true {
+            let volume = try await cluster.requireVolume(id)
+            var job: ListedJob?
+            if let number = volume.job { job = try await cluster.jobs([("id", "\(number)")]).first }
+            let isShort = volume.absence != nil || volume.has("misplaced")
+            // A missing member is waited for until the repair delay ends.
+            guard isShort && volume.missing.isEmpty || job?.kind == "placement" else {
+                return volume
+            }
+            let state =
+                "\(volume.members.count) \(job?.id ?? 0) \(job?.step ?? "") \(job?.copied ?? 0)"
+            if state != last { (last, since) = (state, .now) }
+            let waited = ContinuousClock.now - since
+            if let obstacle = volume.obstacle, waited > obstacleTime {
+                throw CommandFailure(
+                    "replication \(volume.replication) is set, but its replicas cannot be placed: "
+                        + "\(obstacle); the master keeps trying")
+            }
+            if job == nil ? waited > Cluster.patience : job?.step == "copy" && waited > stallTime {
+                return volume
+            }
+            try? await Task.sleep(for: pause)
+            pause = min(pause * 2, MoveReports.pause)
+        }
+    }
+
+    private static func text(_ before: CatalogVolume, _ after: CatalogVolume) -> String {
+        let (old, new) = (before.members.map(\.node), after.members.map(\.node))
+        let changes = [
+            ("deleted on", old.filter { !new.contains($0) }),
+            ("added on", new.filter { !old.contains($0) }),
+            (
+                "stale and left alone on",
+                after.replicas.filter { $0.role == "unlisted" }.map(\.node)
+            ),
+        ]
+        var text = "replication \(after.replication)"
+        for (words, nodes) in changes where !nodes.isEmpty {
+            text += ", \(words) \(nodes.joined(separator: ", "))"
+        }
+        if case let missing = after.wanted - new.count, missing > 0 {
+            text += ", \(Quantity.count(missing, "replica")) to be created"
+        }
+        return after.has("misplaced") ? text + ", replicas to be moved" : text
+    }
+}
