@@ -104,7 +104,7 @@ public final class Volume: Sendable {
         var watermark: UInt64
         var counts: Counts
         var replication: ReplicaPlacement
-        var readOnly: ReadOnlyState?
+        var restrictions = WriteRestrictions()
         /// Something has to be done before the first change; see `prepareForChange`.
         var preparation: Preparation?
         /// Bytes were written that no sync covers yet.
@@ -136,22 +136,6 @@ public final class Volume: Sendable {
             for (key, entry) in recent.entries { all.set(key, entry) }
             return all
         }
-    }
-
-    struct ReadOnlyState: Sendable, Equatable {
-        var reason: String
-        var canDelete = false
-        /// Because of damage that compaction leaves behind.
-        var isDamage = false
-        /// Because the disk failed: nothing may be written until the volume is opened again.
-        var isFault = false
-        /// At an operator's wish: what is here is as good as before.
-        var isMark = false
-        /// Because `.vif` says so.
-        var isRemembered = false
-
-        /// Whether it only keeps clients away, so that replicas can still be made equal.
-        var allowsReconciling: Bool { isMark || isRemembered || isDamage }
     }
 
     /// The number of the volume.
@@ -190,7 +174,9 @@ public final class Volume: Sendable {
         self.environment = environment
         self.diskID = diskID
         self.diskType = diskType
+        let data = state.generation.data
         self.state = Mutex(state)
+        observeDamage(in: data)
     }
 
     /// What the volume reports of itself.
@@ -224,8 +210,8 @@ public final class Volume: Sendable {
     /// Deletes are refused too, also if the volume was read-only before.
     func becomeReadOnly(_ reason: String) {
         let changed = state.withLock { state in
-            guard state.readOnly?.isFault != true else { return false }
-            state.readOnly = ReadOnlyState(reason: reason, isFault: true)
+            guard !state.restrictions.isFaulted else { return false }
+            state.restrictions[.fault] = .init(reason: reason)
             return true
         }
         guard changed else { return }
@@ -235,8 +221,8 @@ public final class Volume: Sendable {
 
     /// Why writes are refused: a state of its own, or that its disk is nearly full; deletes make room,
     /// so the latter takes them.
-    func refusesWrites(_ state: borrowing State) -> ReadOnlyState? {
-        if let readOnly = state.readOnly { return readOnly }
-        return environment.space.reason.map { ReadOnlyState(reason: $0, canDelete: true) }
+    func refusesWrites(_ state: borrowing State) -> WriteRestrictions.Restriction? {
+        if let restriction = state.restrictions.effective { return restriction }
+        return environment.space.reason.map { .init(reason: $0, canDelete: true) }
     }
 }

@@ -13,9 +13,10 @@ import Testing
             body: .bytes(ByteBuffer(bytes: Array("123456789".utf8))), name: "a.txt",
             mime: "text/plain")
         content.ttl = try TimeToLive(parsing: "3m")
-        #expect(content.fingerprint(at: 1, cookie: 0x6370_37d6) == 0x7444_8726_4325_9210)
+        content.lastModified = 1_700_000_000
+        #expect(content.fingerprint(at: 1, cookie: 0x6370_37d6) == 0x37f1_fbd2_d75a_609c)
         content.body = .bytes(ByteBuffer())
-        #expect(content.fingerprint(at: 1, cookie: 0x6370_37d6) == 0xcbb3_80b2_7426_31d0)
+        #expect(content.fingerprint(at: 1, cookie: 0x6370_37d6) == 0xc0fb_f192_d434_a3b4)
     }
 
     @Test func everythingButTimesChangesAFingerprint() {
@@ -34,6 +35,18 @@ import Testing
         #expect(found.count == changes.count + 2)
         plain.lastModified = 5
         #expect(plain.fingerprint(at: 1) == NeedleContent(seed: 1).fingerprint(at: 1))
+    }
+
+    @Test func storingAFileWithATTLAgainChangesItsFingerprint() throws {
+        let clock = ManualClock()
+        let bench = Bench(clock: { clock.now })
+        let volume = try bench.createReplicated(ttl: .longest)
+        defer { volume.close() }
+        try volume.put(1, NeedleContent(seed: 1))
+        let before = volume.digest?.sum
+        clock.advance(seconds: 1)
+        try volume.put(1, NeedleContent(seed: 1))
+        #expect(volume.digest?.sum != before)
     }
 
     @Test func aSingleReplicaKeepsNoFingerprintsUntilAsked() throws {
@@ -101,6 +114,62 @@ import Testing
         }
         try done.wait().get()
         #expect(try volume.hasFingerprints(model, pageSize: 4000))
+    }
+
+    @Test func onAFullDiskFingerprintsAreKeptInMemory() throws {
+        let bench = Bench()
+        var volume = try bench.create()
+        defer { volume.close() }
+        for key in NeedleKey(1)...3 { try volume.put(key, NeedleContent(seed: key)) }
+        try volume.checkpoint()
+        let before = try bench.scratch.bytes(try #require(bench.indexFile))
+        _ = volume.environment.space.close("the disk is full")
+        try volume.prepareFingerprints()
+        try volume.drop(2)
+        let model = [1, 3].map { ($0, NeedleContent(seed: $0).fingerprint(at: $0)) }
+        #expect(try volume.hasFingerprints(Dictionary(uniqueKeysWithValues: model)))
+        #expect(try bench.scratch.bytes(try #require(bench.indexFile)) == before)
+        volume.close()
+        volume = try bench.open().volume
+        #expect(volume.digest == nil)
+    }
+
+    @Test(arguments: [1, 2] as [UInt8])
+    func olderFormatsHaveTheSameFingerprints(version: UInt8) throws {
+        let bench = Bench()
+        try bench.scratch.write(bench.dataFile, [version, 0, 0, 0, 0, 0, 0, 0])
+        var volume = try bench.open().volume
+        defer { volume.close() }
+        var model: [NeedleKey: UInt64] = [5: 55]
+        for key in NeedleKey(1)...4 {
+            if key == 3 { try volume.prepareFingerprints() }
+            let content = NeedleContent(seed: key, size: key % 2 == 0 ? 0 : 100)
+            try volume.put(key, content)
+            model[key] = content.fingerprint(at: key)
+        }
+        try volume.reconcile([.lost(5, fingerprint: 55)])
+        try volume.compactAndCommit()
+        volume.abandonWithoutClosing()
+        volume = try bench.open().volume
+        #expect(try volume.hasFingerprints(model) && volume.readsAsDamaged(5))
+        #expect(try volume.allKeyStates().allSatisfy { $0.stamp == 0 })
+    }
+
+    @Test func aRecoveryThatStoredEntriesAheadOfTheCheckpointCountsThemOnce() throws {
+        let bench = Bench()
+        var volume = try bench.createReplicated()
+        defer { volume.close() }
+        try volume.put(1, NeedleContent(seed: 1))
+        try volume.checkpoint()
+        for key in NeedleKey(1)...3 { try volume.put(key, NeedleContent(seed: 10 + key)) }
+        try volume.drop(2)
+        let before = try volume.allKeyStates()
+        let (entries, digest) = volume.state.withLock { ($0.recent.ascending, $0.tally?.complete) }
+        try volume.currentIndex.commit(entries, nil, volumeDigest: digest)
+        volume.abandonWithoutClosing()
+        volume = try bench.open().volume
+        #expect(volume.state.withLock { $0.tally?.complete } == digest)
+        #expect(try volume.allKeyStates() == before)
     }
 
     @Test func whatAnEarlierReleaseChangedIsRecognized() throws {
@@ -227,6 +296,7 @@ private struct DigestRun {
         if pick(2) == 0 { content.name = String(repeating: "n", count: pick(300)) }
         if pick(4) == 0 { content.pairs = "{\"a\":\"b\"}" }
         if pick(4) == 0 { content.ttl = .longest }
+        content.lastModified = UInt64(pick(1000))
         return content
     }
 

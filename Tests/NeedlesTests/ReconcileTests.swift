@@ -42,6 +42,36 @@ import Testing
         }
     }
 
+    @Test func aMarkDoesNotHideThatTheDataFileCannotBeWritten() throws {
+        let disk = FaultyDisk()
+        let bench = Bench(disk: disk)
+        try bench.createReplicated().close()
+        let opens = Counter()
+        disk.fail { call, path in
+            call == .open && path.hasSuffix(".dat") && opens.next() == 1 ? EROFS : nil
+        }
+        let volume = try bench.open().volume
+        defer { volume.close() }
+        let refusal = try #require(volume.refusal())
+        for reason in ["marked", nil] {
+            volume.setReadOnly(reason)
+            #expect(throws: refusal) { try volume.reconcile([write(1, seed: 1)]) }
+            #expect(throws: refusal) { try volume.put(1, [1]) }
+        }
+    }
+
+    @Test func damageFoundWhileALargeFileIsSentIsListed() throws {
+        let bench = Bench()
+        let volume = try bench.create()
+        defer { volume.close() }
+        try volume.put(1, pattern(1, 100_000))
+        try volume.compactAndCommit()
+        let needle = try #require(try volume.read(1, cookie: 0xc0ffee))
+        try bench.overwriteRecord(of: 1, in: volume)
+        #expect(throws: NeedleError.self) { try needle.allBytes() }
+        #expect(volume.damagedFiles.keys.map(\.cookie) == [0xc0ffee])
+    }
+
     @Test func aFileWithATTLExpiresWhenItsSourceDoes() throws {
         let clock = ManualClock()
         let bench = Bench(clock: { clock.now })
@@ -69,7 +99,7 @@ import Testing
 
     @Test func textThatIsNotUTF8IsCopiedByteForByte() throws {
         let bench = Bench()
-        let volume = try bench.createReplicated()
+        let volume = try bench.createReplicated(ttl: .longest)
         defer { volume.close() }
         var fields = RecordFields()
         fields.name = ByteBuffer(bytes: [UInt8](repeating: 0xff, count: 200))
@@ -79,6 +109,7 @@ import Testing
         let copy = NeedleContent(copying: source, body: body)
         try volume.reconcile([.write(1, cookie: 0xc0ffee, content: copy, stamp: 0)])
         #expect(try volume.read(1, cookie: 0xc0ffee)?.name == fields.name)
+        #expect(source.lastModified == nil)
         #expect(try volume.keyState(1)?.fingerprint == volume.fingerprint(of: source))
     }
 

@@ -53,7 +53,9 @@ extension World {
                 continue
             }
             var content = version.content
-            content.ttl = try volume.read(key, cookie: World.cookie(key))?.ttl ?? .none
+            let stored = try volume.read(key, cookie: World.cookie(key))
+            content.ttl = stored?.ttl ?? .none
+            content.lastModified = stored?.lastModified
             let expected = Volume.fingerprint(
                 key: key, cookie: World.cookie(key), content: content,
                 checksum: content.body.checksum)

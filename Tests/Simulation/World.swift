@@ -226,6 +226,8 @@ final class World {
 
     func removeIndexes() {
         for number in paths().indexGenerations() { paths().removeIndex(number) }
+        // numbers begin anew, so a removed index that came back would replace the one with the digest
+        if checksDigest { World.removeTree(shadow) }
     }
 
     private static func copyIndexes(_ from: String, _ to: String) {

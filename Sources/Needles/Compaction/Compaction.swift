@@ -81,6 +81,7 @@ struct CompactionCopier {
             let needle = try source.read(key, entry)
             if needle.isExpired(at: now) { return }
             time = needle.appendedAtNanoseconds
+            if needle.hasZeroedCookie { try noteDamage(key, entry, SealFault.text) }
         } catch {
             // damaged bytes are kept as they are: dropping them would make the damage final
             guard case .damaged(_, _, let expected, let found) = error else { throw error }
@@ -123,15 +124,14 @@ struct CompactionCopier {
     }
 
     /// Copies the record at an offset if it marks a file as lost, which fails every check on purpose.
-    /// - Returns: where it ends; `nil` if it is another kind of record.
-    mutating func copyLost(at offset: UInt64) throws(NeedleError) -> UInt64? {
-        guard let frame = try source.frame(at: offset), try source.lostFingerprint(in: frame) != nil
-        else { return nil }
+    /// - Returns: `false` if it is another kind of record.
+    mutating func copyLost(_ frame: RecordFrame, at offset: UInt64) throws(NeedleError) -> Bool {
+        guard try source.lostFingerprint(in: frame) != nil else { return false }
         let (key, size) = (frame.header.id, frame.header.size)
         let length = source.length(size: size)
         try noteDamage(key, IndexEntry(offset: offset, size: size), Recovery.DamagedFile.lost)
         try append(key, size, from: offset, length: length, time: frame.appendedAt, isDelete: false)
-        return offset + length
+        return true
     }
 
     /// Ends the copy of the live needles; `now` is in unix seconds.

@@ -102,6 +102,7 @@ extension Volume {
         let live = state.withLock { $0.end - min($0.counts.deletedBytes, $0.end) }
         let (file, block) = try makeCopy(superBlock, live)
         let target = DataFile(volume: id, file: file, superBlock: block)
+        observeDamage(in: target)
         let index = try NeedleIndex(volume: id, path: paths.index(number))
         var copier = makeCopier(from: source.data, to: target, index: index)
         let now = environment.now() / 1_000_000_000
@@ -181,6 +182,11 @@ extension Volume {
     ) throws(NeedleError) {
         var cursor = RecordCursor(progress.source.data, from: progress.copied, to: end)
         while let step = try cursor.next() {
+            if case .damage(let damage) = step, case .sealed(let frame) = damage.kind,
+                try progress.copier.copyLost(frame, at: damage.range.lowerBound)
+            {
+                continue
+            }
             try progress.copier.copyLater(step.sealedRecord(in: id))
         }
         try progress.copier.flush()
@@ -256,9 +262,7 @@ extension Volume {
             state.damagedFiles = damaged
             state.savedDamage = damaged.mapValues(\.offset)
             if let tally { state.tally = tally } else { state.resetTally() }
-            if state.readOnly?.isDamage == true {
-                state.readOnly = nil
-            }
+            state.restrictions[.damage] = nil
             return replaced
         }
         progress.isSwitched = true

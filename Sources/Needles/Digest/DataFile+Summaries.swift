@@ -62,7 +62,7 @@ extension DataFile {
         let ttl = fields.ttl.isNone && version >= 2 ? superBlock.ttl : fields.ttl
         return FingerprintInput(
             key: key, cookie: cookie, length: length, checksum: checksum, flags: fields.flags,
-            ttl: ttl
+            ttl: ttl, lastModified: fields.lastModified
         ).fingerprint(text: fields)
     }
 
@@ -78,9 +78,7 @@ extension DataFile {
         var reason = SealFault.text
         do throws(NeedleError) {
             let needle = try read(key, entry)
-            if !SealFault.isZeroed(needle.cookie, of: needle.sealedCookie ?? needle.cookie) {
-                return .intact(needle)
-            }
+            if !needle.hasZeroedCookie { return .intact(needle) }
         } catch .damaged(_, _, let expected, let found) {
             reason = "\(found) instead of \(expected)"
         }

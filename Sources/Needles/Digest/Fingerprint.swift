@@ -41,6 +41,8 @@ struct FingerprintInput {
     var checksum: UInt32
     var flags = Record.Flags()
     var ttl = TimeToLive.none
+    /// Counts only with a TTL: storing the same bytes again renews that, which a replica must not miss.
+    var lastModified: UInt64?
 
     /// The fingerprint of a file without name, content type and pairs.
     var bareFingerprint: UInt64 { fingerprint(name: [UInt8]?.none, mime: nil, pairs: nil) }
@@ -54,6 +56,8 @@ struct FingerprintInput {
         mixer.add(UInt64(cookie) << 32 | UInt64(isEmpty ? 0 : checksum))
         mixer.add(length << 8 | UInt64(isEmpty ? 0 : kind))
         mixer.add(isEmpty ? 0 : ttl.seconds)
+        // a record has five bytes for it
+        mixer.add(isEmpty || ttl.isNone ? 0 : (lastModified ?? 0) & (1 << 40 - 1))
         mixer.add(text: isEmpty ? nil : name)
         mixer.add(text: isEmpty ? nil : mime)
         mixer.add(text: isEmpty ? nil : pairs)
@@ -64,10 +68,11 @@ struct FingerprintInput {
 extension Volume {
     /// The fingerprint that a file has once it is stored; `checksum` is the CRC-32C of its body.
     ///
-    /// A file without a TTL takes `volumeTTL`, and format version 1 keeps nothing but the body.
+    /// A file without a TTL takes `volumeTTL`, and format version 1 keeps nothing but the body. Of a file with a
+    /// TTL the last-modified time counts; one that has none takes `second`, the time of storing.
     package static func fingerprint(
         key: NeedleKey, cookie: UInt32, content: NeedleContent, checksum: UInt32,
-        volumeTTL: TimeToLive = .none, version: UInt8 = 3
+        volumeTTL: TimeToLive = .none, version: UInt8 = 3, second: UInt64 = 0
     ) -> UInt64 {
         var input = FingerprintInput(
             key: key, cookie: cookie, length: content.body.length, checksum: checksum)
@@ -75,6 +80,7 @@ extension Volume {
         if content.isCompressed { input.flags.insert(.compressed) }
         if content.isChunkManifest { input.flags.insert(.chunkManifest) }
         input.ttl = content.ttl.isNone ? volumeTTL : content.ttl
+        input.lastModified = content.lastModified ?? (content.verbatim == nil ? second : nil)
         if let stored = content.verbatim?.fields { return input.fingerprint(text: stored) }
         return input.fingerprint(
             name: content.storedName?.utf8, mime: content.storedMime?.utf8,
@@ -82,6 +88,8 @@ extension Volume {
     }
 
     /// The fingerprint that a file has once it is stored in this volume.
+    ///
+    /// Content with a TTL must have its last-modified time, or have been copied from a record.
     package func fingerprint(key: NeedleKey, cookie: UInt32, content: NeedleContent) -> UInt64 {
         let block = state.withLock { $0.generation.data.superBlock }
         return Volume.fingerprint(

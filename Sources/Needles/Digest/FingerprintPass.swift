@@ -17,8 +17,10 @@ extension Volume {
         var pass = FingerprintPass(self)
         try repairingIndex { () throws(NeedleError) in try pass.run() }
         environment.onChange()
-        let index = state.withLock { $0.generation.index }
-        guard !index.hasUnsavedSummaries else { return }
+        let (index, isFaulted) = state.withLock { ($0.generation.index, $0.restrictions.isFaulted) }
+        guard !index.hasUnsavedSummaries, !isFaulted, environment.space.reason == nil else {
+            return
+        }
         do throws(NeedleError) {
             try checkpoint()
         } catch {
@@ -36,8 +38,8 @@ private struct FingerprintPass {
 
     private let volume: Volume
     private var pacer: Pacer
-    /// The data file in which tombstones were looked for.
-    private var searched: DataFile?
+    /// The generation whose tombstones were looked for.
+    private var searched: Volume.Generation?
 
     init(_ volume: Volume) {
         self.volume = volume
@@ -50,9 +52,9 @@ private struct FingerprintPass {
             let (generation, entries) = try volume.summarizedPage(
                 first...NeedleKey.max, limit: Self.pageSize)
             let missing = entries.filter { $0.entry.summary == nil }
-            if searched !== generation.data, missing.contains(where: { $0.entry.isDeleted }) {
+            if searched !== generation, missing.contains(where: { $0.entry.isDeleted }) {
                 try stampTombstones(in: generation)
-                searched = generation.data
+                searched = generation
                 continue
             }
             var summarized: [KeyedEntry] = []

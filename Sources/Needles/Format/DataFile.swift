@@ -20,6 +20,7 @@ final class DataFile: Sendable {
     let watch: WriteWatch
     /// Large needles that were verified, by the offsets of their records.
     private let verified = Mutex((bodies: [UInt64: VerifiedBody](), blocks: 0))
+    private let damageObserver = Mutex<(@Sendable (NeedleKey, Recovery.DamagedFile) -> Void)?>(nil)
 
     init(volume: VolumeID, file: any DiskFile, superBlock: SuperBlock) {
         self.volume = volume
@@ -166,7 +167,7 @@ final class DataFile: Sendable {
         let range = dataStart..<dataStart + UInt64(dataLength)
         var known = verifiedBody(at: entry.offset).flatMap { $0.range == range ? $0 : nil }
         if known == nil, mayBlock {
-            known = try verify(id, record: entry.offset, data: range, stored: stored)
+            known = try verify(header, record: entry.offset, data: range, stored: stored)
         }
         guard let body = known else { return nil }
         try body.compare(stored)
@@ -182,9 +183,14 @@ final class DataFile: Sendable {
 
     /// Reads the data of a large needle, and remembers its block checksums if it has the stored one.
     private func verify(
-        _ id: NeedleKey, record: UInt64, data: Range<UInt64>, stored: UInt32
+        _ header: RecordHeader, record: UInt64, data: Range<UInt64>, stored: UInt32
     ) throws(NeedleError) -> VerifiedBody {
-        let body = try VerifiedBody(reading: data, of: self, id: id, record: record)
+        let body = try VerifiedBody(reading: data, of: self, id: header.id, record: record) {
+            [observer = damageObserver.withLock { $0 }] found in
+            observer?(
+                header.id, Recovery.DamagedFile(cookie: header.cookie, offset: record, found: found)
+            )
+        }
         try body.compare(stored)
         verified.withLock { known in
             if known.bodies.count >= DataFile.rememberedLargeNeedles
@@ -196,6 +202,11 @@ final class DataFile: Sendable {
                 body.blocks - (known.bodies.updateValue(body, forKey: record)?.blocks ?? 0)
         }
         return body
+    }
+
+    /// Sets who is told when a part of a large needle that was verified before no longer verifies.
+    func onDamage(_ observer: @escaping @Sendable (NeedleKey, Recovery.DamagedFile) -> Void) {
+        damageObserver.withLock { $0 = observer }
     }
 
     /// Has the large needles whose records begin in a range verified anew: a scrub found damage there.

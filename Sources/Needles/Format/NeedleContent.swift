@@ -134,6 +134,8 @@ public struct StoredNeedle: Sendable {
     var expiresFromLastModified = false
     /// The cookie for which a broken seal would be right: a reader who has it asks for this needle.
     var sealedCookie: UInt32?
+    /// Whether the seal shows that bytes of the cookie were lost, so that its owner cannot read it.
+    var hasZeroedCookie: Bool { SealFault.isZeroed(cookie, of: sealedCookie ?? cookie) }
 
     /// Bytes of data as stored.
     public var length: UInt64 {

@@ -106,6 +106,8 @@ extension Record {
         if name != nil || verbatim?.name != nil { flags.insert(.name) }
         if mime != nil || verbatim?.mime != nil { flags.insert(.mime) }
         if !ttl.isNone { flags.insert(.ttl) }
+        // with a TTL it is part of the fingerprint, so a copy must not get one that its source lacks
+        if !ttl.isNone, let verbatim, verbatim.lastModified == nil { flags.remove(.lastModified) }
         let second = clock / 1_000_000_000
         let modified = content.lastModified ?? second
         // not from an old time that the writer chose: a file may expire late, but never early
@@ -121,8 +123,10 @@ extension Record {
         buffer.writeInteger(flags.rawValue)
         put(name, or: verbatim?.name, length: UInt8.self, into: &buffer)
         put(mime, or: verbatim?.mime, length: UInt8.self, into: &buffer)
-        buffer.writeInteger(UInt8(truncatingIfNeeded: modified >> 32))
-        buffer.writeInteger(UInt32(truncatingIfNeeded: modified))
+        if flags.contains(.lastModified) {
+            buffer.writeInteger(UInt8(truncatingIfNeeded: modified >> 32))
+            buffer.writeInteger(UInt32(truncatingIfNeeded: modified))
+        }
         if !ttl.isNone { buffer.writeMultipleIntegers(ttl.count, ttl.unit.rawValue) }
         put(pairs, or: verbatim?.pairs, length: UInt16.self, into: &buffer)
     }

@@ -43,6 +43,17 @@ struct Checkpoint: Equatable {
     /// A checkpoint of nothing.
     init() {}
 
+    /// The checkpoint of a data file whose records end at `watermark`.
+    init(
+        of data: DataFile, watermark: UInt64, lastRecord: UInt64, counts: Counts
+    ) throws(NeedleError) {
+        revision = data.superBlock.revision
+        self.watermark = watermark
+        self.lastRecord = lastRecord
+        self.counts = counts
+        fingerprint = try Volume.fingerprint(data, record: lastRecord)
+    }
+
     /// Decodes; `nil` when the bytes are not a checkpoint of this format.
     init?(_ bytes: ByteBuffer) {
         var buffer = bytes

@@ -123,13 +123,7 @@ struct IndexBuilder {
 
     /// The checkpoint of what was applied, for a data file whose records end at `watermark`.
     func checkpoint(at watermark: UInt64) throws(NeedleError) -> Checkpoint {
-        var mark = Checkpoint()
-        mark.revision = data.superBlock.revision
-        mark.watermark = watermark
-        mark.lastRecord = lastRecord
-        mark.counts = counts
-        mark.fingerprint = try Volume.fingerprint(data, record: lastRecord)
-        return mark
+        try Checkpoint(of: data, watermark: watermark, lastRecord: lastRecord, counts: counts)
     }
 
     /// Stores what is pending.

@@ -13,7 +13,7 @@ extension Volume {
         let (isFaulty, isThere, generation) = state.withLock { state in
             // what was there at the start is as good as then: nothing was changed
             let files = state.preparation?.staleFiles ?? []
-            return (state.readOnly?.isFault ?? false, !files.isEmpty, state.generation)
+            return (state.restrictions.isFaulted, !files.isEmpty, state.generation)
         }
         guard !isFaulty, ContinuousClock.now < deadline else { return isThere }
         let width = offsetWidth

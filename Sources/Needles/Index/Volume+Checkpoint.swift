@@ -47,31 +47,26 @@ extension Volume {
 
     /// ``checkpoint()`` for a caller that holds `maintenance`.
     func checkpointLocked() throws(NeedleError) {
-        let (generation, sealed, checkpoint, isDirty, digest, damaged) = state.withLock { state in
+        let (snapshot, sealed) = state.withLock { state in
             // an earlier attempt that failed left its needles sealed
-            state.sealed = state.unindexed
+            let sealed = state.unindexed
+            state.sealed = sealed
             state.recent = state.recent.successor
-            var checkpoint = Checkpoint()
-            checkpoint.revision = state.generation.data.superBlock.revision
-            checkpoint.watermark = state.end
-            checkpoint.lastRecord = state.lastRecord
-            checkpoint.counts = state.counts
-            checkpoint.isDamaged = state.isDamaged
-            checkpoint.isComplete = state.preparation?.hasForeignIndex != true
-            let isDirty = state.isDirty
-            state.isDirty = false
             state.savedDamage = state.damagedFiles.mapValues(\.offset)
-            return (
-                state.generation, state.sealed ?? RecentMap(), checkpoint, isDirty,
-                state.tally?.complete, state.savedDamage
-            )
+            defer { state.isDirty = false }
+            return (state, sealed)
         }
-        var mark = checkpoint
+        let generation = snapshot.generation
         // unless every batch is synced, one that another thread began may not have returned yet
-        if isDirty || environment.sync != .always { try sync(generation.data) }
-        mark.fingerprint = try Volume.fingerprint(generation.data, record: checkpoint.lastRecord)
+        if snapshot.isDirty || environment.sync != .always { try sync(generation.data) }
+        var mark = try Checkpoint(
+            of: generation.data, watermark: snapshot.end, lastRecord: snapshot.lastRecord,
+            counts: snapshot.counts)
+        mark.isDamaged = snapshot.isDamaged
+        mark.isComplete = snapshot.preparation?.hasForeignIndex != true
         let sorted = sealed.ascending
-        try generation.index.commit(sorted, mark, volumeDigest: digest, damaged: damaged)
+        try generation.index.commit(
+            sorted, mark, volumeDigest: snapshot.tally?.complete, damaged: snapshot.savedDamage)
         state.withLock { state in
             guard state.generation === generation else { return }
             state.sealed = nil
@@ -87,7 +82,7 @@ extension Volume {
         let (data, end, mayCut) = state.withLock { state in
             // what lies in a volume of the original is left as it is until it is changed
             let isForeign = state.preparation.map { !$0.staleFiles.isEmpty } ?? false
-            let isFaulty = state.readOnly?.isFault ?? false
+            let isFaulty = state.restrictions.isFaulted
             return (state.generation.data, state.end, !isForeign && !isFaulty && !state.isClosed)
         }
         guard mayCut else { return }

@@ -23,12 +23,15 @@ final class VerifiedBody: Sendable {
     /// When each block was last read and found right, by ``WriteWatch/beginVerifying()``; 0 for not at all.
     private let times: Mutex<[UInt64]>
     private let hasFailed = Atomic(false)
+    /// Told what was found when a part does not verify.
+    private let onDamage: @Sendable (String) -> Void
 
     /// Reads all of the data.
     ///
     /// Nothing is known about it before ``compare(_:)`` has succeeded.
     init(
-        reading range: Range<UInt64>, of data: DataFile, id: NeedleKey, record: UInt64
+        reading range: Range<UInt64>, of data: DataFile, id: NeedleKey, record: UInt64,
+        onDamage: @escaping @Sendable (String) -> Void
     ) throws(NeedleError) {
         var prefixes: [UInt32] = [0]
         var times: [UInt64] = []
@@ -58,6 +61,7 @@ final class VerifiedBody: Sendable {
         self.range = range
         self.id = id
         self.record = record
+        self.onDamage = onDamage
         self.prefixes = prefixes
         self.times = Mutex(times)
     }
@@ -125,9 +129,10 @@ final class VerifiedBody: Sendable {
         guard buffer.readableBytes == count, crc == prefixes[blocks.upperBound] else {
             distrust()
             buffer.clear()
+            let found = "other bytes between offsets \(offset) and \(offset + UInt64(count))"
+            onDamage(found)
             throw .damaged(
-                volume, offset: record, expected: "the data of needle \(hex(id))",
-                found: "other bytes between offsets \(offset) and \(offset + UInt64(count))")
+                volume, offset: record, expected: "the data of needle \(hex(id))", found: found)
         }
         note(time, blocks)
         buffer.moveReaderIndex(forwardBy: Int(part.lowerBound - start))

@@ -50,6 +50,13 @@ extension Volume {
         }
     }
 
+    /// Lists large files whose damage shows only while their bodies are sent.
+    func observeDamage(in data: DataFile) {
+        data.onDamage { [weak self, weak data] key, file in
+            if let data { self?.noteDamage(key, file, in: data) }
+        }
+    }
+
     /// Stops listing a file whose record was read intact: the fault was transient, or its bytes were restored.
     func noteIntact(_ key: NeedleKey, at offset: UInt64) {
         let wasListed = state.withLock { state in
@@ -110,20 +117,33 @@ extension Volume {
     /// Blocks.
     package func markComplete() throws(NeedleError) {
         guard isIncomplete || lostBytes > 0 else { return }
-        try exclusively { () throws(NeedleError) in
-            if let readOnly = self.state.withLock({ $0.readOnly }), !readOnly.allowsReconciling {
-                throw .readOnly(self.id, reason: readOnly.reason)
+        let before = try exclusively { () throws(NeedleError) in
+            if let refusal = self.state.withLock({ $0.restrictions.againstReconciling }) {
+                throw .readOnly(self.id, reason: refusal.reason)
             }
             // else the next start would find a damaged tail again
             try self.prepareForChange()
-            self.state.withLock { state in
-                state.forgetGaps()
-                state.damagedLast = nil
-                if state.readOnly?.isDamage == true { state.readOnly = nil }
+            return self.state.withLock { state in
+                defer { state.forgetGaps() }
+                return (isDamaged: state.isDamaged, counts: state.counts)
             }
         }
-        defer { environment.onChange() }
-        try checkpoint()
+        do throws(NeedleError) {
+            try checkpoint()
+        } catch {
+            // as the next start would find it, and so that another attempt has something to do
+            state.withLock { state in
+                state.isDamaged = before.isDamaged
+                state.counts.damagedBytes = before.counts.damagedBytes
+                state.counts.wasRebuiltOverGap = before.counts.wasRebuiltOverGap
+            }
+            throw error
+        }
+        state.withLock { state in
+            state.damagedLast = nil
+            state.restrictions[.damage] = nil
+        }
+        environment.onChange()
     }
 
     /// Bytes of the data file that recovery found unreadable or missing, and could not account for record by
@@ -135,7 +155,7 @@ extension Volume {
     /// Stops reporting ``lostBytes``, also after a restart: an operator has taken note.
     func acceptDamage() {
         let isChanged = state.withLock { state in
-            guard state.readOnly?.isFault != true, state.isDamaged || state.counts.damagedBytes > 0
+            guard !state.restrictions.isFaulted, state.isDamaged || state.counts.damagedBytes > 0
             else { return false }
             state.forgetGaps()
             state.checkpointQueued = true
@@ -202,9 +222,9 @@ extension Volume.State {
     /// Makes the volume read-only until it is compacted or marked writable.
     mutating func freezeForDamage(_ reason: String) {
         isDamaged = true
-        readOnly = Volume.ReadOnlyState(
+        restrictions[.damage] = .init(
             reason:
-                "\(reason); the other needles are served; weed compact makes the volume writable again",
-            isDamage: true)
+                "\(reason); the other needles are served; weed compact makes the volume writable again"
+        )
     }
 }

@@ -20,12 +20,7 @@ extension Volume {
     /// Whether not even deletes are taken, until the volume is opened again or repaired.
     ///
     /// Not when an operator wished it: that casts no doubt on what is here.
-    public var isFrozen: Bool {
-        state.withLock { state in
-            guard let readOnly = state.readOnly, !readOnly.canDelete else { return false }
-            return !readOnly.isMark || state.isDamaged
-        }
-    }
+    public var isFrozen: Bool { state.withLock { $0.restrictions.isFrozen } }
 
     /// Whether there is, or was, a needle of that key; deleted ones are known until compaction.
     ///

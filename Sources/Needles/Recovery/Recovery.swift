@@ -348,19 +348,19 @@ struct Recovery {
         {
             state.replication = replication
         }
-        if let fault {
-            state.readOnly = Volume.ReadOnlyState(reason: fault, isFault: true)
-        } else if !isWritable {
-            state.readOnly = Volume.ReadOnlyState(
+        if let fault { state.restrictions[.fault] = .init(reason: fault) }
+        if !isWritable {
+            state.restrictions[.unwritable] = .init(
                 reason: "\(paths.data) is not writable for this process")
-        } else if disk.exists(paths.unavailable) {
-            state.readOnly = Volume.ReadOnlyState(
+        }
+        if disk.exists(paths.unavailable) {
+            state.restrictions[.unavailable] = .init(
                 reason: "\(paths.unavailable) was left by a failed write; read it, check the disk, "
                     + "then remove it and restart")
-        } else if info?.readOnly == true {
-            state.readOnly = Volume.ReadOnlyState(
-                reason: "\(paths.info) sets readOnly",
-                canDelete: info?.readOnlyCanDelete ?? false, isRemembered: true)
+        }
+        if let info, info.readOnly == true {
+            state.restrictions[.remembered] = .init(
+                reason: "\(paths.info) sets readOnly", canDelete: info.readOnlyCanDelete == true)
         }
     }
 

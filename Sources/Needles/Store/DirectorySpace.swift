@@ -247,13 +247,16 @@ extension Volume {
     static let recordOverhead: UInt64 = 128
     /// What an index takes for a file, with room for pages that are not full.
     private static let indexBytesPerFile: UInt64 = 48
+    /// What the fingerprint of a file adds to that.
+    private static let fingerprintBytesPerFile: UInt64 = 56
 
     /// About how many bytes a compaction writes: the live records and their index.
     var compactedBytes: UInt64 {
         state.withLock { state in
             let files = state.counts.files - min(state.counts.deletes, state.counts.files)
-            return state.end - min(state.counts.deletedBytes, state.end)
-                + files * Volume.indexBytesPerFile
+            let perFile =
+                Volume.indexBytesPerFile + (state.tally == nil ? 0 : Volume.fingerprintBytesPerFile)
+            return state.end - min(state.counts.deletedBytes, state.end) + files * perFile
         }
     }
 }

@@ -139,7 +139,7 @@ struct CopyCheck {
             damaged[key] = entry
             return
         }
-        guard !SealFault.isZeroed(needle.cookie, of: needle.sealedCookie ?? needle.cookie) else {
+        guard !needle.hasZeroedCookie else {
             damaged[key] = entry
             return
         }
@@ -216,12 +216,7 @@ struct CopyCheck {
             endsDamaged = true
         }
         if endsDamaged { end = try builder.appendTerminator(at: end, time: time) }
-        var mark = Checkpoint()
-        mark.revision = data.superBlock.revision
-        mark.watermark = end
-        mark.lastRecord = builder.lastRecord
-        mark.counts = builder.counts
-        mark.fingerprint = try Volume.fingerprint(data, record: mark.lastRecord)
+        var mark = try builder.checkpoint(at: end)
         mark.isDamaged = isReadOnly
         mark.isComplete = true
         let (file, length) = (data.file, end)

@@ -40,7 +40,7 @@ extension VolumeStore {
     func exchange(
         _ older: Volume, for newer: Volume, damaged: Set<NeedleKey>
     ) throws(NeedleError) -> Volume {
-        let before = older.state.withLock { $0.readOnly }
+        let before = older.state.withLock { $0.restrictions }
         do throws(NeedleError) {
             guard !older.isCompactingNow else {
                 throw .invalid(
@@ -49,16 +49,16 @@ extension VolumeStore {
             older.discardCompaction()
             try newer.exclusively { () throws(NeedleError) in try newer.prepareForChange() }
             try older.exclusively { () throws(NeedleError) in
-                if before?.isFault != true { try older.prepareForChange() }
+                if !before.isFaulted { try older.prepareForChange() }
                 older.state.withLock {
-                    $0.readOnly = Volume.ReadOnlyState(
+                    $0.restrictions[.removal] = .init(
                         reason: "it is being replaced by a newer copy")
                 }
             }
             try newer.checkIncludes(older)
             try newer.checkIsNoWorse(than: older, damaged: damaged)
         } catch {
-            older.state.withLock { $0.readOnly = before }
+            older.state.withLock { $0.restrictions[.removal] = before[.removal] }
             newer.close()
             throw error
         }

@@ -21,7 +21,7 @@ struct CommitBatch: ~Copyable {
 
     let volume: Volume
     private let generation: Volume.Generation
-    private let readOnly: Volume.ReadOnlyState?
+    private let readOnly: WriteRestrictions.Restriction?
     private let start: UInt64
     /// Records not written yet, and where they go.
     var buffer = ByteBuffer()
@@ -127,7 +127,8 @@ struct CommitBatch: ~Copyable {
         if tally != nil {
             fingerprint = Volume.fingerprint(
                 key: write.key, cookie: write.cookie, content: write.content,
-                checksum: write.checksum, volumeTTL: data.superBlock.ttl, version: data.version)
+                checksum: write.checksum, volumeTTL: data.superBlock.ttl, version: data.version,
+                second: clock / 1_000_000_000)
         }
         let needle = Staged(entry: IndexEntry(offset: offset, size: size), cookie: write.cookie)
         set(write.key, needle, replacing: old, fingerprint, time: time)

@@ -9,10 +9,11 @@ extension Volume {
     /// failed stays as it is.
     public func setReadOnly(_ reason: String?, canDelete: Bool = true) {
         state.withLock { state in
-            guard state.readOnly?.isFault != true else { return }
-            state.readOnly = reason.map {
-                ReadOnlyState(reason: $0, canDelete: canDelete, isMark: true)
-            }
+            guard !state.restrictions.isFaulted else { return }
+            guard let reason else { return state.restrictions.makeWritable() }
+            // the operator's newer wish replaces the older
+            state.restrictions[.remembered] = nil
+            state.restrictions[.mark] = .init(reason: reason, canDelete: canDelete)
         }
         if reason == nil { acceptDamage() }
         // its files may be copied from here on
@@ -45,7 +46,7 @@ extension Volume {
             let files = self.state.withLock { state in
                 let files = state.counts.files - min(state.counts.deletes, state.counts.files)
                 if files == 0 {
-                    state.readOnly = ReadOnlyState(reason: "it is empty and being deleted")
+                    state.restrictions[.removal] = .init(reason: "it is empty and being deleted")
                 }
                 return files
             }
@@ -60,7 +61,8 @@ extension Volume {
         try exclusively { () throws(NeedleError) in
             guard self.info.size == info.size else { return false }
             self.state.withLock {
-                $0.readOnly = ReadOnlyState(reason: "its TTL has expired and it is being deleted")
+                $0.restrictions[.removal] = .init(
+                    reason: "its TTL has expired and it is being deleted")
             }
             return true
         }

@@ -72,9 +72,10 @@ extension Volume {
         _ changes: ArraySlice<ReconciledChange>
     ) throws(NeedleError) -> Bool {
         if queue.withLock({ $0.isClosed }) { throw .closed(id) }
-        let readOnly = state.withLock { $0.readOnly }
-        if let readOnly, !readOnly.allowsReconciling, readOnly.isFault || !changes.isEmpty {
-            throw .readOnly(id, reason: readOnly.reason)
+        let restrictions = state.withLock { $0.restrictions }
+        if let refusal = restrictions.againstReconciling, restrictions.isFaulted || !changes.isEmpty
+        {
+            throw .readOnly(id, reason: refusal.reason)
         }
         var needsCheckpoint = false
         if !changes.isEmpty {

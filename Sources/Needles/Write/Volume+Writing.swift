@@ -237,7 +237,7 @@ extension Volume {
         if hold == .sealed { return .moving(id) }
         return state.withLock { state in
             if state.isClosed { return .closed(id) }
-            if let readOnly = state.readOnly, !readOnly.canDelete {
+            if let readOnly = state.restrictions.effective, !readOnly.canDelete {
                 return .readOnly(id, reason: readOnly.reason)
             }
             let outside = state.recent.count + (state.sealed?.count ?? 0)
