@@ -79,7 +79,7 @@ let package = Package(
             dependencies: [
                 "HTTPServer", "HTTPClient", "RPC", "Wire", "WireMessages", "Metrics", "Model",
                 "Raft", "RaftLog", "RaftNode", "Allocation", "Platform", "Sockets", "Bytes", "Log",
-                "Pages",
+                "Pages", "Cluster", "ReplicaControl",
             ], swiftSettings: strict),
         .executableTarget(
             name: "weed",

@@ -1,4 +1,5 @@
 import Allocation
+import Cluster
 import Model
 import Synchronization
 
@@ -89,11 +90,11 @@ extension MasterShared {
     /// Finds a volume and keys for a request, without waiting for anything.
     mutating func assign(_ request: AssignRequest, key reserved: NeedleKey? = nil) -> AssignAttempt
     {
-        guard reign != nil else { return .notLeading }
-        guard let layout = topology.layoutIndex(request.layout),
+        guard leader != nil else { return .notLeading }
+        guard let layout = topology.layouts.find(request.layout),
             let (position, choice) = pick(layout, request.whereabouts)
         else { return .noVolume }
-        guard let key = reserved ?? keys.take(request.count) else { return .noKeys }
+        guard let key = reserved ?? leader?.keys.take(request.count) else { return .noKeys }
         let (volume, copies, wantsRoom) = topology.layouts[layout].assign(
             position, count: request.count, bytes: request.fileBytes)
         assigned &+= 1
@@ -101,7 +102,7 @@ extension MasterShared {
             Assigned(
                 fid: FileID(volume: volume, key: key, cookie: cookies.next()),
                 count: request.count, target: copies[choice], copies: copies,
-                needsKeys: keys.startRefill(),
+                needsKeys: leader?.keys.startRefill() ?? false,
                 needsVolumes: wantsRoom))
     }
 
@@ -142,20 +143,20 @@ extension MasterCore {
 
     /// Assigns, making volumes and fetching keys as needed.
     func assign(_ request: AssignRequest) async throws(AssignRefusal) -> Assigned {
-        var keys: (window: Range<NeedleKey>, reign: LeaderTerm?)?
+        var keys: (window: Range<NeedleKey>, term: LeaderTerm?)?
         var why: String?
         var waits = 0
         let warmDeadline = ContinuousClock.now + configuration.warmUpPatience
         while true {
-            let (attempt, reign, news) = shared.withLock { shared in
-                // Neither keys of an earlier reign are given out nor those a volume has shown since.
+            let (attempt, term, news) = shared.withLock { shared in
+                // Neither keys of an earlier term are given out nor those a volume has shown since.
                 if let known = keys,
-                    known.reign != shared.reign || !shared.keys.isUsable(known.window)
+                    known.term != shared.leader?.term || shared.leader?.keys.isUsable(known.window) != true
                 {
                     keys = nil
                 }
                 let attempt = shared.assign(request, key: keys?.window.lowerBound)
-                return (attempt, shared.reign, shared.news)
+                return (attempt, shared.leader?.term, shared.news)
             }
             switch attempt {
             case .assigned(let assigned):
@@ -165,12 +166,12 @@ extension MasterCore {
             case .noKeys:
                 // A window of its own: a large request would empty the shared one for all others.
                 do {
-                    keys = (try await reserveKeys(request.count), reign)
+                    keys = (try await reserveKeys(request.count), term)
                 } catch {
                     throw AssignRefusal(error)
                 }
             case .noVolume:
-                if try await awaitReport(after: news, until: warmDeadline) { continue }
+                if try await awaitHeartbeat(after: news, until: warmDeadline) { continue }
                 guard waits < MasterCore.growthsAwaited else {
                     throw .growing(request.layout, why: why)
                 }
@@ -189,17 +190,17 @@ extension MasterCore {
     /// During warm-up, waits until another server has reported: it may have a volume that fits.
     ///
     /// Returns whether it waited; not when there is no warm-up, or too little time is left.
-    private func awaitReport(
+    private func awaitHeartbeat(
         after news: UInt64, until deadline: ContinuousClock.Instant
     ) async throws(AssignRefusal) -> Bool {
         let now = ContinuousClock.now
-        guard now < deadline, shared.withLock({ $0.warmUp.secondsLeft(now: now) }) != nil else {
+        guard now < deadline, shared.withLock({ $0.warmUpSecondsLeft }) != nil else {
             return false
         }
-        guard reportNews.count < MasterCore.growthWaiters else {
+        guard heartbeatNews.count < MasterCore.growthWaiters else {
             throw .overloaded(limit: MasterCore.growthWaiters)
         }
-        await reportNews.wait(within: deadline - now) { shared.withLock { $0.news != news } }
+        await heartbeatNews.wait(within: deadline - now) { shared.withLock { $0.news != news } }
         return true
     }
 

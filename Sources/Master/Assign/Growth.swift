@@ -5,8 +5,6 @@ import Wire
 
 /// Volumes being made for a layout, and the requests that wait for one of them.
 struct GrowthInFlight {
-    /// The reign it belongs to.
-    let reign: LeaderTerm?
     /// Where they are made.
     var whereabouts = PlacementConstraint()
     /// It has taken longer than requests wait.
@@ -73,12 +71,12 @@ extension MasterCore {
     /// Requests that may wait for the volumes of one layout.
     static let growthWaiters = 10_000
     /// How long a request waits for volumes.
-    static let growthPatience = Duration.seconds(10)
+    static let growthTimeout = Duration.seconds(10)
     /// How long a layout may have few volumes before more are made: its servers may be restarting.
     static let fewVolumesGrace = Duration.seconds(30)
 
     private enum Step {
-        case start(LeaderTerm?)
+        case start(LeaderTerm)
         /// Volumes are being made, in the same place or another.
         case join(isSamePlace: Bool)
         case refuse(AssignRefusal)
@@ -95,7 +93,7 @@ extension MasterCore {
         let outcome = await withCheckedContinuation { waiter in
             step = shared.withLock { enter(plan, waiter, in: &$0) }
             switch step {
-            case .start(let reign): startGrowth(plan, reign)
+            case .start(let term): startGrowth(plan, term)
             case .join: break
             case .refuse: waiter.resume(returning: .progressed)
             }
@@ -112,11 +110,11 @@ extension MasterCore {
             let outcome = await withCheckedContinuation {
                 (waiter: CheckedContinuation<GrowthOutcome, Never>) in
                 let isWaiting = shared.withLock { shared in
-                    let growth = shared.growths.first {
+                    let growth = shared.leader?.growths.first {
                         $0.key.collection.isExactly(collection) && !$0.value.isOverdue
                     }
                     guard let layout = growth?.key else { return false }
-                    shared.growths[layout]?.waiters.append(waiter)
+                    shared.leader?.growths[layout]?.waiters.append(waiter)
                     return true
                 }
                 if !isWaiting { waiter.resume(returning: .timedOut) }
@@ -130,44 +128,44 @@ extension MasterCore {
         _ plan: GrowthPlan, _ waiter: CheckedContinuation<GrowthOutcome, Never>,
         in shared: inout MasterShared
     ) -> Step {
-        guard shared.reign != nil else { return .refuse(.notLeader(cause: whyNotLeader)) }
-        if let growth = shared.growths[plan.layout] {
+        guard let term = shared.leader?.term else { return .refuse(.notLeader(cause: whyNotLeader)) }
+        if let growth = shared.leader?.growths[plan.layout] {
             if growth.isOverdue { return .refuse(.growing(plan.layout, why: nil)) }
             guard growth.waiters.count < MasterCore.growthWaiters else {
                 return .refuse(.overloaded(limit: MasterCore.growthWaiters))
             }
-            shared.growths[plan.layout]?.waiters.append(waiter)
+            shared.leader?.growths[plan.layout]?.waiters.append(waiter)
             return .join(isSamePlace: growth.whereabouts == plan.whereabouts)
         }
-        if let seconds = shared.warmUp.secondsLeft(now: .now) {
+        if let seconds = shared.warmUpSecondsLeft {
             return .refuse(.warmingUp(seconds: seconds))
         }
         if shared.topology.free(plan.layout.diskType) == 0 {
             return .refuse(.noFreeSlots(plan.layout, why: shared.whyFull(plan.layout.diskType)))
         }
-        shared.growths[plan.layout] = GrowthInFlight(
-            reign: shared.reign, whereabouts: plan.whereabouts, waiters: [waiter])
-        return .start(shared.reign)
+        shared.leader?.growths[plan.layout] = GrowthInFlight(
+            whereabouts: plan.whereabouts, waiters: [waiter])
+        return .start(term)
     }
 
     /// Makes volumes in the background, unless some are being made.
     ///
     /// `count` 0 makes as many as for a layout without any.
     func growAhead(_ layout: LayoutKey, count: Int) {
-        let (starts, reign) = shared.withLock { shared in
-            if let index = shared.topology.layoutIndex(layout) {
+        let term = shared.withLock { shared -> LeaderTerm? in
+            if let index = shared.topology.layouts.find(layout) {
                 shared.topology.layouts[index].isGrowthPaused = true
             }
-            guard shared.reign != nil, shared.growths[layout] == nil,
-                shared.warmUp.secondsLeft(now: .now) == nil,
+            guard shared.leader?.growths[layout] == nil,
+                shared.warmUpSecondsLeft == nil,
                 shared.topology.free(layout.diskType) > 0
-            else { return (false, shared.reign) }
-            shared.growths[layout] = GrowthInFlight(reign: shared.reign)
-            return (true, shared.reign)
+            else { return nil }
+            shared.leader?.growths[layout] = GrowthInFlight()
+            return shared.leader?.term
         }
-        guard starts else { return }
+        guard let term else { return }
         startGrowth(
-            GrowthPlan(layout: layout, volumes: count > 0 ? count : usualGrowth(layout)), reign)
+            GrowthPlan(layout: layout, volumes: count > 0 ? count : usualGrowth(layout)), term)
     }
 
     /// How many volumes are made at once for a layout when nobody says.
@@ -181,15 +179,15 @@ extension MasterCore {
     }
 
     /// Runs a growth that is already entered in `growths`.
-    private func startGrowth(_ plan: GrowthPlan, _ reign: LeaderTerm?) {
+    private func startGrowth(_ plan: GrowthPlan, _ term: LeaderTerm) {
         let overdue = Task {
-            guard (try? await Task.sleep(for: MasterCore.growthPatience)) != nil,
+            guard (try? await Task.sleep(for: MasterCore.growthTimeout)) != nil,
                 (try? await Task.sleep(for: extraWait)) != nil
             else { return }
-            wake(plan.layout, reign, .timedOut) { $0.growths[plan.layout]?.isOverdue = true }
+            wake(plan.layout, term, .timedOut) { $0.leader?.growths[plan.layout]?.isOverdue = true }
         }
         Task {
-            let report = await grow(plan) { wake(plan.layout, reign, .progressed) { _ in } }
+            let report = await grow(plan) { wake(plan.layout, term, .progressed) { _ in } }
             overdue.cancel()
             if let failure = report.failure {
                 logger.warning(
@@ -202,22 +200,22 @@ extension MasterCore {
             let outcome: GrowthOutcome =
                 report.volumes > 0
                 ? .progressed : .failed(report.failure ?? "no volume was created")
-            wake(plan.layout, reign, outcome) { $0.growths[plan.layout] = nil }
+            wake(plan.layout, term, outcome) { $0.leader?.growths[plan.layout] = nil }
         }
     }
 
     /// Answers every request that waits for a layout, after `change`.
     ///
-    /// A growth of an earlier reign has nobody who waits.
+    /// A growth of an earlier term has nobody who waits.
     private func wake(
-        _ layout: LayoutKey, _ reign: LeaderTerm?, _ outcome: GrowthOutcome,
+        _ layout: LayoutKey, _ term: LeaderTerm, _ outcome: GrowthOutcome,
         _ change: (inout MasterShared) -> Void
     ) {
         let waiters = shared.withLock {
             shared -> [CheckedContinuation<GrowthOutcome, Never>] in
-            guard let growth = shared.growths[layout], growth.reign == reign else { return [] }
+            guard shared.leader?.term == term, let growth = shared.leader?.growths[layout] else { return [] }
             let waiters = growth.waiters
-            shared.growths[layout]?.waiters = []
+            shared.leader?.growths[layout]?.waiters = []
             change(&shared)
             return waiters
         }

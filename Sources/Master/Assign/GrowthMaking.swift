@@ -1,26 +1,24 @@
 import Allocation
+import Cluster
 import Log
 import Model
+import ReplicaControl
 import Synchronization
 import Wire
 
 /// Servers that are to make one volume.
 struct PlannedVolume: Sendable {
-    var servers: [(key: ServerKey, url: String, peer: any VolumeServerPeer)]
+    var servers: [ServerKey]
 }
 
 extension MasterShared {
-    /// Volumes of failed growths that are remembered.
-    static let abandonedLimit = 4096
-
     /// Chooses servers for up to `count` volumes and takes their slots.
     ///
     /// Servers that failed just now are taken only if there is no other way.
     mutating func place(
         _ plan: GrowthPlan, count: Int, now: ContinuousClock.Instant
     ) -> (volumes: [PlannedVolume], refusal: PlacementRefusal?) {
-        for (key, server) in topology.servers {
-            guard let until = server.avoidedUntil, until <= now else { continue }
+        for (key, until) in topology.servers.compactMapValues(\.avoidedUntil) where until <= now {
             topology.withServer(key) { $0.avoidedUntil = nil }
         }
         var avoids = topology.servers.values.contains { $0.avoidedUntil != nil }
@@ -33,11 +31,7 @@ extension MasterShared {
                 for key in keys {
                     topology.withServer(key) { $0.reserve(plan.layout.diskType) }
                 }
-                planned.append(
-                    PlannedVolume(
-                        servers: keys.compactMap { key in
-                            topology.servers[key].map { (key, $0.url, $0.peer) }
-                        }))
+                planned.append(PlannedVolume(servers: keys))
             } catch {
                 guard avoids else { return (planned, error) }
                 avoids = false
@@ -72,14 +66,6 @@ extension MasterShared {
             $0.avoidedFor = reason
         }
     }
-
-    /// Remembers a volume that may still appear on a server although its growth failed.
-    mutating func abandon(_ id: VolumeID) {
-        if abandoned.count >= MasterShared.abandonedLimit, let any = abandoned.first {
-            abandoned.remove(any)
-        }
-        abandoned.insert(id)
-    }
 }
 
 extension MasterCore {
@@ -98,13 +84,12 @@ extension MasterCore {
     /// What some servers cannot make is tried on others. `progress` is called after each volume.
     func grow(_ plan: GrowthPlan, progress: @Sendable () -> Void) async -> GrowthReport {
         var report = GrowthReport()
-        let reign = shared.withLock { $0.reign }
         for (round, limit) in MasterCore.allocationLimits.enumerated() {
             let missing = plan.volumes - report.volumes
             let (planned, refusal) = shared.withLock {
                 $0.place(plan, count: missing, now: .now)
             }
-            guard shared.withLock({ $0.reign == reign }) else {
+            guard let executor else {
                 for volume in planned { release(volume, plan.layout) }
                 report.failure = "this master lost leadership"
                 break
@@ -112,7 +97,7 @@ extension MasterCore {
             // What made a try fail says more than that nothing is left to try.
             if let refusal, report.failure == nil || round == 0 { report.failure = "\(refusal)" }
             guard !planned.isEmpty else { break }
-            let failure = await make(planned, plan, within: limit) { volume in
+            let failure = await make(planned, plan, executor, within: limit) { volume in
                 report.volumes += 1
                 report.copies += volume.servers.count
                 progress()
@@ -131,7 +116,7 @@ extension MasterCore {
     ///
     /// Returns why not all of them.
     private func make(
-        _ planned: [PlannedVolume], _ plan: GrowthPlan, within limit: Duration,
+        _ planned: [PlannedVolume], _ plan: GrowthPlan, _ executor: Executor, within limit: Duration,
         made: (PlannedVolume) -> Void
     ) async -> String? {
         let ids: Range<VolumeID>
@@ -148,7 +133,7 @@ extension MasterCore {
             while true {
                 while running < MasterCore.growthParallelism, let (id, volume) = waiting.next() {
                     group.addTask {
-                        (volume, await self.make(id, volume, plan, within: limit))
+                        (volume, await self.make(id, volume, plan, executor, within: limit))
                     }
                     running += 1
                 }
@@ -167,7 +152,7 @@ extension MasterCore {
             .allocateVolumeIDs(count: UInt32(clamping: count), request: request))
         switch result {
         case .volumeIDs(let ids) where ids.count == count:
-            shared.withLock { $0.topology.accept(ids.upperBound - 1) }
+            change { $0.topology.accept(ids.upperBound - 1) }
             return ids
         case .refused(let refusal): throw refusal
         default: throw ProposalError.storage("expected \(count) volume ids, got \(result)")
@@ -178,94 +163,36 @@ extension MasterCore {
     ///
     /// Returns why not.
     private func make(
-        _ id: VolumeID, _ volume: PlannedVolume, _ plan: GrowthPlan, within limit: Duration
+        _ id: VolumeID, _ volume: PlannedVolume, _ plan: GrowthPlan, _ executor: Executor, within limit: Duration
     ) async -> String? {
         let layout = plan.layout
-        let wish = AllocateVolume(
+        defer { release(volume, layout) }
+        let info = VolumeInfo(
             id: id, collection: layout.collection, replication: layout.replication,
-            ttl: layout.ttl, diskType: layout.diskType, preallocate: plan.preallocate)
-        let answers = await withTaskGroup(of: (Int, PeerError?).self) { group in
-            for (index, server) in volume.servers.enumerated() {
-                group.addTask {
-                    (index, await Self.allocate(wish, on: server.peer, within: limit))
-                }
-            }
-            return await group.reduce(into: []) { $0.append($1) }
+            ttl: layout.ttl, diskType: layout.diskType)
+        let request = JobRequest.create(
+            info, on: volume.servers, preallocate: plan.preallocate, timeout: limit)
+        let job: Job
+        do {
+            job = try await executor.perform(request, for: id, queueTimeout: limit)
+        } catch {
+            return "cannot create volume \(id): \(error)"
         }
-        guard let (failed, error) = answers.first(where: { $0.1 != nil }), let error else {
-            change { shared in
-                for server in volume.servers {
-                    shared.topology.withServer(server.key) { $0.release(layout.diskType) }
-                }
-                let info = VolumeInfo(
-                    id: id, collection: layout.collection, replication: layout.replication,
-                    ttl: layout.ttl, diskType: layout.diskType)
-                shared.topology.created(info, on: volume.servers.map(\.key), now: .now)
-            }
-            return nil
-        }
-        shared.withLock { shared in
-            shared.abandon(id)
-            for (index, error) in answers {
-                guard let error else { continue }
-                shared.avoid(
-                    volume.servers[index].key, "\(error)", until: .now + MasterCore.avoidance)
-            }
-        }
-        for (index, error) in answers where error == nil {
-            try? await volume.servers[index].peer.deleteEmptyVolume(id)
-        }
-        release(volume, layout)
-        return "cannot create volume \(id) on \(volume.servers[failed].url): \(error)"
-    }
-
-    /// Asks one server, which may never answer.
-    private static func allocate(
-        _ wish: AllocateVolume, on peer: any VolumeServerPeer, within limit: Duration
-    ) async -> PeerError? {
-        await withCheckedContinuation { continuation in
-            let answer = FirstAnswer(continuation)
-            let work = Task {
-                do throws(PeerError) {
-                    try await peer.allocateVolume(wish)
-                    answer.give(nil)
-                } catch {
-                    answer.give(error)
-                }
-            }
-            Task {
-                try? await Task.sleep(for: limit)
-                let late = PeerError(.unreachable, "timed out after \(limit)")
-                if answer.give(late) { work.cancel() }
-            }
+        return shared.withLock { shared in
+            // Once it is live, the scheduler finishes whatever the job has left undone.
+            if job.state == .done || shared.topology.volumes[id] != nil { return nil }
+            let error = job.state == .stopped ? "its job was stopped" : job.error
+            guard let key = job.failedServer else { return "cannot create volume \(id): \(error)" }
+            shared.avoid(key, error, until: .now + MasterCore.avoidance)
+            return "cannot create volume \(id) on \(error)"
         }
     }
 
     private func release(_ volume: PlannedVolume, _ layout: LayoutKey) {
         shared.withLock { shared in
-            for server in volume.servers {
-                shared.topology.withServer(server.key) { $0.release(layout.diskType) }
+            for key in volume.servers {
+                shared.topology.withServer(key) { $0.release(layout.diskType) }
             }
         }
-    }
-}
-
-/// Answers with what comes first: a result or the end of patience.
-private final class FirstAnswer: Sendable {
-    private let waiting: Mutex<CheckedContinuation<PeerError?, Never>?>
-
-    init(_ continuation: CheckedContinuation<PeerError?, Never>) {
-        waiting = Mutex(continuation)
-    }
-
-    /// Returns whether nobody answered before.
-    @discardableResult
-    func give(_ answer: PeerError?) -> Bool {
-        let continuation = waiting.withLock { waiting in
-            defer { waiting = nil }
-            return waiting
-        }
-        continuation?.resume(returning: answer)
-        return continuation != nil
     }
 }

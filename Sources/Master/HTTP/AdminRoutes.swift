@@ -28,7 +28,7 @@ extension MasterHandler {
             return isReading ? clusterReport(pretty: pretty) : .methodNotAllowed("GET, HEAD")
         case .directories:
             guard isReading else { return .methodNotAllowed("GET, HEAD") }
-            let records = core.hints?.directories.records(of: request.query["node"] ?? "") ?? []
+            let records = core.directoryRecords(of: request.query["node"] ?? "")
             return Reply(status: 200, contentType: Reply.plain, body: DirectoryRecord.text(records))
         case .favicon:
             return Reply(
@@ -89,7 +89,6 @@ extension MasterHandler {
                     switch route {
                     case .volumeGrow: await growVolumes(parameters)
                     case .volumeVacuum: await vacuumVolumes(parameters)
-                    case .volumeAccept: await acceptVolume(parameters)
                     case .collectionDelete: await deleteCollection(parameters)
                     case .delete: await deleteFiles(parameters)
                     default: Reply.notFound
@@ -182,27 +181,12 @@ extension MasterHandler {
             }
             threshold = value
         }
-        if let refusal = await core.vacuum(VacuumWish(threshold: threshold)).refusal {
+        if let refusal = await core.vacuum(threshold: threshold) {
             var reply = Reply.error(503, refusal, pretty: parameters.isPretty)
             reply.retryAfter = 60
             return reply
         }
         return directoryStatus(parameters)
-    }
-
-    private func acceptVolume(_ parameters: Parameters) async -> Reply {
-        let (text, node) = (parameters["volumeId"], parameters["node"])
-        guard let id = VolumeID(text), !node.isEmpty else {
-            return .error(
-                400, "volumeId and node are required: a volume id and the host:port of a server",
-                pretty: parameters.isPretty)
-        }
-        do {
-            try await core.acceptOldCopy(of: id, on: node)
-        } catch {
-            return .error(406, error.description, pretty: parameters.isPretty)
-        }
-        return volumeLookup(parameters)
     }
 
     private func deleteCollection(_ parameters: Parameters) async -> Reply {
@@ -217,58 +201,5 @@ extension MasterHandler {
         } catch {
             return .error(500, error.description, pretty: pretty)
         }
-    }
-}
-
-extension MasterCore {
-    /// Deletes every volume of a collection; on servers that are away as soon as they are back, if this
-    /// master leads until then.
-    ///
-    /// Returns whether there was one.
-    func deleteCollection(_ name: String) async throws(PeerError) -> Bool {
-        await awaitGrowths(of: name)
-        let (servers, away) = shared.withLock { shared in
-            let topology = shared.topology
-            // what is made from here on belongs to a new collection of the name
-            var volumes: [ServerKey: [VolumeID]] = [:]
-            for entry in topology.volumes(ofCollection: name) {
-                for holder in entry.holders { volumes[holder, default: []].append(entry.id) }
-            }
-            let coded = topology.servers.values.filter {
-                $0.shards.collections.contains(where: name.isExactly)
-            }
-            let servers = Set(volumes.keys).union(coded.map(\.key)).sorted()
-                .compactMap { topology.servers[$0] }
-                .map { (key: $0.key, url: $0.url, peer: $0.peer, volumes: volumes[$0.key] ?? []) }
-            return (servers, shared.topology.departed.condemn(name))
-        }
-        if servers.isEmpty, away.isEmpty { return false }
-        var failures: [String] = []
-        for server in servers {
-            do throws(PeerError) {
-                try await server.peer.deleteCollection(name)
-            } catch {
-                if error.kind != .notFound {
-                    failures.append("\(server.url): \(error)")
-                    continue
-                }
-            }
-            change { shared in
-                for id in server.volumes { shared.topology.deleted(id, on: server.key) }
-            }
-        }
-        guard failures.isEmpty else {
-            throw PeerError(
-                .failed,
-                "collection \(name) was deleted except on \(failures.joined(separator: "; ")): "
-                    + "fix the error and delete it again")
-        }
-        logger.info(
-            "collection deleted",
-            metadata: [
-                "collection": "\(name)",
-                "later": "\(away.isEmpty ? "nowhere" : away.joined(separator: ", "))",
-            ])
-        return true
     }
 }

@@ -99,7 +99,7 @@ extension MasterCore {
 
     /// The largest volume id in use, as far as this master knows.
     var largestVolumeID: VolumeID {
-        shared.withLock { $0.reign == nil ? nil : $0.topology.acceptedVolumeID }
+        shared.withLock { $0.leader == nil ? nil : $0.topology.acceptedVolumeID }
             ?? consensus.state.maxVolumeID
     }
 

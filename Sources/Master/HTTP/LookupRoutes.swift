@@ -30,9 +30,20 @@ extension MasterCore {
                 ? shared.allPlaces(of: volume, collection: collection)
                 : shared.places(of: volume, collection: collection)
             guard places.isEmpty else { return .found(places) }
-            if let seconds = shared.patience { return .warmingUp(seconds: seconds) }
-            return unavailability(of: volume, in: shared.topology).map { .unavailable($0) }
+            if let seconds = shared.retryAfter { return .warmingUp(seconds: seconds) }
+            return shared.topology.unavailability(of: volume, collection: collection).map { .unavailable($0) }
                 ?? .missing
+        }
+    }
+
+    /// Addresses of the servers on which a volume's files are changed; none if there is no such volume.
+    func locations(of volume: VolumeID) throws(PeerError) -> [String] {
+        switch lookUp(volume, isForChange: true) {
+        case .found(let places): return places.map(\.url)
+        case .missing: return []
+        case .unavailable(let message): throw PeerError(.failed, message)
+        case .warmingUp(let seconds):
+            throw PeerError(.failed, "\(AssignRefusal.warmingUp(seconds: seconds))")
         }
     }
 

@@ -30,7 +30,7 @@ extension Topology {
                             let inside = servers.filter {
                                 $0.dataCenter == center && $0.rack == rack
                             }
-                            Topology.writeRack(rack, inside, to: &$0)
+                            writeRack(rack, inside, to: &$0)
                         }
                     }
                 }
@@ -38,7 +38,7 @@ extension Topology {
         }
     }
 
-    private static func writeRack(
+    private func writeRack(
         _ name: String, _ servers: [ServerNode], to json: inout JSONWriter
     ) {
         json.object {
@@ -48,12 +48,13 @@ extension Topology {
             $0.array {
                 for server in servers {
                     $0.object {
+                        let ids = liveVolumes(on: server)
                         $0.field("Url", server.url)
                         $0.field("PublicUrl", server.publicURL)
-                        $0.field("Volumes", server.volumes.count)
+                        $0.field("Volumes", ids.count)
                         $0.field("EcShards", server.shards.count)
                         $0.field("Max", server.slots.max)
-                        $0.field("VolumeIds", ranges(server.volumes.keys.sorted()))
+                        $0.field("VolumeIds", Topology.ranges(ids))
                         if !server.problems.isEmpty {
                             $0.object("Problems") {
                                 for (directory, problem) in server.problems.sorted(by: <) {
@@ -65,6 +66,11 @@ extension Topology {
                 }
             }
         }
+    }
+
+    /// A server's volumes, ascending, without those that are being created or deleted.
+    private func liveVolumes(on server: ServerNode) -> [VolumeID] {
+        server.volumes.keys.filter { volumes[$0] != nil }.sorted()
     }
 
     /// Ascending numbers as ` 1-5 7`.
@@ -129,7 +135,7 @@ extension Topology {
                             $0.object(rack) {
                                 for server in servers
                                 where server.dataCenter == center && server.rack == rack {
-                                    Topology.writeVolumes(of: server, to: &$0)
+                                    writeVolumes(of: server, to: &$0)
                                 }
                             }
                         }
@@ -141,11 +147,12 @@ extension Topology {
         }
     }
 
-    private static func writeVolumes(of server: ServerNode, to json: inout JSONWriter) {
+    private func writeVolumes(of server: ServerNode, to json: inout JSONWriter) {
         json.key(server.url)
-        if server.volumes.isEmpty { return json.null() }
+        let ids = liveVolumes(on: server)
+        if ids.isEmpty { return json.null() }
         json.array {
-            for id in server.volumes.keys.sorted() {
+            for id in ids {
                 if let held = server.volumes[id] { $0.value(held.info) }
             }
         }
@@ -160,7 +167,7 @@ extension Topology {
         var used: UInt64 = 0
         var count = 0
         for id in layouts.flatMap(\.volumes) {
-            guard let entry = volumes[id], let copy = copies(entry).first else {
+            guard let entry = volumes[id], let copy = infos(entry).first else {
                 continue
             }
             count += 1

@@ -1,18 +1,18 @@
+import Allocation
+import Cluster
 import Model
+import ReplicaControl
 import Wire
 
-/// Numbers the ways servers reach this master: a stream, or ``ServerLink/inProcess``.
+/// Numbers the heartbeat streams.
 typealias ConnectionID = UInt64
 
 /// How a volume server is connected.
 struct ServerLink: Sendable {
-    /// The number of every server in this process.
-    static let inProcess: ConnectionID = 0
-
     /// Grows with every stream; of two for one server the later counts.
     let connection: ConnectionID
-    let peer: any VolumeServerPeer
-    /// The numeric address its reports come from; empty in this process.
+    let calls: any VolumeServerCalls
+    /// The numeric address its heartbeats come from.
     var host = ""
 }
 
@@ -35,7 +35,7 @@ struct ServerIdentity: Sendable, Hashable {
     var disks: [String] = []
 }
 
-/// One message of a volume server, whichever way it came.
+/// One message of a volume server.
 struct Heartbeat: Sendable {
     var server: ServerIdentity
     /// How many volumes it may hold, by disk type; empty says nothing, and so does a 0 of the original's
@@ -51,6 +51,8 @@ struct Heartbeat: Sendable {
     var volumes: [VolumeInfo]?
     /// Volumes that appeared or changed; sizes are not known.
     var added: [VolumeInfo] = []
+    /// Volumes that appeared or changed, with their sizes.
+    var changed: [VolumeInfo] = []
     /// Volumes that went.
     var removed: [VolumeID] = []
     /// Every shard of erasure-coded volumes; `nil` when the message says nothing of the whole.
@@ -59,8 +61,14 @@ struct Heartbeat: Sendable {
     var addedShards: [ShardInfo] = []
     /// Shards that went.
     var removedShards: [ShardInfo] = []
-    /// Volumes that it has and does not serve yet; `nil` says nothing.
-    var opening: Set<VolumeID>?
+    /// Whether the server carries out directives.
+    var takesDirectives = false
+    /// The statuses of the volumes in ``volumes`` and ``changed``.
+    var statuses: [VolumeID: ReplicaStatus] = [:]
+    /// Why it does not list volumes: all reasons beside ``volumes``, otherwise the new ones.
+    var absences: [VolumeID: Absence] = [:]
+    /// The server is about to stop, so its empty list is no loss.
+    var isStopping = false
     /// Volumes whose changes wait for the end of a move; `nil` says nothing.
     var held: Set<VolumeID>?
     /// Ids of the directories that it puts no new volumes into; `nil` says nothing.
@@ -79,7 +87,7 @@ struct Heartbeat: Sendable {
 
 extension Heartbeat {
     /// Every volume that the message names as present.
-    var lists: [[VolumeInfo]] { [volumes ?? [], added] }
+    var lists: [[VolumeInfo]] { [volumes ?? [], added, changed] }
 
     /// Volumes that are taken at a time, in tens of milliseconds: whoever asks the master something waits
     /// for that long.
@@ -94,40 +102,26 @@ extension Heartbeat {
             return stride(from: 0, to: list.count, by: most).map { list[$0...].prefix(most) }
         }
         let first = pieces(whole)
-        let later = first.dropFirst() + pieces(added)
+        let complete = first.dropFirst() + pieces(changed)
         var bare = self
-        (bare.volumes, bare.added, bare.removed, bare.opening) = (nil, [], [], nil)
-        (bare.shards, bare.addedShards, bare.removedShards) = (nil, [], [])
-        return (first.prefix(1) + later).enumerated().lazy.map { [bare, opening] number, piece in
+        (bare.volumes, bare.added, bare.changed, bare.removed) = (nil, [], [], [])
+        (bare.shards, bare.addedShards, bare.removedShards, bare.absences) = (nil, [], [], [:])
+        let all = first.prefix(1) + complete + pieces(added)
+        let completeCount = min(1, first.count) + complete.count
+        return all.enumerated().lazy.map { [bare, absences] number, piece in
             var part = bare
             if number == 0, !first.isEmpty {
                 part.volumes = Array(piece)
-                part.opening = (opening ?? []).union(whole[piece.endIndex...].lazy.map(\.id))
+                // The rest must not look vanished meanwhile.
+                part.absences = absences
+                for info in whole[piece.endIndex...] { part.absences[info.id] = .opening }
+            } else if number < completeCount {
+                part.changed = Array(piece)
             } else {
                 part.added = Array(piece)
             }
             return part
         }
-    }
-
-    /// A report over the seam inside a process.
-    init(_ report: ServerReport) {
-        server = ServerIdentity(
-            id: report.id, url: report.url, publicURL: report.publicURL,
-            grpcPort: report.grpcPort, dataCenter: report.dataCenter, rack: report.rack,
-            directories: Set(report.directoryIDs.filter { !$0.isEmpty }),
-            disks: report.directoryIDs)
-        opening = Set(report.openingVolumes)
-        held = Set(report.heldVolumes)
-        closed = report.closedDirectories
-        paths = report.directoryPaths
-        maxVolumes = report.maxVolumes
-        for (number, slots) in report.directorySlots.enumerated() {
-            directorySlots[UInt32(number)] = slots
-        }
-        volumes = report.volumes
-        problems = report.directoryProblems
-        diskSpace = report.diskSpace
     }
 }
 
@@ -190,7 +184,7 @@ extension Topology {
         let names = [
             ("id", server.id), ("address", server.url), ("public address", server.publicURL),
             ("data center", server.dataCenter), ("rack", server.rack),
-        ]
+        ] + server.disks.prefix(Topology.directoryLimit).map { ("directory id", $0) }
         for (field, text) in names where text.utf8.count > Topology.nameBytes {
             throw .tooLong(
                 field: field, server: String(server.url.prefix(64)), bytes: text.utf8.count)
@@ -198,10 +192,12 @@ extension Topology {
         for (field, text) in names where text.utf8.contains(where: { $0 < 0x20 || $0 == 0x7f }) {
             throw .unprintable(field: field, server: Topology.printable(server.url))
         }
+        let changes = beat.added.count + beat.changed.count + beat.removed.count
         let most = [
             ("volumes", beat.volumes?.count ?? 0, Topology.serverVolumeLimit),
-            ("changed volumes", beat.added.count + beat.removed.count, Topology.serverVolumeLimit),
-            ("directories", server.directories.count, Topology.directoryLimit),
+            ("changed volumes", changes, Topology.serverVolumeLimit),
+            ("absent volumes", beat.absences.count, Topology.serverVolumeLimit),
+            ("directories", server.disks.count, Topology.directoryLimit),
             ("directory sizes", beat.directorySlots.count, Topology.directoryLimit),
             ("disk types", beat.maxVolumes.count, Topology.directoryLimit),
             ("disk sizes", beat.diskSpace.count, Topology.directoryLimit),
@@ -232,18 +228,19 @@ extension Topology {
         let server = beat.server
         let known = serverKey(server.id).flatMap { servers[$0]?.volumes }
         let held = known?.count ?? 0
-        if held + beat.added.count > Topology.serverVolumeLimit, beat.volumes == nil {
-            let fresh = Set(beat.added.lazy.map(\.id).filter { known?[$0] == nil })
+        let added = beat.added.count + beat.changed.count { known?[$0.id] == nil }
+        if held + added > Topology.serverVolumeLimit, beat.volumes == nil {
+            let fresh = Set((beat.added + beat.changed).lazy.map(\.id).filter { known?[$0] == nil })
             guard held + fresh.count <= Topology.serverVolumeLimit else {
                 throw .tooMany(
                     what: "volumes including those already reported", server: server.url,
                     found: held + fresh.count, limit: Topology.serverVolumeLimit)
             }
         }
-        let rest = copyCount - held
-        let wanted = rest + max(beat.volumes?.count ?? held, held + beat.added.count)
+        let rest = replicaCount - held
+        let wanted = rest + max(beat.volumes?.count ?? held, held + added)
         // a server that has no more than before may go on
-        if wanted > max(Topology.volumeLimit, copyCount) {
+        if wanted > max(Topology.volumeLimit, replicaCount) {
             throw .tooMany(
                 what: "volumes including the rest of the cluster", server: server.url,
                 found: wanted,
@@ -283,7 +280,7 @@ extension Topology {
         }
         var clashes: [ServerKey: [String]] = [:]
         for directory in server.directories {
-            guard let owner = directoryOwners[directory], let known = servers[owner],
+            guard let owner = directoryOwners[PlaceID(directory)], let known = servers[owner],
                 known.id != server.id
             else { continue }
             clashes[owner, default: []].append(directory)

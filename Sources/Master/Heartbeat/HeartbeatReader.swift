@@ -1,5 +1,6 @@
 import Model
 import RPC
+import ReplicaControl
 import Wire
 import WireMessages
 
@@ -35,9 +36,9 @@ struct HeartbeatReader {
             beat.volumes = message.volumes.map { VolumeInfo($0) }
         }
         beat.added = message.newVolumes.map { VolumeInfo($0) }
-        beat.added += message.changedVolumes.map { VolumeInfo($0) }
+        beat.changed = message.changedVolumes.map { VolumeInfo($0) }
         // In one message what came counts more than what went.
-        let added = Set(beat.added.map(\.id))
+        let added = Set((beat.added + beat.changed).map(\.id))
         beat.removed = message.deletedVolumes.map(\.id).filter { !added.contains($0) }
         if !message.ecShards.isEmpty || message.hasNoEcShards_p {
             beat.shards = message.ecShards.map { ShardInfo($0) }
@@ -46,7 +47,11 @@ struct HeartbeatReader {
         beat.removedShards = message.deletedEcShards.map { ShardInfo($0) }
         if message.hasState { beat.isInMaintenance = message.state.maintenance }
         if isFull { beat.problems = message.directoryProblems }
-        if isFull { beat.opening = Set(message.openingVolumes) }
+        (beat.takesDirectives, beat.isStopping) = (message.takesDirectives, message.isStopping)
+        (beat.statuses, beat.absences) = (message.replicaStatuses, message.volumeAbsences)
+        for id in message.openingVolumes where beat.absences[id] == nil {
+            beat.absences[id] = .opening
+        }
         if isFull {
             beat.held = Set(message.heldVolumes)
             beat.closed = Set(message.closedDirectories)

@@ -87,11 +87,8 @@ extension MasterCore {
         _ original: OriginalState?, _ beat: Heartbeat, upTo largest: VolumeID, _ first: VolumeID
     ) {
         shared.withLock { shared in
-            guard !configuration.hasVolumeServer, shared.reign != nil,
-                shared.warmUp.secondsLeft(now: .now) == nil
-            else { return }
-            shared.warmUp = WarmUp(
-                seconds: configuration.warmUpSeconds, awaited: nil, now: .now)
+            guard !configuration.hasVolumeServer, shared.warmUpSecondsLeft == nil else { return }
+            shared.leader?.warmUp = WarmUp(seconds: configuration.warmUpSeconds, now: .now)
         }
         let next = "new volume ids start above \(first) to avoid those of disconnected volumes"
         for problem in original?.problems ?? [] {

@@ -5,14 +5,6 @@ import Raft
 import Sockets
 import Synchronization
 
-/// A time in which this master leads: from its first committed entry in a term to the moment it
-/// hears that it leads no more.
-struct LeaderTerm: Sendable, Hashable {
-    /// Counts the reigns of this process.
-    let number: UInt64
-    let term: Term
-}
-
 /// The masters as one of them sees them.
 struct MastersView: Sendable {
     var standing = Standing()
@@ -30,52 +22,6 @@ struct MastersView: Sendable {
     var startedAt: ContinuousClock.Instant?
     /// Since when no leader is known.
     var leaderlessSince: ContinuousClock.Instant?
-}
-
-extension MasterShared {
-    /// Begins to lead, with an empty topology: servers have to report anew.
-    fileprivate mutating func begin(
-        _ term: Term, _ state: MasterState, isSuccessor: Bool, warmUpSeconds: Int,
-        awaited: Set<String>?
-    ) -> LeaderTerm {
-        lastLeaderTerm += 1
-        let reign = LeaderTerm(number: lastLeaderTerm, term: term)
-        self.reign = reign
-        news += 1
-        topology.forgetAll(acceptedVolumeID: state.maxVolumeID, holders: state.holders)
-        keys = KeyWindows()
-        // A reign that returns in the same term fetches others.
-        if let window = firstKeys, window.term == term { keys.finishRefill(window.keys) }
-        firstKeys = nil
-        keyCeiling = state.keyCeiling
-        // Where there never was a volume nothing can be missing; one of the original's masters may have had some,
-        // and nobody knows on which servers.
-        let isFirst = state.maxVolumeID == 0
-        warmUp = WarmUp(
-            seconds: isFirst && !isSuccessor ? 0 : warmUpSeconds,
-            awaited: isFirst && isSuccessor ? nil : awaited, now: .now)
-        return reign
-    }
-
-    /// Leads no more: nothing of what it knew counts.
-    ///
-    /// Returns who waits for volumes.
-    fileprivate mutating func endLeaderTerm() -> [CheckedContinuation<GrowthOutcome, Never>] {
-        reign = nil
-        news += 1
-        keys = KeyWindows()
-        topology.forgetAll(acceptedVolumeID: 0)
-        warmUp = WarmUp(seconds: 0, awaited: nil, now: .now)
-        vacuumFailures = [:]
-        repairs = Repairs()
-        moves = Moves()
-        emptySince = [:]
-        abandoned = []
-        watchers.leaveAll()
-        adminLocks = AdminLocks()
-        defer { growths = [:] }
-        return growths.values.flatMap(\.waiters)
-    }
 }
 
 extension MasterCore {
@@ -126,8 +72,8 @@ extension MasterCore {
         return expected.reduce(usual, max) + extraWait - .now
     }
 
-    /// Whether a reign has not ended.
-    func isCurrent(_ reign: LeaderTerm) -> Bool { shared.withLock { $0.reign == reign } }
+    /// Whether a leader term has not ended.
+    func isCurrent(_ term: LeaderTerm) -> Bool { shared.withLock { $0.leader?.term == term } }
 
     /// Follows the masters' agreement from now on.
     func start() {
@@ -146,42 +92,43 @@ extension MasterCore {
 
     /// Looks where this master stands, and acts on it.
     func standingChanged() {
-        let (begun, ended, waiters, needsKeys) = shared.withLock { shared in
+        let (begun, ended, needsKeys) = shared.withLock { shared in
             // Asked for in here, so that of two calls the last one sees the newest.
             let standing = consensus.standing
             var begun: LeaderTerm?
-            var ended: LeaderTerm?
-            var waiters: [CheckedContinuation<GrowthOutcome, Never>] = []
-            if let reign = shared.reign, !standing.isLeading || standing.term != reign.term {
-                ended = reign
-                waiters = shared.endLeaderTerm()
+            var ended: LeaderState?
+            if let term = shared.leader?.term, !standing.isLeading || standing.term != term.term {
+                ended = shared.endTerm()
             }
-            if shared.reign == nil, standing.isServing {
-                begun = shared.begin(
-                    standing.term, consensus.state,
-                    isSuccessor: isSuccessor || !shared.topology.last.isEmpty,
-                    warmUpSeconds: configuration.warmUpSeconds,
-                    awaited: hints?.known)
+            if shared.leader == nil, standing.isServing {
+                let term = shared.beginTerm(
+                    standing.term, consensus.state, configuration, isSuccessor: isSuccessor)
+                shared.leader?.task = Task { await self.lead(term) }
+                begun = term
             }
-            leading.store(shared.reign != nil, ordering: .relaxed)
-            look(standing, isOwn: shared.reign != nil)
-            return (begun, ended, waiters, begun != nil && shared.keys.startRefill())
+            leading.store(shared.leader != nil, ordering: .relaxed)
+            look(standing, isOwn: shared.leader != nil)
+            return (begun, ended, begun != nil && shared.leader?.keys.startRefill() == true)
         }
-        for waiter in waiters { waiter.resume(returning: .failed("this master lost leadership")) }
         if let ended {
-            logger.warning("lost leadership", metadata: ["term": "\(ended.term)"])
+            ended.task?.cancel()
+            for waiter in ended.growths.values.flatMap(\.waiters) {
+                waiter.resume(returning: .failed("this master lost leadership"))
+            }
+            logger.warning("lost leadership", metadata: ["term": "\(ended.term.term)"])
+            heartbeatNews.tell()
+            clusterNews.tell()
         }
         if let begun {
             logger.info("became leader", metadata: ["term": "\(begun.term)"])
             if needsKeys { refillKeys(begun) }
         }
         standingNews.tell()
-        if ended != nil { reportNews.tell() }
     }
 
     /// The port is known now, and with it the address of this master.
     func addressChanged() {
-        shared.withLock { look(consensus.standing, isOwn: $0.reign != nil) }
+        shared.withLock { look(consensus.standing, isOwn: $0.leader != nil) }
     }
 
     private func look(_ standing: Standing, isOwn: Bool) {
@@ -281,10 +228,10 @@ extension MasterCore {
         }
     }
 
-    /// Waits until a reign has ended, or the task is cancelled.
-    func waitForEnd(of reign: LeaderTerm) async {
-        while isCurrent(reign), !Task.isCancelled {
-            await standingNews.wait(within: nil) { !isCurrent(reign) }
+    /// Waits until a leader term has ended, or the task is cancelled.
+    func waitForEnd(of term: LeaderTerm) async {
+        while isCurrent(term), !Task.isCancelled {
+            await standingNews.wait(within: nil) { !isCurrent(term) }
         }
     }
 

@@ -12,19 +12,19 @@ extension MasterCore {
     private static let recallPause = Duration.seconds(1)
 
     /// Asks other masters where volumes are, whenever that helps, until the task is cancelled.
-    func recallLocations(_ peers: PeerSource) async {
+    func recallLocations(_ source: any LocationSource) async {
         while !Task.isCancelled {
             let isAlone = topologyID.isEmpty
-            let (reign, isNew) = shared.withLock { ($0.reign, $0.topology.last.isEmpty) }
+            let (term, isNew) = shared.withLock { ($0.leader?.term, $0.topology.last.isEmpty) }
             var masters =
                 isAlone ? configuration.peers.addresses.compactMap { PeerAddress($0) } : []
-            if reign != nil, isNew { masters = masterAddresses }
+            if term != nil, isNew { masters = masterAddresses }
             let own = ownAddress
             let asking = Task { [masters = masters.filter { $0 != own }] in
-                await recall(from: masters, peers, isRepeated: isAlone)
+                await recall(from: masters, source, isRepeated: isAlone)
             }
             func isOver() -> Bool {
-                topologyID.isEmpty != isAlone || shared.withLock { $0.reign } != reign
+                topologyID.isEmpty != isAlone || shared.withLock { $0.leader?.term } != term
             }
             while !isOver(), !Task.isCancelled {
                 await standingNews.wait(within: nil, unless: isOver)
@@ -34,22 +34,23 @@ extension MasterCore {
     }
 
     private func recall(
-        from masters: [PeerAddress], _ peers: PeerSource, isRepeated: Bool
+        from masters: [PeerAddress], _ source: any LocationSource, isRepeated: Bool
     ) async {
         repeat {
             await withTaskGroup(of: Void.self) { group in
-                for master in masters { group.addTask { await self.listen(to: master, peers) } }
+                for master in masters { group.addTask { await self.listen(to: master, source) } }
             }
             guard isRepeated, !masters.isEmpty else { return }
             try? await Task.sleep(for: MasterCore.recallPause)
         } while !Task.isCancelled
     }
 
-    private func listen(to master: PeerAddress, _ peers: PeerSource) async {
+    private func listen(to master: PeerAddress, _ source: any LocationSource) async {
         let doubtful = DoubtfulChanges()
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
-                try? await peers.recall(master) { change in
+                try? await source.watch(master, as: nil) { change in
+                    guard let change else { return }
                     let certain = doubtful.take(change, now: .now)
                     self.shared.withLock { $0.recall(certain, self.configuration) }
                 }
@@ -105,9 +106,7 @@ extension MasterShared {
         _ change: LocationChange, _ configuration: MasterConfiguration
     ) {
         topology.last.take(change)
-        guard reign != nil, topology.servers.isEmpty, warmUp.secondsLeft(now: .now) == nil else {
-            return
-        }
-        warmUp = WarmUp(seconds: configuration.warmUpSeconds, awaited: nil, now: .now)
+        guard topology.servers.isEmpty, warmUpSecondsLeft == nil else { return }
+        leader?.warmUp = WarmUp(seconds: configuration.warmUpSeconds, now: .now)
     }
 }

@@ -101,8 +101,7 @@ extension MasterRPC {
         let names = filter.isTopologyOnly ? nil : filter
         filter.isTopologyOnly = true
         try await response.write(.with { $0.header = topology.listing(filter) })
-        guard var names else { return }
-        names.protectCopies(of: topology)
+        guard let names else { return }
         for server in topology.sortedServers {
             for (disk, shards) in server.shardsByDisk(names) {
                 for start in stride(from: 0, to: shards.count, by: VolumeFilter.batch) {
@@ -111,7 +110,7 @@ extension MasterRPC {
                         .batch(of: server, disk) { $0.ecShardInfos = batch.map(\.message) })
                 }
             }
-            for (disk, volumes) in server.volumesByDisk(names) {
+            for (disk, volumes) in server.volumesByDisk(names, in: topology) {
                 for start in stride(from: 0, to: volumes.count, by: VolumeFilter.batch) {
                     let batch = volumes[start..<min(start + VolumeFilter.batch, volumes.count)]
                     try await response.write(
@@ -160,11 +159,10 @@ extension MasterRPC {
         guard threshold.isFinite else {
             throw RPCError(code: .invalidArgument, message: "garbage_threshold is not a number")
         }
-        let report = await core.vacuum(
-            VacuumWish(
-                threshold: threshold, volume: request.volumeID > 0 ? request.volumeID : nil,
-                collection: request.collection.isEmpty ? nil : request.collection))
-        if let refusal = report.refusal {
+        let refusal = await core.vacuum(
+            threshold: threshold, volume: request.volumeID > 0 ? request.volumeID : nil,
+            collection: request.collection.isEmpty ? nil : request.collection)
+        if let refusal {
             throw RPCError(code: .resourceExhausted, message: refusal)
         }
         return .init()
@@ -174,7 +172,7 @@ extension MasterRPC {
         request: MasterPb_DisableVacuumRequest, context: ServerContext
     ) async throws -> MasterPb_DisableVacuumResponse {
         try admit(context)
-        core.shared.withLock { $0.isVacuumDisabled = true }
+        core.setVacuumDisabled(true)
         return .init()
     }
 
@@ -182,7 +180,7 @@ extension MasterRPC {
         request: MasterPb_EnableVacuumRequest, context: ServerContext
     ) async throws -> MasterPb_EnableVacuumResponse {
         try admit(context)
-        core.shared.withLock { $0.isVacuumDisabled = false }
+        core.setVacuumDisabled(false)
         return .init()
     }
 
@@ -193,19 +191,13 @@ extension MasterRPC {
     ) async throws -> MasterPb_LeaseAdminTokenResponse {
         try core.requireLeadership()
         var system = SystemRandomNumberGenerator()
-        let outcome = core.shared.withLock {
-            shared -> Result<(token: Int64, time: Int64), AdminLockRefusal> in
-            do throws(AdminLockRefusal) {
-                return .success(
-                    try shared.adminLocks.lease(
-                        request.lockName, token: request.previousToken,
-                        time: request.previousLockTime, client: request.clientName,
-                        message: request.message, now: AdminLocks.now, random: &system))
-            } catch {
-                return .failure(error)
-            }
+        let lease = try core.shared.withLock { shared throws(AdminLockRefusal) in
+            try shared.leader?.adminLocks.lease(
+                request.lockName, token: request.previousToken, time: request.previousLockTime,
+                client: request.clientName, message: request.message, now: AdminLocks.now,
+                random: &system)
         }
-        let lease = try outcome.get()
+        guard let lease else { throw ProposalError.leadershipLost }
         return .with {
             $0.token = lease.token
             $0.lockTsNs = lease.time
@@ -216,8 +208,9 @@ extension MasterRPC {
         request: MasterPb_ReleaseAdminTokenRequest, context: ServerContext
     ) async throws -> MasterPb_ReleaseAdminTokenResponse {
         try core.requireLeadership()
-        core.shared.withLock {
-            $0.adminLocks.release(
+        core.change {
+            $0.news += 1
+            $0.leader?.adminLocks.release(
                 request.lockName, token: request.previousToken, time: request.previousLockTime)
         }
         return .init()
@@ -228,7 +221,7 @@ extension MasterRPC {
     ) async throws -> MasterPb_GetAdminLockStatusResponse {
         try core.requireLeadership()
         let held = core.shared.withLock {
-            $0.adminLocks.status(request.lockName, now: AdminLocks.now)
+            $0.leader?.adminLocks.status(request.lockName, now: AdminLocks.now)
         }
         return .with {
             $0.isLocked = held != nil

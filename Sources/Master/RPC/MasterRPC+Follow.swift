@@ -6,7 +6,7 @@ import WireMessages
 
 /// What a master does with calls that only the leader answers while it is not the leader.
 extension MasterRPC {
-    /// How long a stream waits for a leader, when there is none or a reign has just ended.
+    /// How long a stream waits for a leader, when there is none or a leader term has just ended.
     static let successorPatience = Duration.milliseconds(500)
 
     /// Asks the leader in place of the caller; `nil` when this master leads by now.
@@ -62,13 +62,13 @@ extension MasterRPC {
     /// Runs a stream for as long as this master leads; `other` is called when it does not, or no more,
     /// with the leader if there is one.
     ///
-    /// A leader is known to others before it serves: whoever comes early waits for its reign.
+    /// A leader is known to others before it serves: whoever comes early waits for its term.
     func whileLeading(
         _ body: @escaping @Sendable () async throws -> Void,
         otherwise other: @escaping @Sendable (PeerAddress) async throws -> Void
     ) async throws {
         let leader = try await nextLeader()
-        guard let reign = core.shared.withLock({ $0.reign }) else {
+        guard let term = core.shared.withLock({ $0.leader?.term }) else {
             return try await other(core.shown(leader))
         }
         let isOver = try await withThrowingTaskGroup(of: Bool.self) { group in
@@ -80,10 +80,10 @@ extension MasterRPC {
                 {
                     return true
                 }
-                return !core.isCurrent(reign) && !Task.isCancelled
+                return !core.isCurrent(term) && !Task.isCancelled
             }
             group.addTask {
-                await core.waitForEnd(of: reign)
+                await core.waitForEnd(of: term)
                 return !Task.isCancelled
             }
             defer { group.cancelAll() }

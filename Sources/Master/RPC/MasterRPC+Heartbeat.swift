@@ -1,12 +1,14 @@
+import Allocation
 import Log
 import Model
 import RPC
 import Synchronization
+import Wire
 import WireMessages
 
 extension MasterRPC {
-    /// The id of a server that was answered, and the masters that it was told of.
-    private typealias Greeted = (server: String, masters: [String])
+    /// A server that was answered, and what it was told.
+    private typealias Greeted = (server: String, response: MasterPb_HeartbeatResponse)
 
     func sendHeartbeat(
         request: RPCAsyncSequence<MasterPb_Heartbeat>,
@@ -17,6 +19,8 @@ extension MasterRPC {
                 try await whileLeading {
                     try await takeHeartbeats(request, response, from: Caller.address(context))
                 } otherwise: { leader in
+                    // A response that names its sender is no redirect, so its authority counts.
+                    if leader == core.ownAddress { try await core.awaitCatalog() }
                     try await response.write(core.greeting(leader))
                 }
             }
@@ -28,50 +32,54 @@ extension MasterRPC {
         }
     }
 
-    /// Takes the reports of a stream until it ends, or its server falls silent, and tells the server
-    /// which masters there are.
+    /// Takes the heartbeats of a stream until it ends or its server falls silent, and keeps the server up to date.
     private func takeHeartbeats(
         _ request: RPCAsyncSequence<MasterPb_Heartbeat>,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>, from host: String
     ) async throws {
-        let life = LifeSigns()
+        try await core.awaitCatalog()
+        let (life, connection) = (LifeSigns(), core.nextConnection())
         let (greetings, greeted) = AsyncStream.makeStream(
             of: Greeted.self, bufferingPolicy: .bufferingOldest(1))
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask {
-                try await readHeartbeats(request, response, from: host, life, greeted)
+                try await readHeartbeats(request, response, from: host, connection, life, greeted)
             }
             group.addTask { try await life.waitForSilence(of: core.configuration.reportPatience) }
             group.addTask {
-                for await told in greetings { try await tellMasters(after: told, response) }
+                for await first in greetings {
+                    try await sendChanges(after: first, on: connection, response)
+                }
             }
             defer { group.cancelAll() }
             try await group.next()
         }
     }
 
-    /// Names the masters again whenever there are others than the server was told of: it may have
-    /// been told of one that is gone by now.
-    private func tellMasters(
-        after greeted: Greeted, _ response: RPCWriter<MasterPb_HeartbeatResponse>
+    /// Responds again whenever the masters or the catalog's authority are not what the server was told.
+    private func sendChanges(
+        after greeted: Greeted, on connection: ConnectionID,
+        _ response: RPCWriter<MasterPb_HeartbeatResponse>
     ) async throws {
-        var told = greeted.masters
+        var sent = greeted.response
         while !Task.isCancelled {
-            let known = told
-            await core.standingNews.wait(within: nil) { ![known, []].contains(core.memberNames) }
-            let masters = core.memberNames
-            guard ![known, []].contains(masters) else { continue }
-            told = masters
-            try await response.write(core.news(for: greeted.server))
+            core.noteSent(authority: sent.catalogAuthority, to: greeted.server, on: connection)
+            func isOutdated() -> Bool {
+                ![sent.masters, []].contains(core.memberNames)
+                    || core.catalogAuthority != sent.catalogAuthority
+            }
+            await core.standingNews.wait(within: nil, unless: isOutdated)
+            guard isOutdated() else { continue }
+            sent = core.news(for: greeted.server)
+            try await response.write(sent)
         }
     }
 
     private func readHeartbeats(
         _ request: RPCAsyncSequence<MasterPb_Heartbeat>,
-        _ response: RPCWriter<MasterPb_HeartbeatResponse>, from host: String, _ life: LifeSigns,
-        _ greeted: AsyncStream<Greeted>.Continuation
+        _ response: RPCWriter<MasterPb_HeartbeatResponse>, from host: String,
+        _ connection: ConnectionID, _ life: LifeSigns, _ greeted: AsyncStream<Greeted>.Continuation
     ) async throws {
-        let connection = core.nextConnection()
         defer { core.disconnected(connection: connection) }
         var reader = HeartbeatReader()
         var link: (server: PeerAddress, link: ServerLink)?
@@ -85,8 +93,8 @@ extension MasterRPC {
                 try await refuse(.nameless, response)
             }
             if link?.server != address || link?.server.grpcPort != address.grpcPort {
-                let peer = peers.volumeServer(address)
-                link = (address, ServerLink(connection: connection, peer: peer, host: host))
+                let calls = peers.volumeServer(address)
+                link = (address, ServerLink(connection: connection, calls: calls, host: host))
             }
             guard let link = link?.link else { continue }
             do {
@@ -95,7 +103,6 @@ extension MasterRPC {
                     return try await response.write(core.greeting(core.ownAddress))
                 }
                 try await core.take(beat, from: link)
-                core.noteDirectories(beat)
             } catch let refusal as HeartbeatRefusal {
                 if case .notLeader = refusal { throw refusal }
                 try await refuse(refusal, response)
@@ -106,7 +113,7 @@ extension MasterRPC {
                 var greeting = core.news(for: beat.server.id)
                 greeting.leader = core.ownAddress.long
                 try await response.write(greeting)
-                greeted.yield((beat.server.id, greeting.masters))
+                greeted.yield((beat.server.id, greeting))
             }
             if let closed = beat.closed, case let id = beat.server.id,
                 closed != core.shared.withLock({ $0.topology.drainedDirectories(of: id) })
@@ -133,17 +140,18 @@ extension MasterRPC {
         request: MasterPb_VolumeMarkReadonlyRequest, context: ServerContext
     ) async throws -> MasterPb_VolumeMarkReadonlyResponse {
         let url = PeerAddress(host: request.ip, port: Int(request.port)).http
-        // A server speaks for its own copies, from where it reports.
-        let host = core.shared.withLock { $0.topology.server(at: url)?.link.host }
-        if host != Caller.address(context) { try admit(context) }
+        try admit(context, orServerAt: url)
         try core.requireLeadership()
-        let isFound = core.shared.withLock { shared in
-            guard let server = shared.topology.server(at: url),
-                server.volumes[request.volumeID] != nil
+        let isFound = core.change { shared in
+            let id = request.volumeID
+            guard let key = shared.topology.server(at: url)?.key,
+                shared.topology.servers[key]?.volumes[id] != nil
             else { return false }
-            shared.topology.withCopy(of: request.volumeID, on: server.key) {
-                $0.readOnlyReason = request.isReadonly ? "marked read-only on the server" : nil
+            let reason = request.isReadonly ? "marked read-only on the server" : nil
+            shared.topology.withServer(key) {
+                $0.withReplica(of: id) { $0.info.readOnlyReason = reason }
             }
+            shared.topology.update([id])
             return true
         }
         guard isFound else {
@@ -151,6 +159,26 @@ extension MasterRPC {
                 code: .unknown, message: "volume \(request.volumeID) is not known on \(url)")
         }
         return .init()
+    }
+
+    func requestReplicaChange(
+        request: MasterPb_ReplicaChangeRequest, context: ServerContext
+    ) async throws -> MasterPb_ReplicaChangeResponse {
+        try core.requireLeadership()
+        try admit(context, orServerAt: request.url)
+        guard let change = ReplicaChange(request) else {
+            throw RPCError(
+                code: .invalidArgument,
+                message: "unknown kind of replica change \(request.kind): expected 1 or 2")
+        }
+        try await core.changeReplica(change)
+        return .init()
+    }
+
+    /// A server speaks for its own replicas, from where its heartbeats come.
+    private func admit(_ context: ServerContext, orServerAt url: String) throws {
+        let host = core.shared.withLock { $0.topology.server(at: url)?.link.host }
+        if host != Caller.address(context) { try admit(context) }
     }
 }
 
@@ -162,6 +190,25 @@ extension PeerAddress {
 }
 
 extension MasterCore {
+    /// What heartbeat responses say of the catalog; 0 while it is off.
+    ///
+    /// The stored one once a term has ended, since a stream may outlast it for a moment.
+    fileprivate var catalogAuthority: UInt64 {
+        shared.withLock { $0.leader?.environment == nil ? nil : $0.topology.catalog.authority }
+            ?? consensus.state.catalog.authority
+    }
+
+    /// Lets directives go to a server that has been sent the catalog's authority.
+    func noteSent(authority: UInt64, to server: String, on connection: ConnectionID) {
+        change { shared in
+            guard let key = shared.topology.serverKey(server),
+                shared.topology.servers[key]?.link.connection == connection
+            else { return }
+            shared.topology.withServer(key) { $0.sentAuthority = authority }
+            shared.news += 1
+        }
+    }
+
     /// What a connected server is to know; without a leader, so that it stays where it is.
     fileprivate func news(for server: String) -> MasterPb_HeartbeatResponse {
         var news = greeting(ownAddress)
@@ -179,6 +226,7 @@ extension MasterCore {
             $0.topologyID = topologyID
             $0.topologyEpoch = topologyEpoch
             $0.masters = memberNames
+            $0.catalogAuthority = catalogAuthority
             guard let gateway = configuration.metricsGateway else { return }
             $0.metricsAddress = gateway.address
             $0.metricsIntervalSeconds = UInt32(gateway.intervalSeconds)

@@ -31,12 +31,13 @@ extension MasterRPC {
         routes.unary(MasterPb_Seaweed.volumeMarkReadonly) {
             try await volumeMarkReadonly(request: $0, context: $1)
         }
+        routes.unary(MasterPb_Seaweed.requestReplicaChange) {
+            try await requestReplicaChange(request: $0, context: $1)
+        }
         routes.unary(MasterPb_Seaweed.collectionList) {
             try await collectionList(request: $0, context: $1)
         }
-        routes.unary(MasterPb_Seaweed.collectionDelete) {
-            try await collectionDelete(request: $0, context: $1)
-        }
+        routes.unary(MasterPb_Seaweed.collectionDelete, MasterRPC.offLoop(collectionDelete))
         routes.unary(MasterPb_Seaweed.statistics, MasterRPC.offLoop(statistics))
         routes.unary(MasterPb_Seaweed.collectionStatistics, MasterRPC.offLoop(collectionStatistics))
         routes.unary(MasterPb_Seaweed.volumeList, MasterRPC.offLoop(volumeList))

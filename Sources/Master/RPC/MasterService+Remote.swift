@@ -19,9 +19,9 @@ extension MasterService {
 private struct GRPCSide: RemoteSide {
     let server: RPCServer
     let channels: PeerChannels
-    let peers: PeerSource
 
     var port: Int { server.port }
+    var locations: any LocationSource { RemoteLocations(channels: channels) }
 
     static func start(
         _ core: MasterCore, httpPort: Int, _ loops: Loops
@@ -35,7 +35,7 @@ private struct GRPCSide: RemoteSide {
             host: core.configuration.host, port: wanted > 0 ? wanted : usual,
             services: [MasterRPC(core: core, peers: calls)], loops: loops,
             maxRequestBytes: RPCSettings.heartbeatBytes, fast: core.fastPath, logger: core.logger)
-        return GRPCSide(server: server, channels: channels, peers: calls.peers)
+        return GRPCSide(server: server, channels: channels)
     }
 
     func shutdown(grace: Duration) async { await server.shutdown(grace: grace) }

@@ -1,3 +1,4 @@
+import Cluster
 import Model
 import RPC
 import Wire
@@ -15,10 +16,6 @@ struct VolumeFilter: Sendable {
     var isTopologyOnly = false
     /// A tier; there are none here, so naming one lists nothing.
     var tier = ""
-    /// Copies that are not listed, by server; see ``Topology/unlisted``.
-    var unlisted: [ServerKey: Set<VolumeID>] = [:]
-    /// The replication to give in place of a volume's own; see ``Topology/shownReplications``.
-    var replications: [VolumeID: ReplicaPlacement?] = [:]
 
     init(_ request: MasterPb_VolumeListRequest) {
         collection = request.collection
@@ -26,12 +23,6 @@ struct VolumeFilter: Sendable {
         volumes = Set(request.volumeIds)
         isTopologyOnly = request.topologyOnly
         tier = request.remoteStorageName
-    }
-
-    /// Has tools find nothing to delete of which there may be no other copy.
-    mutating func protectCopies(of topology: Topology) {
-        unlisted = topology.unlisted
-        replications = topology.shownReplications
     }
 
     func takes(_ id: VolumeID, of name: String) -> Bool {
@@ -61,7 +52,7 @@ extension Topology {
         for entry in volumes.values {
             guard name.isEmpty && !isExact || layouts[entry.layout].key.collection.isExactly(name)
             else { continue }
-            let copies = copies(entry)
+            let copies = infos(entry)
             guard let largest = copies.max(by: { $0.size < $1.size }) else { continue }
             usage.volumes += 1
             usage.files =
@@ -75,15 +66,29 @@ extension Topology {
         return usage
     }
 
+    /// A replica as tools are told of it; `nil` if they are not.
+    ///
+    /// `volume.fix.replication` deletes the smallest of too many replicas, whatever they hold. So replicas that
+    /// may differ are listed with a replication that asks for exactly as many, or not at all if there is none.
+    fileprivate func listed(_ info: VolumeInfo, on key: ServerKey) -> VolumeInfo? {
+        guard let entry = volumes[info.id], !entry.hidden.contains(key) else { return nil }
+        guard entry.isDisputed else { return info }
+        let places = replicas(of: info.id).filter { !entry.hidden.contains($0.server.key) }
+        guard let replication = ReplicaPlacement(of: places.map(\.server.location)) else {
+            return nil
+        }
+        var info = info
+        info.replication = replication
+        return info
+    }
+
     /// Collections of which there are erasure-coded volumes.
     var shardCollections: [String] {
         ExactName.distinct(servers.values.flatMap(\.shards.collections))
     }
 
     /// Everything as `VolumeList` answers it.
-    func listing(_ wanted: VolumeFilter) -> MasterPb_VolumeListResponse {
-        var filter = wanted
-        if !filter.isTopologyOnly { filter.protectCopies(of: self) }
+    func listing(_ filter: VolumeFilter) -> MasterPb_VolumeListResponse {
         let servers = sortedServers
         var whole = MasterPb_TopologyInfo.with { $0.id = "topo" }
         for (center, racks) in racks.sorted(by: { $0.key < $1.key }) {
@@ -91,7 +96,7 @@ extension Topology {
             for rack in racks.sorted() {
                 var rackInfo = MasterPb_RackInfo.with { $0.id = rack }
                 for server in servers where server.dataCenter == center && server.rack == rack {
-                    let node = server.listing(filter)
+                    let node = server.listing(filter, in: self)
                     rackInfo.diskInfos.add(node.diskInfos)
                     rackInfo.dataNodeInfos.append(node)
                 }
@@ -116,7 +121,7 @@ extension Topology {
 }
 
 extension ServerNode {
-    fileprivate func listing(_ filter: VolumeFilter) -> MasterPb_DataNodeInfo {
+    fileprivate func listing(_ filter: VolumeFilter, in topology: Topology) -> MasterPb_DataNodeInfo {
         var disks: [String: MasterPb_DiskInfo] = [:]
         let shards = shardsByDisk(filter)
         for type in Set(maxVolumes.keys).union(used.keys).union(shards.keys) {
@@ -137,7 +142,7 @@ extension ServerNode {
             disks[LayoutKey.canonical(held.info.diskType)]?.activeVolumeCount += 1
         }
         if !filter.isTopologyOnly {
-            for (type, volumes) in volumesByDisk(filter) {
+            for (type, volumes) in volumesByDisk(filter, in: topology) {
                 disks[type]?.volumeInfos = volumes.map(\.message)
             }
             for (type, list) in shards { disks[type]?.ecShardInfos = list.map(\.message) }
@@ -158,20 +163,12 @@ extension ServerNode {
     }
 
     /// The volumes that a filter takes, ascending, by disk type.
-    func volumesByDisk(_ filter: VolumeFilter) -> [(type: String, volumes: [VolumeInfo])] {
-        let unlisted = filter.unlisted[key] ?? []
-        let taken = volumes.values.compactMap { held -> VolumeInfo? in
-            var info = held.info
-            guard filter.takes(info.id, of: info.collection), !unlisted.contains(info.id) else {
-                return nil
-            }
-            if let shown = filter.replications[info.id] {
-                guard let shown else { return nil }
-                info.replication = shown
-            }
-            return info
-        }
-        let byType = Dictionary(grouping: taken) { LayoutKey.canonical($0.diskType) }
+    func volumesByDisk(
+        _ filter: VolumeFilter, in topology: Topology
+    ) -> [(type: String, volumes: [VolumeInfo])] {
+        let taken = volumes.values.lazy.map(\.info).filter { filter.takes($0.id, of: $0.collection) }
+            .compactMap { topology.listed($0, on: key) }
+        let byType = Dictionary(grouping: Array(taken)) { LayoutKey.canonical($0.diskType) }
         return byType.sorted { $0.key < $1.key }
             .map { ($0.key, $0.value.sorted { $0.id < $1.id }) }
     }
@@ -190,6 +187,27 @@ extension [String: MasterPb_DiskInfo] {
             sum.diskFreeBytes = sum.diskFreeBytes.addingOrMost(other.diskFreeBytes)
             self[type] = sum
         }
+    }
+}
+
+extension ReplicaPlacement {
+    /// The replication that wants replicas in exactly these places; `nil` when there is none.
+    init?(of places: [Location]) {
+        func largest(_ names: [String]) -> (name: String, count: Int) {
+            let counts = Dictionary(names.map { ($0, 1) }, uniquingKeysWith: +)
+            return counts.max { ($0.value, $1.key) < ($1.value, $0.key) }.map { ($0.key, $0.value) }
+                ?? ("", 0)
+        }
+        let center = largest(places.map(\.dataCenter)).name
+        let racks = places.filter { $0.dataCenter == center }.map(\.rack)
+        let parts = [
+            Set(places.map(\.dataCenter)).count - 1, Set(racks).count - 1, largest(racks).count - 1,
+        ]
+        let number = parts.reduce(0) { $0 * 10 + $1 }
+        guard parts.allSatisfy({ (0...9).contains($0) }), parts.reduce(1, +) == places.count,
+            let stored = UInt8(exactly: number)
+        else { return nil }
+        self.init(stored: stored)
     }
 }
 

@@ -5,7 +5,11 @@ final class Broadcast: Sendable {
     private struct State {
         var next: UInt64 = 0
         var waiting: [UInt64: CheckedContinuation<Bool, Never>] = [:]
+        var isTellingSoon = false
     }
+
+    private static let few = 64
+    private static let pausePerWaiter = Duration.microseconds(20)
 
     private let state = Mutex(State())
 
@@ -19,6 +23,24 @@ final class Broadcast: Sendable {
             return state.waiting
         }
         for continuation in waiting.values { continuation.resume(returning: true) }
+    }
+
+    /// Wakes them at once if they are few, else once for all news of the next milliseconds.
+    ///
+    /// Each of many waiters looks at the state and mostly waits again, so every piece of news would cost as
+    /// much as they are many.
+    func tellSoon() {
+        let (count, isScheduled) = state.withLock { state in
+            defer { state.isTellingSoon = state.isTellingSoon || state.waiting.count > Broadcast.few }
+            return (state.waiting.count, state.isTellingSoon)
+        }
+        guard count > Broadcast.few else { return tell() }
+        guard !isScheduled else { return }
+        Task {
+            try? await Task.sleep(for: min(Broadcast.pausePerWaiter * count, .milliseconds(100)))
+            state.withLock { $0.isTellingSoon = false }
+            tell()
+        }
     }
 
     /// Waits for news, at most so long; `nil` is for ever, until the task is cancelled.

@@ -10,7 +10,7 @@ import RaftLog
 import RaftNode
 public import Sockets
 import Synchronization
-public import Wire
+import Wire
 
 /// A running master server.
 public final class MasterService: Sendable {
@@ -20,12 +20,6 @@ public final class MasterService: Sendable {
     private static let handOverTime = Duration.seconds(1)
     /// How much longer it may take on slow disks and networks.
     private static let slowHandOverTime = Duration.seconds(8)
-    /// Seconds between two looks at growth.
-    private static let tickSeconds = 5
-    /// Seconds between two looks for empty volumes whose time is over.
-    private static let emptyVolumeSeconds = 60
-    /// Seconds between two looks for volumes that are to get new copies.
-    private static let repairSeconds = 10
 
     let core: MasterCore
     private let server: HTTPServer
@@ -73,8 +67,7 @@ public final class MasterService: Sendable {
         node.onStop(ended)
         let lane = WorkerPool(name: "master-files", count: 1)
         let core = MasterCore(
-            configuration: configuration, consensus: RaftConsensus(node),
-            hints: ServerHints(directory: configuration.directory, lane: lane), lane: lane,
+            configuration: configuration, consensus: RaftConsensus(node), lane: lane,
             events: events, logger: logger)
         peers.follow(core)
         let clients = MasterClients(loops: loops)
@@ -141,9 +134,6 @@ public final class MasterService: Sendable {
     /// The cluster's identity; empty before there is one.
     public var topologyID: String { core.topologyID }
 
-    /// How a volume server in the same process talks to this master.
-    public var peer: any MasterPeer { MasterPeerSide(core: core) }
-
     /// Waits until a leader is known, at most so long.
     public func hasLeader(within limit: Duration) async -> Bool {
         await core.leader(within: limit) != nil
@@ -199,46 +189,13 @@ public final class MasterService: Sendable {
     }
 
     private func startPeriodicWork() {
-        let tick = every(seconds: MasterService.tickSeconds) { $0.tick(now: .now) }
-        let empty = every(seconds: MasterService.emptyVolumeSeconds) {
-            await $0.deleteEmptyVolumes(now: .now)
-        }
-        var started = [tick, empty, Task { [core, clients] in await clients.passed.follow(core) }]
-        if let peers = remote?.peers {
-            started.append(Task { [core] in await core.followLocations(peers) })
-            started.append(Task { [core] in await core.recallLocations(peers) })
-            started.append(
-                every(seconds: MasterService.tickSeconds) {
-                    await $0.reviewCopies(peers, now: .now)
-                })
-            started.append(Task { [core] in await core.moveVolumes(peers) })
-            if core.configuration.repairAfterSeconds > 0 {
-                started.append(
-                    every(seconds: MasterService.repairSeconds) {
-                        await $0.repairVolumes(peers) { .now }
-                    })
-            }
-        }
-        let configuration = core.configuration
-        if configuration.vacuumIntervalSeconds > 0 {
-            started.append(
-                every(seconds: configuration.vacuumIntervalSeconds) {
-                    await $0.vacuum(
-                        VacuumWish(threshold: configuration.garbageThreshold, isAutomatic: true))
-                })
+        var started = [Task { [core, clients] in await clients.passed.follow(core) }]
+        if let source = remote?.locations {
+            started.append(Task { [core] in await core.followLocations(source) })
+            started.append(Task { [core] in await core.recallLocations(source) })
         }
         if let task = core.watchOwnAddress() { started.append(task) }
         tasks.withLock { $0 = started }
-    }
-
-    private func every(
-        seconds: Int, _ body: @escaping @Sendable (MasterCore) async -> Void
-    ) -> Task<Void, Never> {
-        Task { [core] in
-            while (try? await Task.sleep(for: .seconds(seconds))) != nil {
-                if core.isLeading { await body(core) }
-            }
-        }
     }
 }
 

@@ -1,4 +1,5 @@
 import Allocation
+import Cluster
 import Model
 import Wire
 
@@ -8,44 +9,33 @@ struct DrainPlace: Sendable, Hashable {
     let server: String
     /// The number of the directory; `nil` for all of the server.
     let directory: Int?
-    /// What the masters agree on.
-    let mark: PlaceID
-}
+    /// What the masters agree on, at least one; any of them means that it is drained.
+    let marks: [PlaceID]
 
-/// What is left on a place that is being drained.
-struct DrainRest: Sendable {
-    /// Volumes that count, with their bytes.
-    var volumes: [(id: VolumeID, bytes: UInt64)] = []
-    /// What else has to be looked at before the place can be removed.
-    var problems: [String] = []
-
-    var bytes: UInt64 { volumes.reduce(0) { $0 + $1.bytes } }
+    var mark: PlaceID { marks[0] }
 }
 
 extension Topology {
     /// All that a server could be drained of: itself, and each directory.
     func drainPlaces(_ server: ServerNode) -> [DrainPlace] {
-        // the id of a server may be that of its first directory
-        let whole = DrainPlace(
-            server: server.id, directory: nil, mark: PlaceID("server \(server.id)"))
-        return [whole]
+        let marks = DrainMark.server(id: server.id, directories: server.directoryNames)
+        return [DrainPlace(server: server.id, directory: nil, marks: marks)]
             + server.disks.enumerated().filter { !$1.isEmpty }.map {
-                DrainPlace(
-                    server: server.id, directory: $0, mark: PlaceID("directory \($1)"))
+                DrainPlace(server: server.id, directory: $0, marks: [DrainMark.directory($1)])
             }
     }
 
     /// Those of them that are being drained.
     func drainMarks(_ server: ServerNode) -> [DrainPlace] {
-        guard let marks = known.marks[VolumeHolders.drained] else { return [] }
-        return drainPlaces(server).filter { marks.contains($0.mark) }
+        let drains = drains
+        if drains.isEmpty { return [] }
+        return drainPlaces(server).filter { $0.marks.contains(where: drains.contains) }
     }
 
     /// From now on these places are drained, and no others.
-    mutating func setDrained(_ marks: Set<PlaceID>) {
-        known.set(marks, of: VolumeHolders.drained)
-        for (key, server) in servers {
-            let places = drainMarks(server)
+    mutating func setDrained(_ drains: [PlaceID]) {
+        marks.set(drains, of: VolumeHolders.drained)
+        for (key, places) in servers.mapValues({ drainMarks($0) }) {
             withServer(key) { $0.drained = places }
         }
     }
@@ -53,47 +43,6 @@ extension Topology {
     /// Ids of the directories that a server is to put no new volumes into.
     func drainedDirectories(of id: String) -> Set<String> {
         serverKey(id).flatMap { servers[$0]?.drainedDirectories } ?? []
-    }
-
-    /// What a place still has.
-    func rest(of place: DrainPlace) -> DrainRest {
-        var rest = DrainRest()
-        guard let key = serverKey(place.server), let server = servers[key] else { return rest }
-        for (id, held) in server.volumes
-        where place.directory.map({ $0 == Int(held.info.diskID) }) ?? true {
-            guard let entry = volumes[id] else { continue }
-            switch entry.old[server.id] {
-            case nil: rest.volumes.append((id, held.info.size))
-            // all its files are on the others
-            case .spare: break
-            case .unreviewed, .reviewed:
-                if isOld(entry) {
-                    rest.volumes.append((id, held.info.size))
-                } else if !entry.isMoving {
-                    rest.problems.append(
-                        "volume \(id): stale replica that may have unique files; the master logs "
-                            + "the result of comparing it")
-                }
-            }
-        }
-        rest.volumes.sort { $0.id < $1.id }
-        if !server.opening.isEmpty {
-            rest.problems.append("\(server.opening.count) volumes are not served yet")
-        }
-        if place.directory == nil, !server.shards.volumes.isEmpty {
-            rest.problems.append(
-                "shards of \(server.shards.volumes.count) erasure-coded volumes: move them with "
-                    + "the SeaweedFS shell")
-        }
-        let names = place.directory.map(server.path).map { [$0, ProblemPlace.volumes(in: $0)] }
-        for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
-        where names?.contains(path) ?? true {
-            // a full disk keeps nothing from being moved away
-            if !problem.contains("below -minFreeSpace") {
-                rest.problems.append("\(path): \(problem)")
-            }
-        }
-        return rest
     }
 }
 

@@ -1,5 +1,7 @@
+import Allocation
 import Model
 import RPC
+import ReplicaControl
 import Synchronization
 
 /// Where volumes were when a leader last told.
@@ -59,29 +61,8 @@ struct LastLocations: Sendable {
         }
     }
 
-    /// Addresses of the servers that had a volume when, a moment ago, another master led.
-    func recentHolders(of id: VolumeID, now: ContinuousClock.Instant) -> Set<String> {
-        let recent = servers.filter { key, server in
-            !key.areShards && server.volumes.contains(id)
-                && server.staleSince.map { now - $0 < LastLocations.memory } ?? true
-        }
-        return Set(recent.keys.map(\.url))
-    }
-
-    /// What servers had when another master led that are not `connected` to this one, except what one of those
-    /// that are had too: that was deleted since.
-    func unnamed(
-        besides connected: Set<String>
-    ) -> [(url: String, since: ContinuousClock.Instant, volumes: Set<VolumeID>)] {
-        let whole = servers.filter { !$0.key.areShards }
-        let away = whole.filter { !connected.contains($0.key.url) }
-        if away.isEmpty { return [] }
-        let known = whole.filter { connected.contains($0.key.url) }
-            .reduce(into: Set()) { $0.formUnion($1.value.volumes) }
-        return away.compactMap { key, server in
-            server.staleSince.map { (key.url, $0, server.volumes.subtracting(known)) }
-        }
-    }
+    /// The servers that had volumes.
+    var urls: Set<String> { Set(servers.keys.map(\.url)) }
 
     /// The servers that had a volume, by address.
     func holders(of id: VolumeID) -> [ServerLocation] {
@@ -97,7 +78,9 @@ extension MasterShared {
     /// `collection` "" takes any; what is remembered has none.
     func places(of id: VolumeID, collection: String = "") -> [ServerLocation] {
         let places = topology.places(of: id, collection: collection)
-        guard places.isEmpty, patience != nil else { return places }
+        guard places.isEmpty, retryAfter != nil, topology.catalog[id]?.stage != .deleted else {
+            return places
+        }
         return topology.last.holders(of: id)
     }
 
@@ -105,19 +88,19 @@ extension MasterShared {
     /// not reported yet to a new leader.
     func allPlaces(of id: VolumeID, collection: String = "") -> [ServerLocation] {
         let places = places(of: id, collection: collection)
-        guard patience != nil, let entry = topology.volumes[id],
-            places.count < topology.wantedCopies(entry, topology.shownHolders(entry))
+        guard retryAfter != nil, let entry = topology.volumes[id],
+            places.count < topology.layouts[entry.layout].key.replication.copies
         else { return places }
         return places
-            + topology.last.holders(of: id).filter { holder in
-                guard !places.contains(where: { $0.url == holder.url }) else { return false }
-                return topology.server(at: holder.url)?.opening.contains(id)
-                    ?? !topology.departed.hasServer(at: holder.url)
+            + topology.last.holders(of: id).filter { earlier in
+                guard !places.contains(where: { $0.url == earlier.url }) else { return false }
+                return topology.server(at: earlier.url).map { $0.absence(of: id) == .opening }
+                    ?? leader?.warmUp.isAwaiting(earlier.url) ?? true
             }
     }
 
     /// Seconds after which a volume that was not found may be there; `nil` when it is not.
-    var patience: Int? { reign == nil ? 1 : warmUp.secondsLeft(now: .now) }
+    var retryAfter: Int? { leader == nil ? 1 : warmUpSecondsLeft }
 }
 
 extension MasterCore {
@@ -125,7 +108,7 @@ extension MasterCore {
     private static let followPause = Duration.seconds(1)
 
     /// Hears from whoever leads where volumes are, until the task is cancelled.
-    func followLocations(_ peers: PeerSource) async {
+    func followLocations(_ source: any LocationSource) async {
         while !Task.isCancelled {
             guard let leader = otherLeader else {
                 await standingNews.wait(within: nil) { otherLeader != nil }
@@ -133,7 +116,7 @@ extension MasterCore {
             }
             await withTaskGroup(of: Void.self) { group in
                 group.addTask {
-                    try? await peers.watch(leader, self.ownAddress.long) { change in
+                    try? await source.watch(leader, as: self.ownAddress.long) { change in
                         if let change { NamePrefetch.shared.add(change.server.url, refresh: true) }
                         self.shared.withLock { shared in
                             guard let change else { return shared.topology.last.begin(now: .now) }

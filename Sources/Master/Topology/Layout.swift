@@ -1,9 +1,7 @@
+import Cluster
 import Model
 import Platform
 import Wire
-
-/// A volume server, numbered for as long as it stays connected.
-typealias ServerKey = Int
 
 /// Where the file of an assign is to be sent.
 ///

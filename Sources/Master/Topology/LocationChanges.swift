@@ -6,6 +6,12 @@ struct ServerLocation: Sendable, Hashable {
     var publicURL: String
     var dataCenter: String
     var grpcPort: Int
+
+    /// Where its gRPC service is.
+    var address: PeerAddress {
+        let address = PeerAddress(url)
+        return PeerAddress(host: address?.host ?? url, port: address?.port ?? 0, grpcPort: grpcPort)
+    }
 }
 
 /// Volumes that came to and went from one server.

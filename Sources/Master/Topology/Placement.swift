@@ -1,3 +1,4 @@
+import Cluster
 import Model
 
 /// A volume server as placement sees it.

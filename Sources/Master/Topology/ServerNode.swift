@@ -1,17 +1,8 @@
 import Allocation
+import Cluster
 import Model
+import ReplicaControl
 import Wire
-
-/// A volume as one server has it.
-struct HeldVolume {
-    /// How long a volume that the master made may be missing in a server's lists: a list may be
-    /// older than the volume.
-    static let freshness = Duration.seconds(10)
-
-    var info: VolumeInfo
-    /// Until when lists may leave it out; `nil` once the server has named it.
-    var freshUntil: ContinuousClock.Instant?
-}
 
 /// A connected volume server.
 struct ServerNode {
@@ -36,8 +27,22 @@ struct ServerNode {
     private(set) var closed: Set<String> = []
     /// It is about to stop, and names no volumes whatever it has.
     private(set) var isLeaving = false
-    /// Volumes that it had when it connected and did not serve yet.
-    private(set) var opening: Set<VolumeID> = []
+    /// Whether it carries out directives.
+    private(set) var takesDirectives = false
+    /// Seconds since its last heartbeat.
+    var silentSeconds = 0
+    /// The catalog authority of the last response on its stream; `nil` before the first.
+    var sentAuthority: UInt64?
+    /// What the scheduler knows of it; `nil` once it is about to stop.
+    private(set) var facts: ServerFacts?
+    /// Whether ``facts`` is to be made anew.
+    private var areFactsStale = true
+    /// The ids of ``disks`` in the catalog.
+    private var diskIDs: [PlaceID?] = []
+    /// Why it does not list volumes that it has or had, as it says.
+    var absences: [VolumeID: Absence] = [:]
+    /// Volumes that it stopped listing without giving a reason; see ``Absence/removed``.
+    var removed: Set<VolumeID> = []
     /// How many volumes it may hold, by disk type.
     private(set) var maxVolumes: [String: Int] = [:]
     /// The same for each of its directories, by ``VolumeInfo/diskID``, as it said last.
@@ -50,13 +55,11 @@ struct ServerNode {
     private(set) var used: [String: Int] = [:]
     /// Bytes of the volumes on it, by disk type.
     private(set) var usedBytes: [String: UInt64] = [:]
-    private(set) var volumes: [VolumeID: HeldVolume] = [:]
-    /// What it had when it last said that it has nothing.
-    private(set) var lastVolumes: [VolumeID: HeldVolume] = [:]
+    private(set) var volumes: [VolumeID: ReportedReplica] = [:]
     /// Its shards of erasure-coded volumes.
-    private(set) var shards = HeldShards()
+    var shards = HeldShards()
     /// Volumes that it has more than once, with the numbers of their directories.
-    private(set) var doubles: [VolumeID: [UInt32]] = [:]
+    var doubles: [VolumeID: [UInt32]] = [:]
     /// Why directories take no new volumes.
     private(set) var problems: [String: String] = [:]
     /// It takes no new volumes for as long as its operator says.
@@ -64,14 +67,8 @@ struct ServerNode {
     /// It remembers this cluster, so its volumes are this cluster's.
     private(set) var isKnown = false
     var link: ServerLink
-    /// When it connected.
-    let since: ContinuousClock.Instant
-    /// Volumes that it had when it was connected before.
-    let returned: Set<VolumeID>
     /// Where clients send files that go to it.
     private(set) var target: AssignTarget
-    /// A copy of a volume is being compacted on it.
-    var isVacuuming = false
     /// Volumes are rather made elsewhere until then, because it could not make one.
     var avoidedUntil: ContinuousClock.Instant?
     /// Why it could not.
@@ -81,14 +78,13 @@ struct ServerNode {
     static let defaultRack = "DefaultRack"
     /// Volumes of one disk type that a server may claim to have room for.
     static let slotLimit = 1 << 24
+    /// Seconds without a heartbeat, three intervals, after which its volumes are not assigned.
+    static let silenceLimit = 15
+    /// Bytes of a directory's path that the catalog keeps.
+    private static let pathBytes = 4096
 
-    init(
-        key: ServerKey, identity: ServerIdentity, link: ServerLink, since: ContinuousClock.Instant,
-        returned: Set<VolumeID>
-    ) {
+    init(key: ServerKey, identity: ServerIdentity, link: ServerLink) {
         self.key = key
-        self.returned = returned
-        self.since = since
         self.link = link
         id = identity.id
         url = identity.url
@@ -99,7 +95,12 @@ struct ServerNode {
         target = AssignTarget(server: key, url: identity.url, publicURL: identity.publicURL)
     }
 
-    var peer: any VolumeServerPeer { link.peer }
+    var peer: any VolumeServerPeer { link.calls.peer }
+
+    var isSilent: Bool { silentSeconds >= ServerNode.silenceLimit }
+
+    /// The names under which the catalog knows its directories.
+    var directoryNames: [String] { directories.isEmpty ? [id] : directories.sorted() }
 
     /// How those see it who look for volumes.
     var location: ServerLocation {
@@ -128,15 +129,20 @@ struct ServerNode {
                 server: key, url: url, publicURL: publicURL, dataCenter: dataCenter,
                 grpcPort: grpcPort)
         }
+        areFactsStale =
+            areFactsStale || changed || disks != server.disks
+            || takesDirectives != beat.takesDirectives || !beat.paths.isEmpty && paths != beat.paths
+        (takesDirectives, silentSeconds) = (beat.takesDirectives, 0)
         directories = server.directories
         disks = server.disks
         // any other cluster's name is refused
         if !beat.topologyID.isEmpty { isKnown = true }
         if let reported = beat.problems { problems = reported }
         if let flag = beat.isInMaintenance { isInMaintenance = flag }
-        if let volumes = beat.held { held = volumes }
         if let ids = beat.closed { closed = ids.intersection(directories) }
-        if let list = beat.volumes { isLeaving = list.isEmpty && beat.maxVolumes.isEmpty }
+        if let list = beat.volumes {
+            isLeaving = beat.isStopping || list.isEmpty && beat.maxVolumes.isEmpty
+        }
         if !beat.paths.isEmpty { paths = beat.paths }
         if !beat.maxVolumes.isEmpty { setSlots(beat.maxVolumes) }
         if !beat.directorySlots.isEmpty { directorySlots = beat.directorySlots }
@@ -150,25 +156,52 @@ struct ServerNode {
 
     private mutating func setSlots(_ reported: [String: Int]) {
         // the original's servers say 0 when they do not know yet, ours when a disk takes nothing more
-        let isZeroMeant = isKnown || link.connection == ServerLink.inProcess
         var slots: [String: Int] = [:]
         for (type, count) in reported {
             let type = LayoutKey.canonical(type)
             let counted =
-                count > 0 || isZeroMeant
+                count > 0 || isKnown || takesDirectives
                 ? min(max(0, count), ServerNode.slotLimit) : (maxVolumes[type] ?? 0)
             slots[type] = min((slots[type] ?? 0) + counted, ServerNode.slotLimit)
         }
+        if Set(slots.keys) != Set(maxVolumes.keys) { areFactsStale = true }
         maxVolumes = slots
+    }
+
+    /// Replaces ``facts`` if something in them has changed.
+    mutating func updateFacts() {
+        guard !isLeaving else { return facts = nil }
+        guard areFactsStale || facts?.isSilent != isSilent else { return }
+        areFactsStale = false
+        diskIDs = disks.map { $0.isEmpty ? nil : PlaceID($0) }
+        let usable = disks.enumerated().filter { !$1.isEmpty }.map { number, name in
+            let bytes = path(number).utf8.prefix(ServerNode.pathBytes)
+            return (name: name, path: String(decoding: bytes, as: UTF8.self))
+        }
+        facts = ServerFacts(
+            key: key, id: id, address: location.address,
+            location: Location(dataCenter: dataCenter, rack: rack), directories: usable,
+            diskTypes: maxVolumes.keys.sorted(), takesDirectives: takesDirectives,
+            isSilent: isSilent)
     }
 
     // MARK: Slots
 
     /// Volumes that it can still take, those being made counted; never negative.
     func free(_ diskType: String) -> Int {
-        if isInMaintenance || isDrained { return 0 }
+        if isInMaintenance || isDrained || isLeaving || isSilent { return 0 }
         let taken = (used[diskType] ?? 0) + (pending[diskType] ?? 0) + shards.slots(diskType)
         return max(0, (maxVolumes[diskType] ?? 0) - taken)
+    }
+
+    func capacity(_ diskType: String) -> Capacity {
+        var capacity = Capacity()
+        capacity.maxVolumes = maxVolumes[diskType] ?? 0
+        capacity.freeVolumes = free(diskType)
+        capacity.usedBytes = usedBytes[diskType] ?? 0
+        capacity.freeBytes = diskSpace[diskType]?.free
+        capacity.isClosed = isInMaintenance || isDrained
+        return capacity
     }
 
     /// Slots of every disk type together.
@@ -213,6 +246,8 @@ struct ServerNode {
         }
         if isInMaintenance { text += ", it is in maintenance" }
         if isDrained { text += ", it is being drained" }
+        if isLeaving { text += ", it is stopping" }
+        if isSilent { text += ", it is not responding" }
         if avoidedUntil != nil { text += ", it failed recently: \(avoidedFor)" }
         for (directory, problem) in problems.sorted(by: { $0.key < $1.key }) {
             text += ", \(directory): \(problem)"
@@ -220,107 +255,45 @@ struct ServerNode {
         return text
     }
 
-    // MARK: Volumes
+    // MARK: Replicas
 
-    /// Takes the volumes of a message.
-    ///
-    /// Returns those that came, went or changed.
-    mutating func take(_ beat: Heartbeat, now: ContinuousClock.Instant) -> Set<VolumeID> {
-        var changed = Set<VolumeID>()
-        for id in beat.removed where volumes[id] != nil {
-            drop(id)
-            changed.insert(id)
-        }
-        for short in beat.added {
-            let info = merged(short)
-            if let held = volumes[info.id], held.info == info, held.freshUntil == nil { continue }
-            hold(HeldVolume(info: info))
-            changed.insert(info.id)
-        }
-        if let list = beat.volumes {
-            if !list.isEmpty || !volumes.isEmpty { lastVolumes = list.isEmpty ? volumes : [:] }
-            replace(list, now: now, &changed)
-        }
-        shards.take(beat)
-        return changed
+    /// Its replica of a volume, as the scheduler sees it.
+    func replica(of id: VolumeID) -> ObservedReplica? {
+        guard let facts, let reported = volumes[id] else { return nil }
+        let disk = Int(reported.info.diskID)
+        let directory = (disk < diskIDs.count ? diskIDs[disk] : nil) ?? facts.directories[0].id
+        var replica = ObservedReplica(
+            server: facts, directory: directory, info: reported.info, status: reported.status)
+        (replica.isNew, replica.isHeld) = (reported.isNew, held.contains(id))
+        return replica
     }
 
-    private mutating func replace(
-        _ list: [VolumeInfo], now: ContinuousClock.Instant, _ changed: inout Set<VolumeID>
-    ) {
-        var reported = Set<VolumeID>(minimumCapacity: list.count)
-        var found: [VolumeID: [UInt32]] = [:]
-        for info in list {
-            guard reported.insert(info.id).inserted else {
-                let first = volumes[info.id]?.info.diskID ?? 0
-                found[info.id, default: [first]].append(info.diskID)
-                continue
-            }
-            // The report of a volume that grew is the usual case.
-            if let held = volumes[info.id], held.info == info, held.freshUntil == nil { continue }
-            hold(HeldVolume(info: info))
-            changed.insert(info.id)
-        }
-        for (id, held) in volumes where !reported.contains(id) {
-            if let until = held.freshUntil, until > now { continue }
-            drop(id)
-            changed.insert(id)
-        }
-        if found != doubles {
-            changed.formUnion(found.keys)
-            changed.formUnion(doubles.keys.filter { found[$0] == nil })
-            doubles = found
-        }
+    func absence(of id: VolumeID) -> Absence? {
+        absences[id] ?? (removed.contains(id) ? .removed : nil)
     }
 
-    /// A short message about a volume, with what is known of its size.
-    private func merged(_ short: VolumeInfo) -> VolumeInfo {
-        guard var info = volumes[short.id]?.info, info.collection.isExactly(short.collection) else {
-            return short
-        }
-        info.replication = short.replication
-        info.ttl = short.ttl
-        info.diskType = short.diskType
-        info.diskID = short.diskID
-        info.version = short.version
-        info.readOnlyReason = short.readOnlyReason
-        info.readOnlyCanDelete = short.readOnlyCanDelete
-        return info
+    mutating func withReplica(of id: VolumeID, _ body: (inout ReportedReplica) -> Void) {
+        guard var replica = volumes[id] else { return }
+        body(&replica)
+        store(replica)
     }
 
-    /// What its copy is known by where masters agreed whose copies count: its directory, or the server.
-    func mark(of id: VolumeID) -> PlaceID {
-        let disk = volumes[id].map { Int($0.info.diskID) } ?? .max
-        return PlaceID(disk < disks.count && !disks[disk].isEmpty ? disks[disk] : self.id)
-    }
-
-    /// All marks that a copy may get here.
-    var marks: [PlaceID] { (directories.isEmpty ? [id] : directories).map { PlaceID($0) } }
-
-    /// Takes which volumes it does not serve yet; those that it does, `changed` ones if it says nothing,
-    /// came with it.
-    mutating func take(opening: Set<VolumeID>?, changed: Set<VolumeID>) {
-        if let opening {
-            self.opening = opening.filter { volumes[$0] == nil }
-        } else if !self.opening.isEmpty {
-            for id in changed where volumes[id] != nil { self.opening.remove(id) }
-        }
-    }
-
-    mutating func hold(_ volume: HeldVolume) {
-        drop(volume.info.id)
-        volumes[volume.info.id] = volume
-        let type = LayoutKey.canonical(volume.info.diskType)
+    mutating func store(_ replica: ReportedReplica) {
+        if let old = volumes.updateValue(replica, forKey: replica.info.id) { uncount(old.info) }
+        let type = LayoutKey.canonical(replica.info.diskType)
         used[type, default: 0] += 1
-        usedBytes[type, default: 0] &+= volume.info.size
+        usedBytes[type, default: 0] &+= replica.info.size
     }
 
     mutating func drop(_ id: VolumeID) {
-        guard let old = volumes.removeValue(forKey: id) else { return }
-        let type = LayoutKey.canonical(old.info.diskType)
+        if let old = volumes.removeValue(forKey: id) { uncount(old.info) }
+    }
+
+    private mutating func uncount(_ info: VolumeInfo) {
+        let type = LayoutKey.canonical(info.diskType)
         let left = (used[type] ?? 1) - 1
         used[type] = left > 0 ? left : nil
-        usedBytes[type, default: 0] &-= old.info.size
+        usedBytes[type, default: 0] &-= info.size
     }
 
     /// Checks that the parts agree; for tests.

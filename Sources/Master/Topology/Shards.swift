@@ -1,3 +1,4 @@
+import Cluster
 import Model
 
 /// Shards of one erasure-coded volume in one directory, as a server lists them.

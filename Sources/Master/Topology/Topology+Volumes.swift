@@ -1,48 +1,41 @@
+import Allocation
+import Cluster
 import Model
+import ReplicaControl
 import Wire
 
 extension Topology {
-    /// A writable volume as its layout keeps it.
-    func slot(_ entry: VolumeEntry, _ copies: [VolumeInfo]) -> WritableSlot {
-        let size = copies.map(\.size).max() ?? 0
-        let files = copies.map(\.fileCount).max() ?? 0
-        let type = LayoutKey.canonical(copies.first?.diskType ?? "")
-        let limit = entry.holders.reduce(volumeSizeLimit) {
-            min($0, servers[$1]?.preferredVolumeSize(type) ?? .max)
+    /// The layouts that have volumes, in the order shown.
+    var shownLayouts: [Layout] { layouts.shown }
+
+    /// What the servers report of a volume's replicas, by address.
+    func infos(_ entry: VolumeEntry) -> [VolumeInfo] {
+        replicaServers[entry.id]?.compactMap { servers[$0]?.volumes[entry.id]?.info } ?? []
+    }
+
+    /// The message for a volume that exists although no server serves it; `nil` for any other.
+    ///
+    /// Clients must not be told "not found" then: they would take its files for deleted.
+    func unavailability(of id: VolumeID, collection: String = "") -> String? {
+        let exists: Bool
+        if let set = ReplicaSet(id, in: self) {
+            exists = set.isLive && (collection.isEmpty || set.row.collection.isExactly(collection))
+        } else {
+            exists = isAwaitingAdoption(id)
         }
-        return WritableSlot(
-            volume: entry.id,
-            remaining: Int64(clamping: limit) - Int64(clamping: min(size, volumeSizeLimit)),
-            averageFile: files > 0 ? Int64(clamping: size / files) : 0,
-            isCrowded: Double(size) >= Double(limit) * 0.9,
-            targets: entry.holders.compactMap { servers[$0]?.target })
+        // Volume servers and SeaweedFS filers recognize "temporarily unavailable".
+        return exists ? "volume id \(id) is temporarily unavailable: no connected server serves it" : nil
     }
 
-    /// The info of each copy, in the order of `holders`.
-    func copies(_ entry: VolumeEntry) -> [VolumeInfo] {
-        entry.holders.compactMap { servers[$0]?.volumes[entry.id]?.info }
-    }
-
-    /// Changes what is known of a server's copy before its next report.
-    mutating func withCopy(
-        of id: VolumeID, on key: ServerKey, _ body: (inout VolumeInfo) -> Void
-    ) {
-        guard var held = servers[key]?.volumes[id] else { return }
-        body(&held.info)
-        withServer(key) { $0.hold(held) }
-        refresh(id)
-    }
-
-    /// Marks a volume as about to be deleted or no longer so.
-    mutating func setRetiring(_ id: VolumeID, _ flag: Bool) {
-        volumes[id]?.isRetiring = flag
-        refresh(id)
-    }
-
-    /// Marks a volume as being vacuumed or no longer so.
-    mutating func setVacuuming(_ id: VolumeID, _ flag: Bool) {
-        volumes[id]?.isVacuuming = flag
-        refresh(id)
+    /// Whether a volume that the catalog lacks is closed on a server, or on one that only an earlier leader has
+    /// heard from while the catalog is off.
+    private func isAwaitingAdoption(_ id: VolumeID) -> Bool {
+        let closed: [Absence?] = [.opening, .unmounted, .failed]
+        if servers.values.contains(where: { closed.contains($0.absence(of: id)) }) { return true }
+        guard !catalog.isEnabled else { return false }
+        let earlier = last.holders(of: id).map(\.url)
+        return !earlier.isEmpty && earlier.allSatisfy { server(at: $0) == nil }
+            && !catalog.directories.values.contains { earlier.contains($0.url) }
     }
 
     /// The servers that have a volume; `collection` "" takes any.
@@ -63,7 +56,7 @@ extension Topology {
 
     /// The servers that look-ups of a volume name.
     func places(_ entry: VolumeEntry) -> [ServerLocation] {
-        shownHolders(entry).compactMap { servers[$0]?.location }
+        entry.lookup.compactMap { servers[$0]?.location }
     }
 
     /// The server at an address.
@@ -81,13 +74,12 @@ extension Topology {
 
     /// Every server with all volumes that look-ups find there.
     var allLocations: [LocationChange] {
-        let odd = volumes.values.filter(\.hasOdd)
-        return servers.values.flatMap { server in
+        servers.values.flatMap { server in
             let shards = server.shards.volumes.keys.sorted()
-            let hidden = odd.filter { !shownHolders($0).contains(server.key) }.map(\.id)
-            let volumes = LocationChange(
-                server: server.location,
-                added: server.volumes.keys.filter { !hidden.contains($0) }.sorted())
+            let listed = server.volumes.keys.filter {
+                self.volumes[$0]?.lookup.contains(server.key) == true
+            }
+            let volumes = LocationChange(server: server.location, added: listed.sorted())
             if shards.isEmpty { return [volumes] }
             return [
                 volumes, LocationChange(server: server.location, added: shards, areShards: true),
@@ -136,13 +128,14 @@ extension Topology {
     /// Checks that the parts agree; for tests.
     func checkInvariants() {
         for (id, entry) in volumes {
-            precondition(entry.id == id && !entry.holders.isEmpty, "volume \(id) has no holder")
+            precondition(
+                entry.id == id && replicaServers[id] != nil, "volume \(id) has no replica")
             precondition(layouts[entry.layout].volumes.contains(id), "volume \(id) left its layout")
             precondition(
                 layouts[entry.layout].isWritable(id) == (entry.reason == nil),
                 "volume \(id) is writable although \(String(describing: entry.reason))")
             precondition(
-                entry.holders.allSatisfy { servers[$0]?.volumes[id] != nil },
+                entry.lookup.allSatisfy { servers[$0]?.volumes[id] != nil },
                 "volume \(id) names a server that does not have it")
         }
         for layout in layouts {
@@ -151,11 +144,11 @@ extension Topology {
             precondition(layout.slots.count <= layout.volumes.count, "phantom writable volume")
         }
         precondition(
-            copyCount == servers.values.reduce(0) { $0 + $1.volumes.count }, "copy count is off")
+            replicaCount == servers.values.reduce(0) { $0 + $1.volumes.count }, "replica count is off")
         for server in servers.values {
             server.checkInvariants()
             for id in server.volumes.keys {
-                precondition(volumes[id]?.holders.contains(server.key) == true, "lost volume \(id)")
+                precondition(replicaServers[id]?.contains(server.key) == true, "lost volume \(id)")
             }
         }
     }

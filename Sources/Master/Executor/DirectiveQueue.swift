@@ -1,0 +1,117 @@
+import Cluster
+import ReplicaControl
+import Synchronization
+import Wire
+
+/// Sends short directives that are due at the same time in one message for each server.
+///
+/// No message waits for an earlier one, and each result is handed over as soon as it comes.
+final class DirectiveQueue: Sendable {
+    /// How long directives are collected for a server that is working on others.
+    private static let collectionTime = Duration.milliseconds(1)
+
+    /// Directives share a message only if they share its timeout.
+    private struct Destination: Hashable {
+        let server: ServerKey
+        let timeout: Duration
+    }
+
+    private struct State {
+        var pending: [Destination: [(directive: Directive, slot: ResultSlot)]] = [:]
+        /// Messages under way.
+        var sent: [ServerKey: Int] = [:]
+    }
+
+    private let state = Mutex(State())
+
+    func perform(
+        _ directive: Directive, on server: ServerKey, _ peer: any VolumeServerPeer,
+        timeout: Duration
+    ) async throws(StepError) -> DirectiveReply {
+        let slot = ResultSlot()
+        if directive.action.isLong {
+            // In the caller's task, so that stopping a job stops the server's work.
+            await DirectiveQueue.send([(directive, slot)], to: peer, timeout: timeout)
+        } else {
+            let destination = Destination(server: server, timeout: timeout)
+            let (isFirst, isBusy) = state.withLock { state in
+                let isFirst = state.pending[destination] == nil
+                state.pending[destination, default: []].append((directive, slot))
+                return (isFirst, state.sent[server] != nil)
+            }
+            if isFirst { Task { await flush(destination, to: peer, collects: isBusy) } }
+        }
+        return try await slot.result.get()
+    }
+
+    private func flush(_ destination: Destination, to peer: any VolumeServerPeer, collects: Bool)
+        async
+    {
+        if collects { try? await Task.sleep(for: DirectiveQueue.collectionTime) }
+        let pending = state.withLock { state in
+            state.sent[destination.server, default: 0] += 1
+            return state.pending.removeValue(forKey: destination) ?? []
+        }
+        await withDiscardingTaskGroup { group in
+            for start in stride(from: 0, to: pending.count, by: Directive.batchLimit) {
+                let batch = Array(pending[start...].prefix(Directive.batchLimit))
+                group.addTask {
+                    await DirectiveQueue.send(batch, to: peer, timeout: destination.timeout)
+                }
+            }
+        }
+        state.withLock { state in
+            let left = (state.sent[destination.server] ?? 1) - 1
+            state.sent[destination.server] = left > 0 ? left : nil
+        }
+    }
+
+    private static func send(
+        _ batch: [(directive: Directive, slot: ResultSlot)], to peer: any VolumeServerPeer,
+        timeout: Duration
+    ) async {
+        var failure = StepError(.unreachable, "the directive got no result")
+        do throws(PeerError) {
+            try await peer.perform(batch.map(\.directive), timeout: timeout) { index, result in
+                batch[index].slot.fill(result)
+            }
+        } catch {
+            failure = StepError(error)
+        }
+        for (_, slot) in batch { slot.fill(.failure(failure)) }
+    }
+}
+
+/// Holds the first result that a directive gets; cancelling the task that waits is one.
+private final class ResultSlot: Sendable {
+    private struct State {
+        var result: DirectiveResult?
+        var waiter: CheckedContinuation<DirectiveResult, Never>?
+    }
+
+    private let state = Mutex(State())
+
+    func fill(_ result: DirectiveResult) {
+        let waiter = state.withLock { state in
+            state.result = state.result ?? result
+            return state.waiter.take()
+        }
+        waiter?.resume(returning: result)
+    }
+
+    var result: DirectiveResult {
+        get async {
+            await withTaskCancellationHandler {
+                await withCheckedContinuation { waiter in
+                    let result = state.withLock { state in
+                        if state.result == nil { state.waiter = waiter }
+                        return state.result
+                    }
+                    if let result { waiter.resume(returning: result) }
+                }
+            } onCancel: {
+                fill(.failure(LeaderEnvironment.stopped))
+            }
+        }
+    }
+}

@@ -1,0 +1,143 @@
+import Allocation
+import Cluster
+import Log
+import Model
+import ReplicaControl
+import Synchronization
+import Wire
+
+/// What the jobs of one scheduler run in: the master's state, Raft, and the volume servers' gRPC services.
+final class LeaderEnvironment: ClusterEnvironment {
+    static let ended = StepError(.cancelled, "this master lost leadership")
+    static let stopped = StepError(.cancelled, "stopped")
+
+    let core: MasterCore
+    private let commits = CommitQueue()
+    private let directives = DirectiveQueue()
+
+    init(_ core: MasterCore) { self.core = core }
+
+    /// Changes the master's state, unless another scheduler has taken over.
+    func change<R: Sendable>(_ body: (inout MasterShared) -> R) throws(StepError) -> R {
+        let result = core.change { $0.leader?.environment === self ? R?.some(body(&$0)) : nil }
+        guard let result else { throw LeaderEnvironment.ended }
+        return result
+    }
+
+    func withState<R: Sendable>(
+        _ body: (inout Scheduler, any ClusterMap, Conditions) -> R
+    ) throws(StepError) -> R {
+        try change { shared in
+            let conditions = shared.conditions
+            // Taken out, so that the scheduler changes in place.
+            guard var leader = shared.leader.take() else { preconditionFailure("no leader") }
+            let result = body(&leader.scheduler, shared.topology, conditions)
+            shared.leader = consume leader
+            return result
+        }
+    }
+
+    func waitForNews(after news: UInt64, within limit: Duration) async {
+        await core.clusterNews.wait(within: limit) { core.shared.withLock { $0.news != news } }
+    }
+
+    func wake() { core.change { $0.news += 1 } }
+
+    func commit(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome {
+        if Task.isCancelled { throw LeaderEnvironment.stopped }
+        let outcome = try self.change { shared -> CatalogOutcome? in
+            guard !shared.topology.catalog.isEnabled else { return nil }
+            let outcome = shared.topology.catalog.apply(change)
+            shared.noteCommitted([change])
+            return outcome
+        }
+        if let outcome { return outcome }
+        return try await commits.commit(change) { [self] in await propose($0) }
+    }
+
+    private func propose(_ changes: [CatalogChange]) async -> Result<[CatalogOutcome], StepError> {
+        guard (try? change { _ in true }) != nil else { return .failure(LeaderEnvironment.ended) }
+        let result: Result<[CatalogOutcome], StepError>
+        do throws(ProposalError) {
+            switch try await core.consensus.propose(.changeCatalog(changes)) {
+            case .catalogChanged(let outcomes) where outcomes.count == changes.count:
+                result = .success(outcomes)
+            case let other: result = .failure(StepError(.failed, "unexpected Raft result: \(other)"))
+            }
+        } catch {
+            result = .failure(StepError(.failed, "cannot commit to the catalog: \(error)"))
+        }
+        // Also after a failure, and in a later term: the entry may be in the log all the same.
+        let isCurrent = core.change { shared in
+            guard shared.leader != nil, shared.topology.catalog.isEnabled else { return false }
+            shared.topology.catalog = core.consensus.state.catalog
+            shared.noteCommitted(changes)
+            return shared.leader?.environment === self
+        }
+        return isCurrent ? result : .failure(LeaderEnvironment.ended)
+    }
+
+    func perform(
+        _ directive: Directive, on server: ServerFacts, timeout: Duration
+    ) async throws(StepError) -> DirectiveReply {
+        let peer = try await link(to: server, within: timeout).calls.peer
+        return try await directives.perform(directive, on: server.key, peer, timeout: timeout)
+    }
+
+    /// The way to a server, once it has been told the catalog's authority; it would refuse directives before.
+    func link(to server: ServerFacts, within timeout: Duration) async throws(StepError) -> ServerLink
+    {
+        let deadline = ContinuousClock.now + timeout
+        while !Task.isCancelled {
+            let (link, isTold, news) = try change { shared in
+                let node = shared.topology.servers[server.key]
+                return (node?.link, node?.sentAuthority == shared.topology.catalog.authority, shared.news)
+            }
+            guard let link else { throw StepError(.unreachable, "it has disconnected") }
+            if isTold { return link }
+            let left = deadline - .now
+            guard left > .zero else { throw StepError(.unreachable, "it is not responding") }
+            await waitForNews(after: news, within: left)
+        }
+        throw LeaderEnvironment.stopped
+    }
+
+    func log(_ level: ClusterLogLevel, _ message: String) {
+        switch level {
+        case .debug: core.logger.debug("\(message)")
+        case .info: core.logger.info("\(message)")
+        case .warning: core.logger.warning("\(message)")
+        case .error: core.logger.error("\(message)")
+        }
+    }
+}
+
+extension MasterShared {
+    /// The catalog shows these changes now.
+    fileprivate mutating func noteCommitted(_ changes: [CatalogChange]) {
+        let ids = changes.compactMap { change -> VolumeID? in
+            switch change {
+            case .put(let row): row.id
+            case .drop(let id, _): id
+            case .putDirectory, .dropDirectory: nil
+            }
+        }
+        for id in ids where topology.marks.know(id) { leader?.legacyMarks.insert(id) }
+        topology.update(ids)
+        news += 1
+    }
+}
+
+extension StepError {
+    /// A failure of a call, which a cancelled task causes itself.
+    init(_ error: PeerError) {
+        let kind: Kind =
+            switch error.kind {
+            case .notFound: .notFound
+            case .refused: .refused
+            case .failed: .failed
+            case .unreachable: .unreachable
+            }
+        self = Task.isCancelled ? LeaderEnvironment.stopped : StepError(kind, error.description)
+    }
+}

@@ -1,0 +1,162 @@
+import Allocation
+import Cluster
+import Log
+import Model
+import ReplicaControl
+import Synchronization
+import Wire
+
+/// The requests of SeaweedFS's API and of volume servers that become jobs.
+extension MasterCore {
+    /// Volumes of a collection that are deleted at the same time.
+    private static let deletionWindow = 64
+    /// How long a server may take to report a replica that it wants to join.
+    private static let joinTimeout = Duration.seconds(15)
+
+    private func requireExecutor() async throws(PeerError) -> Executor {
+        guard (try? await awaitCatalog()) != nil, let executor else {
+            throw PeerError(.failed, "this master lost leadership: try again")
+        }
+        return executor
+    }
+
+    /// Compacts the volumes with more than `threshold` of garbage, or one of them, or those of a collection.
+    ///
+    /// Returns why some were not looked at.
+    func vacuum(threshold: Double, volume: VolumeID? = nil, collection: String? = nil) async
+        -> String?
+    {
+        guard let executor = try? await requireExecutor() else {
+            return "this master lost leadership: try again"
+        }
+        let ids = shared.withLock { shared in
+            (collection.map { shared.topology.volumes(ofCollection: $0).map(\.id) }
+                ?? Array(shared.topology.volumes.keys)).filter { volume == nil || $0 == volume }
+        }
+        let busy = await executor.vacuum(ids, threshold: threshold).busy
+        guard !busy.isEmpty else { return nil }
+        return "not vacuumed: \(busy.count) of the volumes (\(busy.listed(20))), because their "
+            + "servers are running another vacuum or job; try again when it ends"
+    }
+
+    /// Switches the periodic vacuum off or on, also for this master's later terms.
+    func setVacuumDisabled(_ isDisabled: Bool) {
+        shared.withLock { shared in
+            shared.isVacuumDisabled = isDisabled
+            shared.leader?.scheduler.isVacuumDisabled = isDisabled
+        }
+    }
+
+    // MARK: Collections
+
+    /// Deletes every volume of a collection; on servers that are away, when they return.
+    ///
+    /// Returns whether there was one.
+    func deleteCollection(_ name: String) async throws(PeerError) -> Bool {
+        await awaitGrowths(of: name)
+        let executor = try await requireExecutor()
+        // What is made from here on belongs to a new collection of that name.
+        let (ids, servers) = contents(ofCollection: name)
+        if ids.isEmpty, servers.isEmpty { return false }
+        var failures: [String] = []
+        for (url, peer) in servers {
+            do throws(PeerError) {
+                try await peer.deleteCollection(name)
+            } catch {
+                if error.kind != .notFound { failures.append("\(url): \(error)") }
+            }
+        }
+        failures += await withTaskGroup(of: PeerError?.self) { group in
+            var errors: [PeerError?] = []
+            for (position, id) in ids.enumerated() {
+                if position >= MasterCore.deletionWindow { errors.append(await group.next() ?? nil) }
+                group.addTask { await executor.failure(of: .delete, for: id) }
+            }
+            for await error in group { errors.append(error) }
+            return Set(errors.compactMap { $0?.kind == .notFound ? nil : $0?.description }).sorted()
+        }
+        guard failures.isEmpty else {
+            throw PeerError(
+                .failed,
+                "collection \(name) was deleted except on \(failures.listed(8, separator: "; ")): "
+                    + "fix the error and delete it again")
+        }
+        logger.info(
+            "collection deleted", metadata: ["collection": "\(name)", "volumes": "\(ids.count)"])
+        return true
+    }
+
+    /// The volumes of a collection, and the servers with parts of it that the catalog does not cover.
+    private func contents(ofCollection name: String) -> (
+        ids: [VolumeID], servers: [(url: String, peer: any VolumeServerPeer)]
+    ) {
+        let (catalog, open, accepted) = shared.withLock { shared in
+            let open = shared.topology.volumes(ofCollection: name).map(\.id)
+            return (shared.topology.catalog, open, shared.topology.acceptedVolumeID)
+        }
+        var (ids, deleted) = (Set(open.filter { $0 <= accepted }), [VolumeID]())
+        catalog.forEachRow { row in
+            guard row.collection.isExactly(name) else { return }
+            if row.stage != .deleted { ids.insert(row.id) } else { deleted.append(row.id) }
+        }
+        return shared.withLock { shared in
+            let topology = shared.topology
+            // An earlier deletion has failed for these.
+            ids.formUnion(deleted.filter { topology.replicaServers[$0] != nil })
+            let odd = Set(open.filter { $0 > accepted }.flatMap { topology.replicaServers[$0] ?? [] })
+            let servers = topology.sortedServers.filter {
+                odd.contains($0.key) || $0.shards.collections.contains(where: name.isExactly)
+            }
+            return (ids.sorted(), servers.map { ($0.url, $0.peer) })
+        }
+    }
+
+    // MARK: Tools
+
+    /// Makes a replica that a tool has copied a member, or removes one that a tool wants deleted.
+    func changeReplica(_ change: ReplicaChange) async throws(PeerError) {
+        let executor = try await requireExecutor()
+        let id = change.volume
+        func server() -> (key: ServerKey, hasReplica: Bool)? {
+            shared.withLock { shared in
+                shared.topology.server(at: change.url).map { ($0.key, $0.volumes[id] != nil) }
+            }
+        }
+        let deadline = ContinuousClock.now + MasterCore.joinTimeout
+        while change.kind == .join, server()?.hasReplica == false {
+            let left = deadline - .now
+            guard left > .zero, !Task.isCancelled else {
+                throw PeerError(.failed, "\(change.url) has not reported volume \(id)")
+            }
+            await heartbeatNews.wait(within: left) { server()?.hasReplica != false }
+        }
+        guard let key = server()?.key else {
+            throw PeerError(.failed, "\(change.url.prefix(255)) is not connected to the leader")
+        }
+        let request: JobRequest =
+            change.kind == .join
+            ? .join(key) : .remove(key, change.onlyEmpty ? .ifEmpty : .proof, isTool: true)
+        if let failure = await executor.failure(of: request, for: id) { throw failure }
+    }
+}
+
+extension Executor {
+    /// Carries out a request; returns why it failed.
+    fileprivate func failure(of request: JobRequest, for id: VolumeID) async -> PeerError? {
+        let job: Job
+        do {
+            job = try await perform(request, for: id)
+        } catch {
+            let kind: PeerError.Kind =
+                error.kind == .notFound ? .notFound : error.kind == .refused ? .refused : .failed
+            return PeerError(kind, error.description)
+        }
+        switch job.failure {
+        case nil: return nil
+        case .notFound: return PeerError(.notFound, job.error)
+        case .refused: return PeerError(.refused, job.error)
+        case .cancelled: return PeerError(.failed, "the job of volume \(id) was stopped")
+        case .failed, .unreachable, .stale: return PeerError(.failed, job.error)
+        }
+    }
+}

@@ -1,0 +1,114 @@
+import Allocation
+import Cluster
+import Log
+import Model
+import Synchronization
+import Wire
+
+extension MasterCore {
+    /// Takes a server's message.
+    ///
+    /// What it says about ids and keys is in the log before its volumes count. Throws
+    /// ``HeartbeatRefusal`` when it is not taken and ``ProposalError`` when this master does not lead or
+    /// the log does not work.
+    func take(_ beat: Heartbeat, from link: ServerLink) async throws {
+        try await awaitCatalog()
+        guard beat.topologyID.isEmpty || beat.topologyID == topologyID else {
+            let refusal = HeartbeatRefusal.foreignTopology(
+                server: beat.server.url, theirs: String(beat.topologyID.prefix(64)),
+                ours: topologyID, adoption: adoption)
+            shared.withLock { if $0.topology.servers.isEmpty { $0.foreigner = "\(refusal)" } }
+            throw refusal
+        }
+        // Refused before it can raise ids or keys, and again below: others came meanwhile.
+        let isNew = try shared.withLock { shared throws(HeartbeatRefusal) in
+            try shared.topology.checkBounds(beat)
+            _ = try shared.topology.checkIdentity(beat.server, on: link.connection)
+            return shared.topology.serverKey(beat.server.id) == nil
+        }
+        try await raiseVolumeID(beat)
+        try await raiseKeys(beat)
+        for portion in beat.portions(isNew: isNew) {
+            try change { $0.take(portion, from: link) }.get()
+            await Task.yield()
+        }
+        try change { shared in
+            shared.take(beat, from: link).map {
+                shared.leader?.warmUp.reported(beat.server)
+                shared.foreigner = nil
+            }
+        }.get()
+        heartbeatNews.tell()
+        guard isNew else { return }
+        logger.info(
+            "volume server connected",
+            metadata: ["url": "\(beat.server.url)", "volumes": "\(beat.volumes?.count ?? 0)"])
+    }
+
+    /// A stream has ended: if the server has no later one, its volumes are neither written to nor
+    /// found any more.
+    func disconnected(connection: ConnectionID) {
+        let url = change { shared in
+            shared.news += 1
+            return shared.topology.disconnect(connection: connection)
+        }
+        if let url { logger.warning("volume server disconnected", metadata: ["url": "\(url)"]) }
+    }
+
+    /// Keys to skip behind one that this cluster did not give out: some seconds' worth of a busy cluster.
+    static let unknownKeys: NeedleKey = 1 << 20
+
+    /// Lifts the ceiling of needle keys to what a message shows.
+    ///
+    /// A key that no master can have given out is not believed: a client may have chosen it, and
+    /// it must not use up the keys.
+    private func raiseKeys(_ beat: Heartbeat) async throws(ProposalError) {
+        var reported = beat.largestKey
+        guard reported < MasterState.reportedKeyLimit else {
+            if shared.withLock({ $0.oddKeyServers.insert(beat.server.id, upTo: 10_000) }) {
+                logger.warning(
+                    "\(MasterRefusal.keyJump(reported: reported))",
+                    metadata: ["server": "\(beat.server.url)"])
+            }
+            return
+        }
+        // Other masters gave it out. They gave out more, which clients have not used yet, or which reports do not
+        // tell yet, as servers of the same cluster have not.
+        let isForeign = shared.withLock { reported >= $0.keyCeiling || $0.leader?.keys.holds(reported) == true }
+        if isForeign, reported > 0 {
+            reported = min(reported + MasterCore.unknownKeys, MasterState.reportedKeyLimit - 1)
+        }
+        if reported >= shared.withLock({ $0.keyCeiling }) {
+            let result = try await consensus.propose(.raiseKeyCeiling(reported))
+            if case .keyCeiling(let ceiling) = result {
+                shared.withLock { $0.keyCeiling = max($0.keyCeiling, ceiling) }
+            }
+        }
+        let needsKeys = shared.withLock { shared in
+            shared.leader?.keys.skip(through: reported)
+            return shared.leader?.keys.startRefill() ?? false
+        }
+        if needsKeys { refillKeys() }
+    }
+}
+
+extension MasterShared {
+    fileprivate mutating func take(
+        _ beat: Heartbeat, from link: ServerLink
+    ) -> Result<Void, HeartbeatRefusal> {
+        guard leader?.environment != nil else { return .failure(.notLeader) }
+        news += 1
+        return Result { () throws(HeartbeatRefusal) in
+            try topology.take(beat, from: link)
+        }
+    }
+}
+
+extension Set {
+    /// Inserts unless there are too many already.
+    ///
+    /// Returns whether it was inserted.
+    mutating func insert(_ element: Element, upTo limit: Int) -> Bool {
+        count < limit && insert(element).inserted
+    }
+}

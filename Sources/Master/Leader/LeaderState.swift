@@ -1,0 +1,110 @@
+import Allocation
+import Cluster
+import Model
+import Platform
+import Raft
+
+/// A time in which this master leads: from its first committed entry in a Raft term to the moment it
+/// hears that it leads no more.
+struct LeaderTerm: Sendable, Hashable {
+    /// Counts the leader terms of this process.
+    let number: UInt64
+    let term: Term
+}
+
+/// Everything that belongs to one leader term, and ends with it.
+struct LeaderState {
+    let term: LeaderTerm
+    let start = ContinuousClock.now
+    var scheduler: Scheduler
+    var warmUp: WarmUp
+    /// What jobs run in; `nil` until it is settled whether the catalog is on.
+    var environment: LeaderEnvironment?
+    /// Runs the executor and the periodic work.
+    var task: Task<Void, Never>?
+    var keys = KeyWindows()
+    /// Volumes being made, by layout: at most one such growth each.
+    var growths: [LayoutKey: GrowthInFlight] = [:]
+    var adminLocks = AdminLocks()
+    /// Whether a change of the drains is being committed.
+    var isChangingDrains = false
+    /// Volumes with a row and a replica set that an earlier release committed.
+    var legacyMarks: Set<VolumeID> = []
+}
+
+extension MasterShared {
+    /// The circumstances of the scheduler's decisions.
+    var conditions: Conditions {
+        let now = ContinuousClock.now
+        var conditions = Conditions(
+            now: now - (leader?.start ?? now), wallSeconds: WallClock.seconds)
+        conditions.isWarmingUp = leader?.warmUp.secondsLeft(now: now) != nil
+        conditions.lockHolder = leader?.adminLocks.clients(now: AdminLocks.now).first
+        conditions.news = news
+        return conditions
+    }
+
+    /// Seconds until the warm-up ends; `nil` when there is none.
+    var warmUpSecondsLeft: Int? { leader?.warmUp.secondsLeft(now: .now) }
+
+    /// Begins to lead, with an empty topology: servers have to report anew.
+    ///
+    /// `isSuccessor` says that SeaweedFS's masters may have had volumes, on servers that nobody knows.
+    mutating func beginTerm(
+        _ raftTerm: Term, _ state: MasterState, _ configuration: MasterConfiguration,
+        isSuccessor: Bool
+    ) -> LeaderTerm {
+        lastLeaderTerm += 1
+        news += 1
+        let term = LeaderTerm(number: lastLeaderTerm, term: raftTerm)
+        let mayHaveVolumes = state.maxVolumeID > 0 || isSuccessor || !topology.last.isEmpty
+        topology.reset(to: state)
+        let awaited =
+            state.maxVolumeID == 0
+            ? nil : WarmUp.servers(in: state.catalog, remembered: topology.last.urls)
+        var leader = LeaderState(
+            term: term, scheduler: Scheduler(configuration.schedulerSettings),
+            warmUp: WarmUp(
+                seconds: mayHaveVolumes ? configuration.warmUpSeconds : 0, awaited: awaited,
+                now: .now))
+        // A leader that returns in the same Raft term fetches others.
+        if let window = firstKeys, window.term == raftTerm { leader.keys.finishRefill(window.keys) }
+        (firstKeys, keyCeiling) = (nil, state.keyCeiling)
+        self.leader = leader
+        return term
+    }
+
+    /// Leads no more; the caller cancels the task of what it returns, and answers those who wait for volumes.
+    mutating func endTerm() -> LeaderState? {
+        news += 1
+        topology.reset(to: MasterState())
+        watchers.leaveAll()
+        return leader.take()
+    }
+
+    /// Tells the topology, the scheduler and the watchers what the others have changed.
+    mutating func publish() {
+        for id in leader?.scheduler.takeRestrictionChanges() ?? [] {
+            topology.restrictions[id] = leader?.scheduler.restriction(of: id)
+            topology.refresh(id)
+        }
+        if !topology.dirty.isEmpty {
+            leader?.scheduler.markDirty(topology.dirty)
+            topology.dirty = []
+            news += 1
+        }
+        watchers.tell(topology.changes.take())
+    }
+}
+
+extension MasterConfiguration {
+    var schedulerSettings: SchedulerSettings {
+        func interval(_ seconds: Int) -> Duration? { seconds > 0 ? .seconds(seconds) : nil }
+        var settings = SchedulerSettings(
+            repairDelay: interval(repairAfterSeconds),
+            balanceInterval: interval(balanceIntervalSeconds),
+            vacuumInterval: interval(vacuumIntervalSeconds))
+        settings.garbageThreshold = garbageThreshold
+        return settings
+    }
+}

@@ -1,0 +1,149 @@
+import Allocation
+import Cluster
+import Log
+import Model
+import Synchronization
+
+/// What a leader does by itself, for as long as its term lasts.
+extension MasterCore {
+    /// How long a new leader waits to hear whether all masters support the catalog.
+    private static let supportTimeout = Duration.milliseconds(250)
+    /// The pause after a failure to turn the catalog on.
+    private static let enablingPause = Duration.milliseconds(100)
+    /// Rows that are read at a time.
+    static let catalogPage = 4096
+    /// Seconds between two looks at growth.
+    private static let growthSeconds = 5
+
+    /// Takes requests for jobs; `nil` unless this master leads.
+    var executor: Executor? {
+        shared.withLock { $0.leader?.environment }.map { Executor($0) }
+    }
+
+    /// Runs until the task is cancelled, which the end of the term does.
+    func lead(_ term: LeaderTerm) async {
+        await withDiscardingTaskGroup { group in
+            group.addTask { await self.schedule(term) }
+            group.addTask { await self.keepLegacyMarks(term) }
+            var seconds = 0
+            while (try? await Task.sleep(for: .seconds(1))) != nil {
+                for url in change({ $0.topology.countSilentSecond() }) {
+                    logger.warning("volume server is not responding", metadata: ["url": "\(url)"])
+                }
+                seconds += 1
+                if seconds.isMultiple(of: MasterCore.growthSeconds) { tick(now: .now) }
+            }
+        }
+    }
+
+    /// Ends an overdue warm-up, and makes volumes ahead of time for layouts that need them.
+    func tick(now: ContinuousClock.Instant) {
+        let (wanting, isLate) = shared.withLock { shared in
+            let isLate = shared.leader?.warmUp.expire(now: now) ?? false
+            return (shared.layoutsWanting(now: now), isLate)
+        }
+        if isLate {
+            logger.warning("timed out waiting for previously known volume servers to reconnect")
+        }
+        for (layout, count) in wanting { growAhead(layout, count: count) }
+    }
+
+    /// Waits until it is settled whether the catalog is on.
+    ///
+    /// A server that was told "off" before that would stop its epochs.
+    func awaitCatalog() async throws(ProposalError) {
+        func state() -> Bool? { shared.withLock { $0.leader.map { $0.environment != nil } } }
+        while let isSettled = state(), !Task.isCancelled {
+            if isSettled { return }
+            await standingNews.wait(within: nil) {
+                shared.withLock { $0.leader == nil || $0.leader?.environment != nil }
+            }
+        }
+        throw .notLeader(cause: whyNotLeader)
+    }
+
+    private func schedule(_ term: LeaderTerm) async {
+        let timeout = configuration.holdsUpgrade ? .zero : MasterCore.supportTimeout + extraWait
+        // After a recovery nothing in the catalog may be trusted before it has the new authority.
+        if await !enableCatalog(within: consensus.state.catalog.isEnabled ? nil : timeout) {
+            await withDiscardingTaskGroup { group in
+                group.addTask { await self.execute(term) }
+                _ = await enableCatalog(within: nil)
+                group.cancelAll()
+            }
+        }
+        await execute(term)
+    }
+
+    /// Turns the catalog on as soon as every master supports it; returns whether it is on.
+    private func enableCatalog(within timeout: Duration?) async -> Bool {
+        let deadline = timeout.map { ContinuousClock.now + $0 }
+        while !Task.isCancelled {
+            let standing = consensus.standing
+            if consensus.state.catalog.authority == standing.authority { return true }
+            if standing.supportsCatalog {
+                let command = MasterCommand.enableCatalog(authority: standing.authority)
+                if (try? await consensus.propose(command)) == .catalogEnabled {
+                    logger.info("the volume catalog is on")
+                } else {
+                    try? await Task.sleep(for: MasterCore.enablingPause)
+                }
+                continue
+            }
+            let left = deadline.map { $0 - .now } ?? .seconds(1)
+            guard left > .zero else { break }
+            await standingNews.wait(within: left) { consensus.standing.supportsCatalog }
+        }
+        return false
+    }
+
+    /// Runs a new scheduler on the stored catalog, which is empty while it is off.
+    private func execute(_ term: LeaderTerm) async {
+        guard !Task.isCancelled else { return }
+        let environment = LeaderEnvironment(self)
+        let ids = consensus.state.catalog.volumeIDs
+        let isCurrent = change { shared in
+            guard shared.leader?.term == term else { return false }
+            shared.startExecutor(environment, consensus.state, ids, configuration)
+            return true
+        }
+        guard isCurrent else { return }
+        standingNews.tell()
+        await Executor(environment).run()
+    }
+}
+
+extension MasterShared {
+    fileprivate mutating func startExecutor(
+        _ environment: LeaderEnvironment, _ state: MasterState, _ ids: [VolumeID],
+        _ configuration: MasterConfiguration
+    ) {
+        var scheduler = Scheduler(configuration.schedulerSettings)
+        scheduler.isVacuumDisabled = isVacuumDisabled
+        scheduler.markDirty(ids)
+        leader?.scheduler = scheduler
+        leader?.environment = environment
+        let marked = Set(topology.marks.marks.keys).union(topology.marks.expected.keys)
+        leader?.legacyMarks = marked.filter { state.catalog[$0] != nil }
+        (topology.catalog, topology.restrictions) = (state.catalog, [:])
+        topology.update(topology.replicaServers.keys.sorted())
+        news += 1
+    }
+}
+
+extension Catalog {
+    /// Calls `body` for every row, ascending, without decoding all at once.
+    func forEachRow(_ body: (Allocation.VolumeRow) -> Void) {
+        var page = rows(limit: MasterCore.catalogPage)
+        while let last = page.last {
+            for row in page { body(row) }
+            page = last.id < .max ? rows(from: last.id + 1, limit: MasterCore.catalogPage) : []
+        }
+    }
+
+    fileprivate var volumeIDs: [VolumeID] {
+        var ids: [VolumeID] = []
+        forEachRow { ids.append($0.id) }
+        return ids
+    }
+}

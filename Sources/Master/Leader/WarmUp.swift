@@ -1,0 +1,61 @@
+import Allocation
+
+/// The time after an election in which known volume servers may still be missing.
+struct WarmUp {
+    /// Servers that disconnected this many seconds before the last one stopped with it.
+    private static let shutdownSeconds: UInt64 = 60
+
+    private var until: ContinuousClock.Instant?
+    /// The directories of the servers that have not reported yet, by address; `nil` when they are not known.
+    private var awaited: [String: Set<PlaceID>]?
+
+    init(seconds: Int, awaited: [String: Set<PlaceID>]? = nil, now: ContinuousClock.Instant) {
+        guard seconds > 0 else { return }
+        until = now + .seconds(seconds)
+        self.awaited = awaited
+    }
+
+    /// The servers that the last leader had; after a stop of all of them, those that stopped last.
+    ///
+    /// `remembered` stands in for a catalog that knows none. `nil` when that is empty too.
+    static func servers(in catalog: Catalog, remembered: Set<String>) -> [String: Set<PlaceID>]? {
+        let all = catalog.directories.values
+        var last = all.filter { $0.lastSeen == 0 }
+        if last.isEmpty, let latest = all.map(\.lastSeen).max() {
+            last = all.filter { latest - $0.lastSeen <= shutdownSeconds }
+        }
+        var servers: [String: Set<PlaceID>] = [:]
+        for directory in last { servers[directory.url, default: []].insert(directory.id) }
+        if servers.isEmpty { for url in remembered { servers[url] = [] } }
+        return servers.isEmpty ? nil : servers
+    }
+
+    /// The servers that are known to be missing.
+    var awaitedURLs: [String] { awaited?.keys.sorted() ?? [] }
+
+    /// Whether the server at an address may be on its way.
+    func isAwaiting(_ url: String) -> Bool { awaited.map { $0[url] != nil } ?? true }
+
+    /// Seconds until it ends, rounded up; `nil` when it is over.
+    func secondsLeft(now: ContinuousClock.Instant) -> Int? {
+        guard let until, until > now else { return nil }
+        return Int((until - now) / .seconds(1)) + 1
+    }
+
+    /// A server has reported, at its old address or with its old directories.
+    mutating func reported(_ server: ServerIdentity) {
+        guard until != nil, awaited != nil else { return }
+        if awaited?.removeValue(forKey: server.url) == nil {
+            let directories = server.directories.map { PlaceID($0) }
+            awaited = awaited?.filter { $0.value.isDisjoint(with: directories) }
+        }
+        if awaited?.isEmpty == true { until = nil }
+    }
+
+    /// Ends it when its time is over; returns whether servers were missing then.
+    mutating func expire(now: ContinuousClock.Instant) -> Bool {
+        guard let until, until <= now else { return false }
+        self.until = nil
+        return awaited?.isEmpty == false
+    }
+}

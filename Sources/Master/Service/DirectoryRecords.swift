@@ -1,0 +1,33 @@
+import Allocation
+import Model
+import Platform
+import Synchronization
+
+extension MasterCore {
+    /// What the directories of the server at an address hold, by the catalog.
+    ///
+    /// A server whose directories are all missing or empty has no other way to tell that from a first start.
+    func directoryRecords(of url: String) -> [DirectoryRecord] {
+        let stored = consensus.state.catalog
+        let catalog = stored.isEnabled ? stored : shared.withLock { $0.topology.catalog }
+        var records: [PlaceID: DirectoryRecord] = [:]
+        for row in catalog.directories.values where row.url == url && !row.path.isEmpty {
+            var record = DirectoryRecord(
+                id: row.name, time: row.lastSeen > 0 ? row.lastSeen : WallClock.seconds,
+                path: row.path, volumes: [])
+            record.server = url
+            records[row.id] = record
+        }
+        guard !records.isEmpty else { return [] }
+        catalog.forEachRow { row in
+            guard row.stage == .adopting || row.stage == .established else { return }
+            for replica in row.replicas where replica.role == .member || replica.role == .excluded {
+                records[replica.directory]?.volumes.append(
+                    DirectoryRecord.Volume(
+                        id: row.id, collection: row.collection, replicas: row.replication.copies,
+                        ttlSeconds: row.ttl.isNone ? 0 : row.ttl.seconds))
+            }
+        }
+        return records.values.sorted { ($0.path, $0.time, $0.id) < ($1.path, $1.time, $1.id) }
+    }
+}
