@@ -142,7 +142,7 @@ let package = Package(
             dependencies: [
                 "Master", "HTTPServer", "HTTPClient", "RPC", "Wire", "WireMessages", "Model",
                 "Raft", "RaftLog", "RaftNode", "Allocation", "Platform", "Sockets", "Bytes",
-                "Log", "TestSupport",
+                "Log", "TestSupport", "Cluster", "ReplicaControl",
             ], swiftSettings: strict),
         tests(
             "RaftNodeTests",

@@ -15,7 +15,7 @@ import Wire
                 empty.contains(#""troubles":[{"effect":"attention","title":"Next step: start a"#))
             let server = FakeServer("127.0.0.1:8080")
             server.add(VolumeInfo(id: 7))
-            _ = try await master.peer.report(server.report, from: server)
+            try await master.core.report(server.report, from: server)
             let full = try await http(port, "GET", "/cluster/report").body
             #expect(
                 full.contains(

@@ -11,7 +11,7 @@ import Wire
     @Test func aFollowerBringsTheLeadersAnswers() async throws {
         try await withMasters { masters in
             let server = FakeServer("127.0.0.1:8080")
-            _ = try await masters.cores[0].report(server.report, from: server)
+            try await masters.cores[0].report(server.report, from: server)
             let given = try await http(masters.ports[1], "GET", "/dir/assign?count=3")
             #expect(given.status == 200 && given.body.hasSuffix(#""count":3}"#))
             let status = try await http(masters.ports[1], "GET", "/dir/status")
@@ -25,7 +25,7 @@ import Wire
             #expect(cluster.body.contains(#"{"Leader":"127.0.0.1:\#(masters.ports[0])."#))
             // Leadership moves, and the same masters answer the other way round.
             masters.cluster.elect(2)
-            _ = try await masters.cores[1].report(server.report, from: server)
+            try await masters.cores[1].report(server.report, from: server)
             #expect(try await http(masters.ports[0], "GET", "/dir/assign").status == 200)
         }
     }
@@ -43,7 +43,7 @@ import Wire
         } _: { port in
             try await withMasters { masters in
                 let server = FakeServer("127.0.0.1:\(port)")
-                _ = try await masters.cores[0].report(server.report, from: server)
+                try await masters.cores[0].report(server.report, from: server)
                 let text = String(repeating: "x", count: size)
                 let chunks = isChunked ? "\(String(size, radix: 16))\r\n\(text)\r\n0\r\n\r\n" : nil
                 let headers =
@@ -135,7 +135,7 @@ import Wire
     @Test func aFormIsReadWholeWhereverItGoes() async throws {
         try await withMasters { masters in
             let server = FakeServer("127.0.0.1:8080")
-            _ = try await masters.cores[0].report(server.report, from: server)
+            try await masters.cores[0].report(server.report, from: server)
             for port in masters.ports {
                 let answer = try await http(
                     port, "POST", "/dir/assign?count=2&collection=a%20b",
@@ -154,7 +154,7 @@ import Wire
             async let answer = http(masters.ports[1], "GET", "/dir/status")
             try await Task.sleep(for: .milliseconds(20))
             masters.cluster.elect(1)
-            _ = try await masters.cores[0].report(server.report, from: server)
+            try await masters.cores[0].report(server.report, from: server)
             #expect(try await answer.status == 200)
         }
     }

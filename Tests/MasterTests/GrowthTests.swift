@@ -1,8 +1,6 @@
 import Allocation
 import Model
-import Platform
 import Synchronization
-import TestSupport
 import Testing
 import Wire
 
@@ -38,7 +36,7 @@ import Wire
     func aFirstAssignMakesVolumes(_ replication: String, _ volumes: Int) async throws {
         let core = try await makeCore()
         let servers = (0..<4).map { FakeServer("s\($0):1", slots: ["": 20]) }
-        for server in servers { _ = try await core.report(server.report, from: server) }
+        for server in servers { try await core.report(server.report, from: server) }
         let given = try await core.assign(wish(replication: replication))
         #expect((1...VolumeID(volumes)).contains(given.fid.volume))
         #expect(given.fid.key == 1)
@@ -50,13 +48,13 @@ import Wire
 
     /// Waits until no growth is under way.
     private func settled(_ core: MasterCore) async {
-        while core.shared.withLock({ !$0.growths.isEmpty }) { await Task.yield() }
+        while !core.growths.isEmpty { await Task.yield() }
     }
 
     @Test func freeSlotsLimitGrowth() async throws {
         let core = try await makeCore()
         let server = FakeServer("s:1", slots: ["": 3])
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         // the first ones leave room for others
         for collection in ["", "pics", "docs"] { _ = try await core.assign(wish(collection)) }
         await settled(core)
@@ -89,18 +87,18 @@ import Wire
     @Test func aDeletedCollectionStaysDeleted() async throws {
         let core = try await makeCore()
         let server = FakeServer("s:1", slots: ["": 30])
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         // the others of its volumes are still being made when it is deleted
         _ = try await core.assign(wish("pics"))
         #expect(try await core.deleteCollection("pics"))
-        #expect(core.shared.withLock { $0.growths.isEmpty })
+        #expect(core.growths.isEmpty)
         #expect(server.report.volumes.isEmpty)
         _ = try await core.assign(wish("docs"))
         await settled(core)
         let made = server.report.volumes
         // all but one of these are deleted by hand
         for volume in made.dropFirst() { try await server.deleteVolume(volume.id) }
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         let start = ContinuousClock.now
         for seconds in [0, 31, 62, 93] {
             core.tick(now: start + .seconds(seconds))
@@ -121,10 +119,10 @@ import Wire
         let gate = Gate()
         let core = try await makeCore()
         let server = FakeServer("s:1", slots: ["": 50]) { _ in await gate.wait() }
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         let given = try await withThrowingTaskGroup(of: FileID.self) { group in
             for _ in 0..<200 { group.addTask { try await core.assign(wish()).fid } }
-            while core.shared.withLock({ $0.growths.values.first?.waiters.count ?? 0 }) < 200 {
+            while core.growths.values.first?.waiters.count ?? 0 < 200 {
                 await Task.yield()
             }
             gate.open()
@@ -140,19 +138,19 @@ import Wire
         let good = FakeServer("a:1")
         let bad = FakeServer("b:1")
         bad.state.withLock { $0.refusal = PeerError(.failed, "disk full") }
-        _ = try await core.report(good.report, from: good)
-        _ = try await core.report(bad.report, from: bad)
+        try await core.report(good.report, from: good)
+        try await core.report(bad.report, from: bad)
         do {
             _ = try await core.assign(wish(replication: "001"))
             Issue.record("an assign without volumes was answered")
         } catch let AssignRefusal.growing(_, why) {
             #expect(why?.hasSuffix(" on b:1: disk full") == true, "\(why ?? "")")
         }
-        #expect(good.report.volumes.isEmpty)
+        await MasterTests.settled { good.ids.isEmpty }
         core.shared.withLock {
             #expect($0.topology.shownLayouts.isEmpty)
             #expect($0.topology.free("") == 16)
-            #expect($0.growths.isEmpty)
+            #expect($0.leader?.growths.isEmpty == true)
         }
         // The server recovers, and with it the cluster.
         bad.state.withLock { $0.refusal = nil }
@@ -163,7 +161,7 @@ import Wire
     @Test func placementThatCannotBeSaysSo() async throws {
         let core = try await makeCore()
         let server = FakeServer("s:1")
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         do {
             _ = try await core.assign(wish(replication: "010"))
             Issue.record("placed where there is one rack")
@@ -181,8 +179,8 @@ import Wire
         let (here, there) = (
             FakeServer("a:1", dataCenter: "here"), FakeServer("b:1", dataCenter: "there")
         )
-        _ = try await core.report(here.report, from: here)
-        _ = try await core.report(there.report, from: there)
+        try await core.report(here.report, from: here)
+        try await core.report(there.report, from: there)
         #expect(try await core.assign(wish(dataCenter: "here")).target.url == "a:1")
         await settled(core)
         #expect(there.report.volumes.isEmpty)
@@ -200,12 +198,12 @@ import Wire
         let core = try await makeCore()
         let server = FakeServer("s:1", slots: ["": 20])
         server.add(VolumeInfo(id: 1))
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         _ = try #require(core.assignNow(wish()))
         await settled(core)
         #expect(server.report.volumes.count == 1)
         server.change(1) { $0.size = 990_000 }
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         #expect(core.assignNow(try wish())?.fid.volume == 1)
         await settled(core)
         #expect(server.report.volumes.count == 5)
@@ -216,8 +214,8 @@ import Wire
         let (one, two) = (FakeServer("a:1", slots: ["": 7]), FakeServer("b:1", slots: ["": 9]))
         for id in 1...6 { one.add(VolumeInfo(id: VolumeID(id))) }
         two.add(VolumeInfo(id: 7))
-        _ = try await core.report(one.report, from: one)
-        _ = try await core.report(two.report, from: two)
+        try await core.report(one.report, from: one)
+        try await core.report(two.report, from: two)
         core.disconnected(one.id)
         _ = try #require(core.assignNow(wish()))
         let now = ContinuousClock.now
@@ -233,7 +231,7 @@ import Wire
     @Test func largeRequestsGetKeysOfTheirOwn() async throws {
         let core = try await makeCore()
         let server = FakeServer("s:1")
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         let large = try await core.assign(wish(count: 50_000))
         let next = try await core.assign(wish(count: 1))
         #expect(large.fid.key == KeyWindows.smallest + 1)
@@ -244,10 +242,10 @@ import Wire
         let memory = MemoryCluster()
         let first = try await makeCore(state: memory)
         let server = FakeServer("s:1")
-        _ = try await first.report(server.report, from: server)
+        try await first.report(server.report, from: server)
         _ = try await first.assign(wish())
         await settled(first)
-        let second = try await makeCore(state: memory)
+        let second = try await makeCore(state: memory.afterCrash())
         do {
             _ = try await second.assign(wish())
             Issue.record("answered before its volumes were known")
@@ -255,24 +253,23 @@ import Wire
             #expect((1...16).contains(seconds))
         }
         if case .warmingUp = second.lookUp(1) {} else { Issue.record("a miss, not a wait") }
-        _ = try await second.report(server.report, from: server)
+        try await second.report(server.report, from: server)
         _ = try #require(second.assignNow(wish()))
         #expect(second.shared.withLock { $0.topology.acceptedVolumeID } == 2)
     }
 
     @Test func warmUpEndsWhenAwaitedServersReported() {
         let now = ContinuousClock.now
-        var warmUp = WarmUp(seconds: 15, awaited: ["a", "b"], now: now)
+        var warmUp = WarmUp(seconds: 15, awaited: ["a:1": [], "b:1": [PlaceID("disk")]], now: now)
         #expect(warmUp.secondsLeft(now: now + .milliseconds(14_500)) == 1)
-        warmUp.reported("a")
+        warmUp.reported(ServerIdentity(id: "a", url: "a:1"))
         #expect(warmUp.secondsLeft(now: now) != nil)
-        warmUp.reported("b")
+        warmUp.reported(ServerIdentity(id: "b", url: "moved:1", directories: ["disk"]))
         #expect(warmUp.secondsLeft(now: now) == nil)
-        var late = WarmUp(seconds: 15, awaited: ["a"], now: now)
+        var late = WarmUp(seconds: 15, awaited: ["a:1": []], now: now)
         #expect(late.expire(now: now) == false)
         #expect(late.expire(now: now + .seconds(15)) == true)
         #expect(late.expire(now: now + .seconds(16)) == false)
-        #expect(WarmUp(seconds: 15, awaited: [], now: now).secondsLeft(now: now) == nil)
         #expect(WarmUp(seconds: 15, awaited: nil, now: now).secondsLeft(now: now) == 16)
     }
 
@@ -283,9 +280,7 @@ import Wire
         server.add(VolumeInfo(id: 40, maxKey: 77_000))
         server.add(VolumeInfo(id: 41, maxKey: .max))
         server.add(VolumeInfo(id: 40 + (1 << 21)))
-        let reply = try await core.report(server.report, from: server)
-        #expect(reply.topologyID == "a-topology")
-        #expect(reply.volumeSizeLimit == 1 << 20)
+        try await core.report(server.report, from: server)
         let kept = memory.state
         #expect(kept.maxVolumeID == 41)
         #expect(kept.keyCeiling > 77_000)
@@ -298,29 +293,18 @@ import Wire
         let core = try await makeCore()
         let failing = FakeServer("a:1", rack: "r1") { _ in
             await MasterTests.settled {
-                core.shared.withLock { $0.growths.first?.value.waiters.count == 2 }
+                core.growths.first?.value.waiters.count == 2
             }
         }
         failing.state.withLock { $0.refusal = PeerError(.failed, "disk full") }
         let other = FakeServer("b:1", rack: "r2")
-        _ = try await core.report(failing.report, from: failing)
-        _ = try await core.report(other.report, from: other)
+        try await core.report(failing.report, from: failing)
+        try await core.report(other.report, from: other)
         var placed = try wish()
         placed.whereabouts.rack = "r1"
         let there = Task { [placed] in try await core.assign(placed) }
-        await MasterTests.settled { core.shared.withLock { !$0.growths.isEmpty } }
+        await MasterTests.settled { !core.growths.isEmpty }
         #expect(try await core.assign(wish()).target.url == "b:1")
         await #expect(throws: AssignRefusal.self) { try await there.value }
-    }
-
-    @Test func thatNoServerCameBackIsNotRemembered() throws {
-        let directory = try TemporaryDirectory("hints")
-        let lane = WorkerPool(name: "hints", count: 0)
-        func hints() -> ServerHints { ServerHints(directory: directory.path, lane: lane) }
-        hints().remember(["a", "b"])
-        hints().remember([])
-        #expect(hints().known == ["a", "b"])
-        try Files.write([], to: directory.file("volume-servers"))
-        #expect(hints().known == nil)
     }
 }

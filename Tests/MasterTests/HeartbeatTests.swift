@@ -23,7 +23,7 @@ import Wire
     }
 
     private func link(_ connection: ConnectionID) -> ServerLink {
-        ServerLink(connection: connection, peer: FakeServer("any"))
+        ServerLink(connection: connection, calls: FakeServer("any"))
     }
 
     private func refusal(
@@ -177,7 +177,7 @@ import Wire
         let core = try await makeCore(state: memory)
         let good = identity("good:1")
         try await core.take(beat(good, volumes: [VolumeInfo(id: 1)]), from: link(1))
-        let commits = memory.commitCount
+        let before = memory.state
         let many = [VolumeInfo](
             repeating: VolumeInfo(id: 7), count: Topology.serverVolumeLimit + 1)
         #expect(
@@ -198,7 +198,7 @@ import Wire
         let types = Dictionary(uniqueKeysWithValues: (0..<300).map { ("t\($0)", 1) })
         #expect(await refusal(core, beat(identity("bad:1"), slots: types), 2) != nil)
         #expect(core.topology.servers.count == 1)
-        #expect(memory.commitCount == commits)
+        #expect(memory.state.maxVolumeID == before.maxVolumeID)
         #expect(core.assignNow(try wish())?.target.url == "good:1")
     }
 

@@ -18,7 +18,7 @@ import Wire
         var largest: NeedleKey = 0
         for life in 0..<20 {
             let core = try await makeCore(state: memory) { $0.warmUpSeconds = 0 }
-            _ = try await core.report(server.report, from: server)
+            try await core.report(server.report, from: server)
             // The largest key of which the master has said that it knows.
             var reported = largest
             for step in 0..<Int.random(in: 1...60, using: &random) {
@@ -45,7 +45,9 @@ import Wire
                     given.append(keys)
                 }
             }
-            memory = memory.afterCrash()
+            let crashed = memory
+            memory = crashed.afterCrash()
+            crashed.elect(nil)
         }
         #expect(given.count > 100, "seed \(seed)")
     }

@@ -17,7 +17,7 @@ import Wire
         return (cluster, try makeMember(cluster, 1), try makeMember(cluster, 2))
     }
 
-    @Test func onlyTheLeaderAnswersAndItsWindowsDieWithItsReign() async throws {
+    @Test func onlyTheLeaderAnswersAndItsWindowsDieWithItsTerm() async throws {
         let (cluster, one, two) = try pair()
         let server = FakeServer("s:1")
         var keys: [NeedleKey] = []
@@ -26,10 +26,10 @@ import Wire
             cluster.elect(core === one ? 1 : 2)
             let other = core === one ? two : one
             #expect(core.isLeading && !other.isLeading)
-            _ = try await core.report(server.report, from: server)
+            try await core.report(server.report, from: server)
             for _ in 0..<3 {
                 let key = try await core.assign(wish()).fid.key
-                // Whatever was reserved before, used or not, stays with the reign before.
+                // Whatever was reserved before, used or not, stays with the term before.
                 #expect(key >= taken)
                 keys.append(key)
             }
@@ -40,50 +40,52 @@ import Wire
             ) {
                 _ = try await other.assign(wish())
             }
-            await settled { core.shared.withLock { $0.keys.remaining > 0 } }
+            await settled { core.remainingKeys > 0 }
             taken = cluster.state.keyCeiling
         }
         #expect(Set(keys).count == keys.count)
     }
 
-    @Test func aReignBeginsWithKeysAtHand() async throws {
+    @Test func aTermBeginsWithKeysAtHand() async throws {
         let (cluster, one, two) = try pair()
-        await settled { one.shared.withLock { $0.keys.remaining > 0 } }
+        await settled { one.remainingKeys > 0 }
+        try await one.awaitCatalog()
         let before = (ceiling: cluster.state.keyCeiling, commits: cluster.commitCount)
         cluster.elect(2)
         let first = two.shared.withLock { shared in
-            #expect(shared.keys.remaining == KeyWindows.smallest)
-            return shared.keys.take(1)
+            #expect(shared.leader?.keys.remaining == KeyWindows.smallest)
+            return shared.leader?.keys.take(1)
         }
         #expect(first == before.ceiling)
-        #expect(cluster.commitCount == before.commits, "they came with the reign")
+        #expect(cluster.commitCount == before.commits, "they came with the term")
     }
 
-    @Test func aReservationOfAnEarlierReignIsNotUsed() async throws {
+    @Test func aReservationOfAnEarlierTermIsNotUsed() async throws {
         let (cluster, one, two) = try pair()
         cluster.elect(1)
-        await settled { one.shared.withLock { $0.keys.remaining > 0 } }
+        await settled { one.remainingKeys > 0 }
         let before = one.shared.withLock { $0.keyCeiling }
         cluster.elect(2)
-        #expect(one.shared.withLock { $0.keys.remaining } == 0)
-        await settled { two.shared.withLock { $0.keys.remaining > 0 } }
+        #expect(one.remainingKeys == 0)
+        await settled { two.remainingKeys > 0 }
         cluster.elect(1)
-        await settled { one.shared.withLock { $0.keys.remaining > 0 } }
-        let key = one.shared.withLock { $0.keys.take(1) }
+        await settled { one.remainingKeys > 0 }
+        let key = one.shared.withLock { $0.leader?.keys.take(1) }
         #expect(try #require(key) >= before + KeyWindows.smallest)
     }
 
     @Test func aNewLeaderKnowsNoServersAndWaitsForThem() async throws {
         let (cluster, one, two) = try pair()
         let server = FakeServer("s:1")
-        _ = try await one.report(server.report, from: server)
+        try await one.report(server.report, from: server)
         let given = try await one.assign(wish())
+        await settled { one.growths.isEmpty }
         cluster.elect(2)
         #expect(one.topology.servers.isEmpty && one.topology.volumes.isEmpty)
         if case .warmingUp = two.lookUp(given.fid.volume) {} else { Issue.record("a miss") }
         // An assign waits for the server and is answered as soon as it has reported.
         async let waiting = two.assign(wish())
-        _ = try await two.report(server.report, from: server)
+        try await two.report(server.report, from: server)
         let next = try await waiting
         #expect(next.target.url == "s:1" && next.fid.volume <= given.fid.volume + 6)
         #expect(two.shared.withLock { $0.topology.acceptedVolumeID } == cluster.state.maxVolumeID)
@@ -101,24 +103,25 @@ import Wire
     @Test func aNewLeaderNamesCopiesWhoseServersHaveNotReportedYet() async throws {
         let (cluster, one, two) = try pair()
         let servers = [FakeServer("a:1"), FakeServer("b:1")]
-        for server in servers { _ = try await one.report(server.report, from: server) }
+        for server in servers { try await one.report(server.report, from: server) }
         let id = try await one.assign(wish(replication: "001")).fid.volume
+        await settled { one.growths.isEmpty && cluster.state.catalog.directories.count == 2 }
         two.shared.withLock { shared in
             for change in one.topology.allLocations { shared.topology.last.take(change) }
         }
         cluster.elect(2)
-        _ = try await two.report(servers[0].report, from: servers[0])
+        try await two.report(servers[0].report, from: servers[0])
         #expect(try two.locations(of: id).sorted() == ["a:1", "b:1"])
         // Whoever reads is sent to a server that is there.
         guard case .found(let places) = two.lookUp(id) else { Issue.record("a miss"); return }
         #expect(places.map(\.url) == ["a:1"])
         // One that was here and is gone is not waited for.
-        _ = try await two.report(servers[1].report, from: servers[1])
+        try await two.report(servers[1].report, from: servers[1])
         two.disconnected(servers[1].report.id)
         #expect(try two.locations(of: id) == ["a:1"])
         // What a server says itself counts more than what was said of it.
         servers[1].state.withLock { $0.volumes[id] = nil }
-        _ = try await two.report(servers[1].report, from: servers[1])
+        try await two.report(servers[1].report, from: servers[1])
         #expect(try two.locations(of: id) == ["a:1"])
     }
 
@@ -138,6 +141,7 @@ import Wire
 
     @Test func newsOfOtherThingsDoesNotEndTheWaitForALeader() async throws {
         let (cluster, one, _) = try pair()
+        try await one.awaitCatalog()
         cluster.elect(nil)
         async let leader = one.leader(within: .seconds(60))
         async let successor = one.leader(within: .seconds(60), orSuccessor: true)
@@ -160,14 +164,14 @@ import Wire
             entered.withLock { $0 = true }
             try? await Task.sleep(for: .seconds(10))
         }
-        _ = try await one.report(server.report, from: server)
+        try await one.report(server.report, from: server)
         let waiting = Task { try await one.assign(wish()) }
         await settled { entered.withLock { $0 } }
         cluster.elect(2)
         let began = ContinuousClock.now
         await #expect(throws: AssignRefusal.self) { try await waiting.value }
         #expect(ContinuousClock.now - began < .seconds(5))
-        #expect(one.shared.withLock { $0.growths.isEmpty })
+        #expect(one.growths.isEmpty)
         #expect(two.isLeading)
     }
 
@@ -175,7 +179,7 @@ import Wire
         let (_, _, two) = try pair()
         let server = FakeServer("s:1")
         do {
-            _ = try await two.report(server.report, from: server)
+            try await two.report(server.report, from: server)
             Issue.record("taken")
         } catch {
             #expect("\(error)".contains("Not current leader"))

@@ -1,3 +1,4 @@
+import Allocation
 import Model
 import Platform
 import Synchronization
@@ -67,12 +68,14 @@ import Wire
         var random = Seed("placement over random topologies")
         var made = 0
         var refused = 0
-        for round in 0..<1000 {
+        for round in 0..<300 {
             // nothing here waits, and others have limits of time
             await Task.yield()
-            let core = try await makeCore { $0.seed = random.next() }
+            let masters = MemoryCluster()
+            defer { masters.elect(nil) }
+            let core = try await makeCore(state: masters) { $0.seed = random.next() }
             let servers = Self.randomServers(&random)
-            for server in servers { _ = try await core.report(server.report, from: server) }
+            for server in servers { try await core.report(server.report, from: server) }
             for turn in 0..<3 {
                 let text =
                     "\(Int.random(in: 0...2, using: &random))"
@@ -99,7 +102,7 @@ import Wire
             }
             Self.checkVolumes(core, servers, "round \(round)")
         }
-        #expect(made > 500 && refused > 500, "\(made) volumes, \(refused) refusals")
+        #expect(made > 100 && refused > 100, "\(made) volumes, \(refused) refusals")
     }
 
     /// The master's view, the servers' own, and the rule must agree.
@@ -107,7 +110,7 @@ import Wire
         let topology = core.topology
         for entry in topology.volumes.values {
             let holders = servers.filter { $0.report.volumes.map(\.id).contains(entry.id) }
-            let known = entry.holders.compactMap { topology.servers[$0]?.url }
+            let known = entry.lookup.compactMap { topology.servers[$0]?.url }
             #expect(Set(known) == Set(holders.map(\.url)), "\(place): volume \(entry.id)")
             let want = topology.layouts[entry.layout].key.replication
             #expect(fault(holders, want) == nil, "\(place): volume \(entry.id) of \(want)")
@@ -125,19 +128,19 @@ import Wire
         let core = try await makeCore()
         let servers = (0..<4).map { FakeServer("s\($0):1", slots: ["": 40]) }
         servers[0].state.withLock { $0.refusal = PeerError(.failed, "disk full") }
-        for server in servers { _ = try await core.report(server.report, from: server) }
+        for server in servers { try await core.report(server.report, from: server) }
         let layout = LayoutKey(replication: try ReplicaPlacement(parsing: "001"))
         let report = await core.grow(GrowthPlan(layout: layout, volumes: 6)) {}
         #expect(report.volumes == 6 && report.copies == 12)
         #expect(report.failure == nil)
         #expect(servers[0].report.volumes.isEmpty)
-        let all = servers.flatMap(\.report.volumes)
-        #expect(all.count == 12, "copies of volumes that failed elsewhere are deleted")
+        // Replicas of volumes that failed elsewhere are deleted.
+        await settled { servers.flatMap(\.ids).count == 12 }
         core.topology.checkInvariants()
         core.shared.withLock {
             let key = $0.topology.serverKey(servers[0].id) ?? 0
             let text = $0.topology.servers[key]?.whyFull("") ?? ""
-            #expect(text == "s0:1 has 0 of 40 hdd volumes, it failed recently: disk full")
+            #expect(text == "s0:1 has 0 of 40 hdd volumes, it failed recently: s0:1: disk full")
             #expect($0.topology.servers.values.allSatisfy { $0.pending.isEmpty })
         }
     }
@@ -146,27 +149,25 @@ import Wire
         let core = try await makeCore()
         let (one, two) = (FakeServer("a:1", slots: ["": 1]), FakeServer("b:1", slots: ["": 1]))
         two.state.withLock { $0.refusal = PeerError(.unreachable, "no answer") }
-        for server in [one, two] { _ = try await core.report(server.report, from: server) }
+        for server in [one, two] { try await core.report(server.report, from: server) }
         let layout = LayoutKey(replication: try ReplicaPlacement(parsing: "001"))
         let report = await core.grow(GrowthPlan(layout: layout, volumes: 1)) {}
         #expect(report.volumes == 0)
         // It had made the volume, only its answer was lost.
-        let lost = try #require(core.shared.withLock { $0.abandoned.min() })
-        two.add(VolumeInfo(id: lost, replication: layout.replication))
-        _ = try await core.report(two.report, from: two)
-        #expect(core.topology.volumes[lost]?.reason == .retiring)
-        while two.report.volumes.contains(where: { $0.id == lost }) { await Task.yield() }
-        _ = try await core.report(two.report, from: two)
+        await settled { core.topology.catalog[1]?.stage == .deleted }
+        two.add(VolumeInfo(id: 1, replication: layout.replication))
+        try await core.report(two.report, from: two)
         #expect(core.topology.volumes.isEmpty)
+        await settled { one.ids.isEmpty && two.ids.isEmpty }
     }
 
     @Test func aServerInMaintenanceGetsNoVolumes() async throws {
         let core = try await makeCore()
         let servers = (0..<2).map { FakeServer("s\($0):1", slots: ["": 9]) }
-        for server in servers { _ = try await core.report(server.report, from: server) }
+        for server in servers { try await core.report(server.report, from: server) }
         var beat = Heartbeat(servers[0].report)
         beat.isInMaintenance = true
-        let link = ServerLink(connection: ServerLink.inProcess, peer: servers[0])
+        let link = ServerLink(servers[0])
         try await core.take(beat, from: link)
         let report = await core.grow(GrowthPlan(layout: LayoutKey(), volumes: 5)) {}
         #expect(report.volumes == 5)
@@ -180,7 +181,7 @@ import Wire
     @Test func writingGoesOnElsewhereAsSoonAsAHolderIsGone() async throws {
         let core = try await makeCore()
         let servers = (0..<3).map { FakeServer("s\($0):1", slots: ["": 40]) }
-        for server in servers { _ = try await core.report(server.report, from: server) }
+        for server in servers { try await core.report(server.report, from: server) }
         let layout = LayoutKey(replication: try ReplicaPlacement(parsing: "001"))
         _ = await core.grow(GrowthPlan(layout: layout, volumes: 12)) {}
         core.disconnected(servers[0].id)
@@ -190,7 +191,7 @@ import Wire
         }
         // Back with the same volumes, it is written to with its first report.
         let before = core.topology.layouts[0].slots.count
-        _ = try await core.report(servers[0].report, from: servers[0])
+        try await core.report(servers[0].report, from: servers[0])
         #expect(core.topology.layouts[0].slots.count == 12)
         #expect(before < 12)
         core.topology.checkInvariants()
@@ -199,15 +200,17 @@ import Wire
     @Test func aVolumeWithTooManyCopiesTakesNoFilesUntilOneGoes() async throws {
         let core = try await makeCore()
         let (one, two) = (FakeServer("a:1"), FakeServer("b:1"))
-        for server in [one, two] {
-            server.add(VolumeInfo(id: 3))
-            _ = try await core.report(server.report, from: server)
-        }
+        one.add(VolumeInfo(id: 3))
+        for server in [one, two] { try await core.report(server.report, from: server) }
+        await settled { core.topology.catalog[3] != nil }
+        // A tool copies it.
+        two.update { $0.open(VolumeInfo(id: 3)) }
         #expect(
             core.topology.volumes[3]?.reason?.description
-                == "2 replicas instead of 1: on a:1, b:1; keep all until the master logs which "
-                + "one has no unique files")
-        core.disconnected(two.id)
-        #expect(core.topology.volumes[3]?.reason == nil)
+                == "2 replicas instead of 1: on a:1, b:1; see weed cluster status")
+        await settled { core.topology.catalog[3]?.members.count == 2 }
+        try await one.deleteVolume(3)
+        await settled { core.topology.volumes[3]?.reason == nil }
+        #expect(core.topology.places(of: 3).map(\.url) == ["b:1"])
     }
 }

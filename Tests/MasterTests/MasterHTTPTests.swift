@@ -9,7 +9,7 @@ import Wire
     @Test func assignAndLookUp() async throws {
         try await withMaster { master in
             let server = FakeServer("127.0.0.1:8080", slots: ["": 20])
-            _ = try await master.peer.report(server.report, from: server)
+            try await master.core.report(server.report, from: server)
             let first = try await http(master.port, "GET", "/dir/assign")
             #expect(first.status == 200)
             #expect(first.headers["content-type"] == "application/json")
@@ -42,7 +42,7 @@ import Wire
         try await withMaster { master in
             let server = FakeServer("127.0.0.1:8080")
             server.add(VolumeInfo(id: 4, collection: "pics"))
-            _ = try await master.peer.report(server.report, from: server)
+            try await master.core.report(server.report, from: server)
             let missing = try await http(master.port, "GET", "/dir/lookup?volumeId=9999")
             #expect(missing.status == 404)
             #expect(
@@ -92,7 +92,7 @@ import Wire
             #expect(full.1.contains("No writable volumes and no free volumes left for {"))
             #expect(full.1.contains("no volume server is connected"))
             let server = FakeServer("127.0.0.1:8080")
-            _ = try await master.peer.report(server.report, from: server)
+            try await master.core.report(server.report, from: server)
             let racks = try await error("replication=010")
             #expect(racks.0 == 503)
             #expect(racks.2 == "1")
@@ -108,7 +108,7 @@ import Wire
     @Test func parametersComeFromBodiesToo() async throws {
         try await withMaster { master in
             let server = FakeServer("127.0.0.1:8080", slots: ["": 20])
-            _ = try await master.peer.report(server.report, from: server)
+            try await master.core.report(server.report, from: server)
             let form = try await http(
                 master.port, "POST", "/dir/assign?count=2",
                 headers: [("Content-Type", "application/x-www-form-urlencoded")],
@@ -136,7 +136,7 @@ import Wire
             let server = FakeServer("127.0.0.1:8080")
             for id in [1, 2, 3, 5] as [VolumeID] { server.add(VolumeInfo(id: id)) }
             server.change(5) { $0.readOnlyReason = "why" }
-            _ = try await master.peer.report(server.report, from: server)
+            try await master.core.report(server.report, from: server)
             let layouts =
                 #"[{"replication":"000","ttl":"","writables":[1,2,3],"collection":"","#
                 + #""diskType":"hdd","unwritables":[{"id":5,"#
@@ -155,7 +155,7 @@ import Wire
                     #"{"Version":"test","Volumes":{"DataCenters":{"DefaultDataCenter":{"#
                         + #""DefaultRack":{"127.0.0.1:8080":[{"Collection":"","#))
             #expect(volumes.body.hasSuffix(#"]}}},"Free":4,"Max":8}}"#))
-            await master.peer.disconnected(server.id)
+            master.core.disconnected(server.id)
             let gone = try await http(master.port, "GET", "/dir/status")
             #expect(gone.body.contains(#""Racks":[{"Id":"DefaultRack","DataNodes":null}]"#))
         }
@@ -164,7 +164,7 @@ import Wire
     @Test func growAndDelete() async throws {
         try await withMaster { master in
             let server = FakeServer("127.0.0.1:8080", slots: ["": 8])
-            _ = try await master.peer.report(server.report, from: server)
+            try await master.core.report(server.report, from: server)
             func grow(_ query: String) async throws -> (Int, String) {
                 let answer = try await http(master.port, "GET", "/vol/grow?" + query)
                 return (answer.status, answer.body)
@@ -222,7 +222,7 @@ import Wire
             let server = FakeServer("127.0.0.1:8080")
             server.add(VolumeInfo(id: 1, size: 9000, fileCount: 3))
             server.state.withLock { $0.garbage = [1: 0.5] }
-            _ = try await master.peer.report(server.report, from: server)
+            try await master.core.report(server.report, from: server)
             let bad = try await http(master.port, "GET", "/vol/vacuum?garbageThreshold=abc")
             #expect(bad.status == 406)
             #expect(
@@ -239,7 +239,7 @@ import Wire
         try await withMaster { master in
             let server = FakeServer("127.0.0.1:8080")
             server.add(VolumeInfo(id: 44))
-            _ = try await master.peer.report(server.report, from: server)
+            try await master.core.report(server.report, from: server)
             for path in ["/44,01637037d6", "/44,01637037d6.jpg?w=1&x=2", "/44", "/44%2C01"] {
                 let answer = try await http(master.port, "GET", path)
                 #expect(answer.status == 308)
@@ -279,7 +279,7 @@ import Wire
                     #""Address":"127.0.0.1:\#(port)","Role":"voter","IsLeader":true"#))
             let server = FakeServer("127.0.0.1:8080")
             server.add(VolumeInfo(id: 7))
-            _ = try await master.peer.report(server.report, from: server)
+            try await master.core.report(server.report, from: server)
             let later = try await http(port, "GET", "/cluster/status")
             #expect(later.body.contains(#","MaxVolumeId":7,"#))
             #expect(try await http(port, "POST", "/cluster/status").status == 405)
@@ -359,7 +359,7 @@ import Wire
                             ])
                     }
                     topology = master.topologyID
-                    _ = try await master.peer.report(server.report, from: server)
+                    try await master.core.report(server.report, from: server)
                     let answer = try await http(master.port, "GET", "/dir/assign")
                     let fid = answer.body.split(separator: "\"")[3]
                     keys.append(String(fid.split(separator: ",")[1].dropLast(8)))

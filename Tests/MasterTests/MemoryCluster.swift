@@ -109,6 +109,7 @@ final class MemoryCluster: Sendable {
                 kept.members.map { Member(id: $0.key, role: .voter, address: $0.value) })
             standing.isLeading = kept.leader == node
             standing.isServing = standing.isLeading && kept.serves
+            standing.supportsCatalog = standing.isLeading
             standing.leader = kept.leader.flatMap { standing.membership[$0] }
             standing.successor = kept.successor.flatMap { standing.membership[$0] }
             kept.alteration?(&standing)

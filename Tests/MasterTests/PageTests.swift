@@ -17,7 +17,7 @@ struct PageTests {
     }
 
     private func report(_ server: FakeServer, to core: MasterCore) async throws {
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
     }
 
     @Test("A new master tells how to go on")
@@ -83,7 +83,7 @@ struct PageTests {
         server.add(VolumeInfo(id: 2, fileCount: 1, readOnlyReason: "<i>damaged</i>"))
         var report = server.report
         report.diskSpace = ["": DiskSpace(total: 1000, free: 50)]
-        _ = try await core.report(report, from: server)
+        try await core.report(report, from: server)
         #expect(
             titles(core) == [
                 "1 volume is under-replicated", "1 volume is not writable", "A disk is nearly full",
@@ -93,7 +93,7 @@ struct PageTests {
         #expect(page.contains("&lt;i&gt;damaged&lt;/i&gt;") && !page.contains("<i>damaged"))
         report.diskSpace = [:]
         report.directoryProblems = ["/data": "it is <b>gone</b>"]
-        _ = try await core.report(report, from: server)
+        try await core.report(report, from: server)
         #expect(titles(core).last == "1 data directory needs attention")
         #expect(self.page(core).contains("<li>a:1, /data: it is &lt;b&gt;gone&lt;/b&gt;</li>"))
     }

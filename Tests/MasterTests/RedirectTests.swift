@@ -15,7 +15,7 @@ import Wire
             server.add(VolumeInfo(id: 44))
             var report = server.report
             report.publicURL = address
-            _ = try await master.peer.report(report, from: server)
+            try await master.core.report(report, from: server)
             let answer = try await http(master.port, "GET", "/44,01637037d6?a=<b>")
             #expect(answer.headers["location"] == target + "/44,01637037d6?a=%3Cb%3E")
             #expect(answer.headers["cache-control"] == "no-store")
@@ -27,7 +27,7 @@ import Wire
         try await withMaster { master in
             let server = FakeServer("127.0.0.1:8080")
             server.add(VolumeInfo(id: 44))
-            _ = try await master.peer.report(server.report, from: server)
+            try await master.core.report(server.report, from: server)
             for path in [
                 "/dir/assign", "/dir/assign?pretty=y", "/dir/assign?ttl=x",
                 "/dir/lookup?volumeId=44",

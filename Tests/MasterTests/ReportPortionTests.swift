@@ -1,5 +1,7 @@
 import Allocation
+import Cluster
 import Model
+import ReplicaControl
 import Synchronization
 import TestSupport
 import Testing
@@ -9,31 +11,27 @@ import Wire
 
 /// The first report of a large server is taken in portions.
 @Suite struct ReportPortionTests {
-    private let start = ContinuousClock.now
     private let servers = ["a:1", "b:1", "c:1"].map { FakeServer($0) }
 
     private func take(
-        _ beat: Heartbeat, of server: FakeServer, after seconds: Int, _ topology: inout Topology
+        _ beat: Heartbeat, of server: FakeServer, _ topology: inout Topology
     ) throws {
-        let link = ServerLink(connection: ServerLink.inProcess, peer: server)
-        try topology.take(beat, from: link, now: start + .seconds(seconds))
+        try topology.take(beat, from: ServerLink(server))
         topology.checkInvariants()
     }
 
     /// What there is to be seen of a topology, whatever order it came in.
     private func sight(_ topology: Topology) -> [String] {
         var lines = topology.volumes.values.map { entry in
-            "\(entry.id) on \(entry.holders) in \(topology.layouts[entry.layout].key), old "
-                + "\(entry.old.keys.sorted()), strangers \(entry.strangers.sorted()), "
+            "\(entry.id) on \(entry.lookup) in \(topology.layouts[entry.layout].key), "
                 + "\(entry.reason.map { "\($0)" } ?? "writable"), \(topology.places(entry))"
         }
         lines += topology.servers.values.map { server in
-            let volumes = server.volumes.values.map(\.info).sorted { $0.id < $1.id }
+            let volumes = server.volumes.values.sorted { $0.info.id < $1.info.id }
             return "\(server.url): \(volumes), twice \(server.doubles.sorted { $0.key < $1.key }), "
-                + "free \(server.free("")), opening \(server.opening.sorted())"
+                + "free \(server.free("")), absent \(server.absences.sorted { $0.key < $1.key })"
         }
-        lines.append("to count \(topology.newcomers.map { "\($0)" }.sorted())")
-        lines.append("too many \(topology.surplus.keys.sorted()), \(topology.copyCount) copies")
+        lines.append("\(topology.replicaCount) replicas")
         return lines.sorted()
     }
 
@@ -57,7 +55,7 @@ import Wire
             await Task.yield()
             var whole = Topology(volumeSizeLimit: 1 << 20, acceptedVolumeID: 18)
             var parts = whole
-            for time in 0..<12 {
+            for _ in 0..<12 {
                 try change(&random)
                 let server = servers[Int(random.next() % 3)]
                 var beat = Heartbeat(server.report)
@@ -66,7 +64,7 @@ import Wire
                     beat.volumes?.append(double)
                     if let last = beat.volumes?.indices.last { beat.volumes?[last].diskID += 1 }
                 }
-                if random.next() % 4 == 0 { beat.opening = [19, 20] }
+                if random.next() % 4 == 0 { beat.absences = [19: .opening, 20: .failed] }
                 let isNew = random.next() % 3 > 0
                 if isNew {
                     whole.disconnect(server.id)
@@ -76,11 +74,15 @@ import Wire
                     (beat.volumes, beat.added) = (nil, beat.volumes ?? [])
                 }
                 for part in beat.portions(isNew: isNew, of: 3) {
-                    #expect((part.volumes ?? part.added).count <= 3)
-                    try take(part, of: server, after: 30 * time, &parts)
+                    #expect(part.lists.joined().count <= 3)
+                    try take(part, of: server, &parts)
+                    let node = try #require(parts.server(at: server.url))
+                    for id in beat.volumes?.map(\.id) ?? [] where node.volumes[id] == nil {
+                        #expect(node.absence(of: id) == .opening)
+                    }
                 }
-                try take(beat, of: server, after: 30 * time, &parts)
-                try take(beat, of: server, after: 30 * time, &whole)
+                try take(beat, of: server, &parts)
+                try take(beat, of: server, &whole)
                 try #require(sight(parts) == sight(whole))
             }
         }

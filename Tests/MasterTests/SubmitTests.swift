@@ -44,7 +44,7 @@ import Wire
         }) { port in
             try await withMaster { master in
                 let server = FakeServer("127.0.0.1:\(port)")
-                _ = try await master.peer.report(server.report, from: server)
+                try await master.core.report(server.report, from: server)
                 try await body(master, port) { last.withLock { $0 } }
             }
         }
@@ -169,7 +169,7 @@ import Wire
             #expect(none.body.contains("no volume server is connected"))
             // A port on which nobody listens.
             let server = FakeServer("127.0.0.1:1")
-            _ = try await master.peer.report(server.report, from: server)
+            try await master.core.report(server.report, from: server)
             let dead = try await http(master.port, "POST", "/submit", body: "a")
             #expect(dead.status == 500)
             #expect(dead.body.contains("volume server 127.0.0.1:1 cannot be reached"))
@@ -212,7 +212,7 @@ import Wire
         }
         try await withMaster { master in
             let address = "127.0.0.1:\(listener.port)"
-            _ = try await master.peer.report(FakeServer(address).report, from: FakeServer(address))
+            try await master.core.report(FakeServer(address).report, from: FakeServer(address))
             let answer = try await http(master.port, "POST", "/submit", body: "a")
             #expect(answer.status == 500)
             #expect(answer.body.contains("volume server \(address) \(fault)"), "\(answer.body)")

@@ -1,4 +1,5 @@
 import Allocation
+import Cluster
 import Log
 import Model
 import Raft
@@ -11,169 +12,14 @@ import Wire
 /// Logs nothing.
 let silent = Logger.silent
 
-/// A volume server that keeps its volumes in memory and does as the test says.
-final class FakeServer: VolumeServerPeer {
-    struct State {
-        var volumes: [VolumeID: VolumeInfo] = [:]
-        var garbage: [VolumeID: Double] = [:]
-        var calls: [String] = []
-        var refusal: PeerError?
-        var compactFailure: PeerError?
-        /// Called while a volume is compacted.
-        var onCompact: (@Sendable () -> Void)?
-        /// What a compaction waits for.
-        var compactGate: (@Sendable () async -> Void)?
-        var commitsReadOnly = false
-        var running = 0
-        var mostRunning = 0
-        var space: [String: DiskSpace] = [:]
-        /// Volumes whose changes wait.
-        var held: [VolumeID: HoldStep] = [:]
-        /// Called when a volume is sealed.
-        var onSeal: (@Sendable () -> Void)?
-        /// How the next such step fails.
-        var holdFailures: [HoldStep: PeerError] = [:]
-    }
-
-    let id: String
-    let url: String
-    let dataCenter: String
-    let rack: String
-    let slots: [String: Int]
-    let state = Mutex(State())
-    /// Called in every allocation, before it takes effect.
-    let onAllocate: (@Sendable (AllocateVolume) async -> Void)?
-
-    init(
-        _ url: String, dataCenter: String = "", rack: String = "", slots: [String: Int] = ["": 8],
-        onAllocate: (@Sendable (AllocateVolume) async -> Void)? = nil
-    ) {
-        id = "id-\(url)"
-        self.url = url
-        self.dataCenter = dataCenter
-        self.rack = rack
-        self.slots = slots
-        self.onAllocate = onAllocate
-    }
-
-    var report: ServerReport {
-        var report = ServerReport(
-            id: id, url: url, publicURL: url, grpcPort: 18080, dataCenter: dataCenter, rack: rack,
-            directorySlots: slots.sorted { $0.key < $1.key }.map {
-                DirectorySlots(diskType: $0, maxVolumes: $1)
-            },
-            volumes: state.withLock { $0.volumes.values.sorted { $0.id < $1.id } })
-        report.heldVolumes = state.withLock { $0.held.keys.sorted() }
-        report.directoryPaths = slots.keys.sorted().map { "/data\($0)" }
-        report.directoryIDs = slots.keys.sorted().map { "\(id)\($0)" }
-        report.diskSpace = state.withLock { $0.space }
-        return report
-    }
-
-    var calls: [String] { state.withLock { $0.calls } }
-
-    func add(_ volume: VolumeInfo) { state.withLock { $0.volumes[volume.id] = volume } }
-
-    func change(_ id: VolumeID, _ body: (inout VolumeInfo) -> Void) {
-        state.withLock { state in
-            guard var volume = state.volumes[id] else { return }
-            body(&volume)
-            state.volumes[id] = volume
-        }
-    }
-
-    func allocateVolume(_ request: AllocateVolume) async throws(PeerError) {
-        await onAllocate?(request)
-        let refusal = state.withLock { state -> PeerError? in
-            state.calls.append("allocate \(request.id)")
-            if let refusal = state.refusal { return refusal }
-            state.volumes[request.id] = VolumeInfo(
-                id: request.id, collection: request.collection, replication: request.replication,
-                ttl: request.ttl, diskType: request.diskType)
-            return nil
-        }
-        if let refusal { throw refusal }
-    }
-
-    func deleteVolume(_ id: VolumeID) async throws(PeerError) {
-        state.withLock {
-            $0.calls.append("delete \(id)")
-            let volume = $0.volumes.removeValue(forKey: id)
-            $0.space[""]?.free += volume?.size ?? 0
-            $0.held[id] = nil
-        }
-    }
-
-    func deleteEmptyVolume(_ id: VolumeID) async throws(PeerError) {
-        let isEmpty = state.withLock { state in
-            let isEmpty = state.volumes[id].map { $0.fileCount <= $0.deleteCount } ?? true
-            state.calls.append(isEmpty ? "delete \(id)" : "keep \(id)")
-            if isEmpty { state.volumes[id] = nil }
-            return isEmpty
-        }
-        if !isEmpty { throw PeerError(.refused, "volume not empty") }
-    }
-
-    func deleteCollection(_ name: String) async throws(PeerError) {
-        state.withLock { state in
-            state.calls.append("deleteCollection \(name)")
-            state.volumes = state.volumes.filter { $0.value.collection != name }
-        }
-    }
-
-    func vacuumCheck(_ id: VolumeID) async throws(PeerError) -> Double {
-        state.withLock { $0.garbage[id] ?? 0 }
-    }
-
-    func vacuumCompact(_ id: VolumeID) async throws(PeerError) {
-        state.withLock {
-            $0.calls.append("compact \(id)")
-            $0.running += 1
-            $0.mostRunning = max($0.mostRunning, $0.running)
-        }
-        state.withLock { $0.onCompact }?()
-        await state.withLock { $0.compactGate }?()
-        for _ in 0..<10 { await Task.yield() }
-        let failure = state.withLock { state in
-            state.running -= 1
-            return state.compactFailure
-        }
-        if let failure { throw failure }
-    }
-
-    func vacuumCommit(
-        _ id: VolumeID
-    ) async throws(PeerError) -> (isReadOnly: Bool, size: UInt64) {
-        state.withLock { state in
-            state.calls.append("commit \(id)")
-            state.garbage[id] = 0
-            state.volumes[id]?.size = 100
-            return (state.commitsReadOnly, 100)
-        }
-    }
-
-    func vacuumCleanup(_ id: VolumeID) async throws(PeerError) {
-        state.withLock { $0.calls.append("cleanup \(id)") }
-    }
-
-    func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64) async throws(PeerError) {
-        let failure = state.withLock { state -> PeerError? in
-            if step != .ask { state.calls.append("\(step) \(id)") }
-            if step != .ask { state.held[id] = step == .resume ? nil : step }
-            return state.holdFailures.removeValue(forKey: step)
-        }
-        if step == .seal { state.withLock { $0.onSeal }?() }
-        if let failure { throw failure }
-    }
-}
-
 /// A master without a network side that leads a cluster in memory.
 func makeCore(
     state: MemoryCluster = MemoryCluster(), volumeSizeLimitMB: UInt64 = 1,
     change: (inout MasterConfiguration) -> Void = { _ in }
 ) async throws -> MasterCore {
     let core = try makeMember(state, 1, volumeSizeLimitMB: volumeSizeLimitMB, change: change)
-    await settled { core.shared.withLock { $0.keys.remaining > 0 } }
+    try await core.awaitCatalog()
+    await settled { core.remainingKeys > 0 }
     return core
 }
 
@@ -213,18 +59,72 @@ func wish(
     return request
 }
 
+extension Heartbeat {
+    /// The complete heartbeat of a server.
+    init(_ report: ServerReport) {
+        self.init(
+            server: ServerIdentity(
+                id: report.id, url: report.url, publicURL: report.publicURL,
+                grpcPort: report.grpcPort, dataCenter: report.dataCenter, rack: report.rack,
+                directories: Set(report.directoryIDs.filter { !$0.isEmpty }),
+                disks: report.directoryIDs))
+        (held, closed) = (Set(report.heldVolumes), report.closedDirectories)
+        (paths, maxVolumes) = (report.directoryPaths, report.maxVolumes)
+        for (number, slots) in report.directorySlots.enumerated() {
+            directorySlots[UInt32(number)] = slots
+        }
+        (volumes, problems, diskSpace) = (report.volumes, report.directoryProblems, report.diskSpace)
+        (takesDirectives, statuses, absences) = (report.takesDirectives, report.statuses, report.absences)
+        largestKey = report.volumes.map(\.maxKey).filter { $0 < ServerReport.masterKeyLimit }.max() ?? 0
+    }
+}
+
+extension ServerLink {
+    /// The link of a server that has no stream.
+    init(_ server: FakeServer) { self.init(connection: 0, calls: server) }
+}
+
 extension Topology {
-    /// Takes a report from this process, which must not be refused.
-    mutating func report(
-        _ report: ServerReport, from peer: any VolumeServerPeer,
-        now: ContinuousClock.Instant = .now
-    ) {
+    /// Takes a heartbeat, which must not be refused.
+    mutating func report(_ report: ServerReport, from server: FakeServer) {
         do {
-            try take(
-                Heartbeat(report),
-                from: ServerLink(connection: ServerLink.inProcess, peer: peer), now: now)
+            try take(Heartbeat(report), from: ServerLink(server))
         } catch {
             Issue.record("\(error)")
         }
     }
+
+    mutating func disconnect(_ id: String) {
+        if let key = serverKey(id) { disconnect(key) }
+    }
+
+    /// Commits the rows of the reported volumes, as the scheduler would.
+    mutating func adopt() {
+        let ids = replicaServers.keys.sorted()
+        for row in ids.compactMap({ ReplicaSet($0, in: self)?.row }) { catalog.apply(.put(row)) }
+        update(ids)
+    }
+}
+
+extension MasterCore {
+    var remainingKeys: UInt64 { shared.withLock { $0.leader?.keys.remaining ?? 0 } }
+    var growths: [LayoutKey: GrowthInFlight] { shared.withLock { $0.leader?.growths ?? [:] } }
+
+    /// Takes a server's heartbeat; from then on it sends one after each call, until it is disconnected.
+    func report(_ report: ServerReport, from server: FakeServer) async throws {
+        server.state.withLock { state in
+            state.heartbeat = { [weak self, weak server] in
+                guard let self, let server else { return }
+                change { shared in
+                    guard shared.topology.serverKey(server.id) != nil else { return }
+                    shared.topology.report(server.report, from: server)
+                    shared.news += 1
+                }
+            }
+        }
+        try await take(Heartbeat(report), from: ServerLink(server))
+        noteSent(authority: topology.catalog.authority, to: report.id, on: 0)
+    }
+
+    func disconnected(_ id: String) { change { $0.topology.disconnect(id) } }
 }

@@ -1,5 +1,8 @@
+import Allocation
+import Cluster
 import Model
 import Platform
+import ReplicaControl
 import Synchronization
 import Testing
 import Wire
@@ -46,9 +49,11 @@ import Wire
         #expect(isWritable(topology, 3))
         #expect(topology.layouts[0].crowded == 1)
 
-        topology.setVacuuming(3, true)
+        topology.restrictions[3] = .vacuum
+        topology.refresh(3)
         #expect(reason(topology, 3) == "being vacuumed")
-        topology.setVacuuming(3, false)
+        topology.restrictions[3] = nil
+        topology.refresh(3)
         #expect(isWritable(topology, 3))
         topology.checkInvariants()
     }
@@ -80,67 +85,107 @@ import Wire
         topology.checkInvariants()
     }
 
-    @Test func aStrangerWithTheIDOfAVolumeIsLeftOutOfLookups() {
+    @Test func anUnlistedReplicaIsNamedOnlyWithoutAMember() {
         var topology = topology()
-        let (old, other) = (FakeServer("a:1"), FakeServer("b:1"))
-        old.add(VolumeInfo(id: 3, fileCount: 9))
+        let (member, other) = (FakeServer("a:1"), FakeServer("b:1"))
+        member.add(VolumeInfo(id: 3, fileCount: 9))
         other.add(VolumeInfo(id: 3, fileCount: 70))
-        let start = ContinuousClock.now
-        func report(_ server: FakeServer, after seconds: Int) {
-            topology.report(server.report, from: server, now: start + .seconds(seconds))
-            topology.checkInvariants()
-        }
-        func shown() -> [String] { topology.places(of: 3).map(\.url) }
-        // What began together may both be right.
-        report(old, after: 0)
-        report(other, after: 1)
-        #expect(shown() == ["a:1", "b:1"])
-        topology.disconnect(old.id)
-        report(old, after: 100)
-        #expect(shown() == ["a:1", "b:1"])
-        #expect(topology.takeStrangers().isEmpty)
-        topology.disconnect(old.id)
-        topology.disconnect(other.id)
-        topology.forgetAll(acceptedVolumeID: 1000)
-
-        report(old, after: 1000)
+        topology.report(member.report, from: member)
+        topology.adopt()
         _ = topology.changes.take()
-        report(other, after: 1060)
-        #expect(shown() == ["a:1"])
+        topology.report(other.report, from: other)
+        #expect(topology.places(of: 3).map(\.url) == ["a:1"] && isWritable(topology, 3))
         #expect(topology.changes.list.isEmpty)
         #expect(topology.allLocations.first { $0.server.url == "b:1" }?.added == [])
-        #expect(topology.takeStrangers().first?.contains("lookups exclude b:1") == true)
-        #expect(
-            reason(topology, 3)
-                == "2 replicas instead of 1: on a:1, b:1; b:1 connected later with different "
-                + "files and is excluded from lookups; keep all until the master logs which one "
-                + "has no unique files"
-        )
-        // It is better than nothing, and still a stranger when the other is back.
-        topology.disconnect(old.id)
-        #expect(shown() == ["b:1"])
-        report(old, after: 2000)
-        #expect(shown() == ["a:1"])
-        topology.disconnect(other.id)
-        report(other, after: 3000)
-        #expect(shown() == ["a:1"])
-        // The next leader heard of one place only, and hears the other first.
-        topology.forgetAll(acceptedVolumeID: 1000)
-        topology.report(other.report, from: other)
-        topology.report(old.report, from: old)
-        #expect(shown() == ["a:1"])
-        other.state.withLock { $0.volumes = [:] }
-        topology.report(other.report, from: other)
-        #expect(reason(topology, 3) == nil && shown() == ["a:1"])
+        topology.disconnect(member.id)
+        #expect(topology.places(of: 3).map(\.url) == ["b:1"])
+        #expect(reason(topology, 3)?.hasPrefix("only stale replicas are connected, on b:1") == true)
+        topology.report(member.report, from: member)
+        #expect(topology.places(of: 3).map(\.url) == ["a:1"])
+        topology.checkInvariants()
     }
 
-    @Test func equalCopiesAreAllFound() {
+    @Test func aSilentServerGetsNoFilesAndIsNamedLast() throws {
         var topology = topology()
-        let (old, other) = (FakeServer("a:1"), FakeServer("b:1"))
-        for server in [old, other] { server.add(VolumeInfo(id: 3, fileCount: 9)) }
-        topology.report(old.report, from: old)
-        topology.report(other.report, from: other, now: .now + .seconds(100))
-        #expect(topology.places(of: 3).map(\.url) == ["a:1", "b:1"])
+        let servers = [FakeServer("a:1"), FakeServer("b:1")]
+        for server in servers {
+            server.add(VolumeInfo(id: 3, replication: try ReplicaPlacement(parsing: "001")))
+            topology.report(server.report, from: server)
+        }
+        for second in 1...ServerNode.silenceLimit {
+            #expect(isWritable(topology, 3))
+            topology.report(servers[1].report, from: servers[1])
+            let silent = topology.countSilentSecond()
+            #expect(silent == (second == ServerNode.silenceLimit ? ["a:1"] : []))
+        }
+        #expect(reason(topology, 3) == "a:1 is not responding" && topology.free("") == 7)
+        #expect(topology.places(of: 3).map(\.url) == ["b:1", "a:1"])
+        topology.report(servers[0].report, from: servers[0])
+        #expect(isWritable(topology, 3) && topology.places(of: 3).map(\.url) == ["a:1", "b:1"])
+    }
+
+    @Test func growingMakesNoVolumeDirty() {
+        var topology = topology()
+        let server = FakeServer("a:1")
+        server.state.withLock { $0.takesDirectives = true }
+        for id in 1...4 { server.add(VolumeInfo(id: VolumeID(id))) }
+        topology.report(server.report, from: server)
+        topology.dirty = []
+        server.change(1) { $0.size = 5000 }
+        server.change(2) { $0.readOnlyReason = "marked" }
+        server.state.withLock {
+            $0.statuses[3]?.damagedFiles = 1
+            ($0.volumes[4], $0.absences[4]) = (nil, .unmounted)
+        }
+        topology.report(server.report, from: server)
+        #expect(topology.dirty == [2, 3, 4])
+    }
+
+    /// What a server that gives no reasons means by leaving a volume out.
+    @Test(arguments: [
+        ("deleted", Absence?.some(.removed)), ("stopping", nil), ("restarted", nil),
+        ("directory failed", nil), ("managed", nil),
+    ])
+    func onlyADeletionCountsAsRemoved(_ event: String, _ absence: Absence?) throws {
+        var topology = topology()
+        topology.catalog.enable(authority: 1)
+        let server = FakeServer("a:1")
+        server.state.withLock { $0.takesDirectives = event == "managed" }
+        server.add(VolumeInfo(id: 3))
+        topology.report(server.report, from: server)
+        var beat = Heartbeat(server.report)
+        (beat.volumes, beat.isStopping) = ([], event == "stopping")
+        if event == "directory failed" { beat.server.disks = [""] }
+        try topology.take(beat, from: ServerLink(connection: event == "restarted" ? 1 : 0, calls: server))
+        let key = try #require(topology.serverKey(server.id))
+        #expect(topology.absence(of: 3, on: key) == absence)
+        #expect(topology.connectedServers.isEmpty == (event == "stopping"))
+    }
+
+    @Test func aReplicaIsNewUntilItIsAMemberUnlessItCameWithItsServer() {
+        var topology = topology()
+        let server = FakeServer("a:1")
+        server.add(VolumeInfo(id: 1))
+        var first = server.report
+        first.absences = [2: .opening]
+        topology.report(first, from: server)
+        for id in 2...3 { server.add(VolumeInfo(id: VolumeID(id))) }
+        topology.report(server.report, from: server)
+        #expect((1...3).flatMap { topology.replicas(of: $0) }.map(\.isNew) == [false, false, true])
+        topology.adopt()
+        #expect(topology.replicas(of: 3).map(\.isNew) == [false])
+    }
+
+    @Test func aSmallDiskGetsSeveralSmallerVolumes() {
+        var topology = Topology(volumeSizeLimit: 30 << 30, acceptedVolumeID: 10)
+        let server = FakeServer("a:1")
+        server.state.withLock { $0.space = ["": DiskSpace(total: 2 << 30, free: 1 << 30)] }
+        for (size, wantsRoom) in [(UInt64(100 << 20), false), (300 << 20, true)] {
+            server.add(VolumeInfo(id: 1, size: size))
+            topology.report(server.report, from: server)
+            #expect(topology.layouts[0].writables == [1])
+            #expect(topology.layouts[0].wantsRoom == wantsRoom)
+        }
     }
 
     @Test func aVolumeAboveTheAcceptedIDsTakesNoFiles() {
@@ -151,27 +196,6 @@ import Wire
         #expect(reason(topology, 2000) == "its id is too far above the cluster's largest volume id")
         topology.accept(2000)
         #expect(isWritable(topology, 2000))
-    }
-
-    @Test func aFreshVolumeSurvivesReportsThatWereUnderWay() {
-        var topology = topology()
-        let server = FakeServer("a:1")
-        let before = server.report
-        topology.report(before, from: server)
-        let now = ContinuousClock.now
-        let key = topology.serverKey(server.id) ?? 0
-        topology.created(VolumeInfo(id: 5), on: [key], now: now)
-        topology.created(VolumeInfo(id: 6), on: [key], now: now)
-        for _ in 0..<5 { topology.report(before, from: server, now: now + .seconds(9)) }
-        #expect(isWritable(topology, 5))
-        // Once the server has named it, a list without it means that it is gone.
-        server.add(VolumeInfo(id: 5))
-        topology.report(server.report, from: server, now: now + .seconds(9))
-        topology.report(before, from: server, now: now + .seconds(9))
-        #expect(topology.volumes[5] == nil)
-        topology.report(before, from: server, now: now + .seconds(10))
-        #expect(topology.volumes[6] == nil)
-        topology.checkInvariants()
     }
 
     @Test func aNewServerAtAnAddressReplacesTheOldOne() {
@@ -235,7 +259,7 @@ import Wire
     }
 
     /// A server of the original names no cluster; its 0 changes nothing.
-    @Test(arguments: [(UInt64(1), "", 8), (1, "x", 0), (ServerLink.inProcess, "", 0)])
+    @Test(arguments: [(UInt64(1), "", 8), (1, "x", 0)])
     func aServerOfOursWithoutRoomIsBelieved(
         connection: ConnectionID, topologyID: String, free: Int
     ) throws {
@@ -247,7 +271,7 @@ import Wire
             beat.maxVolumes = ["": slots]
             beat.problems = slots == 0 ? ["/d": "disk full"] : [:]
             try topology.take(
-                beat, from: ServerLink(connection: connection, peer: server), now: .now)
+                beat, from: ServerLink(connection: connection, calls: server))
         }
         #expect(topology.free("") == free)
         let key = try #require(topology.serverKey(server.id))
@@ -275,11 +299,10 @@ import Wire
             case 3:
                 let isReadOnly = Bool.random(using: &random)
                 server.change(id) { $0.readOnlyReason = isReadOnly ? "x" : nil }
-            case 4:
-                let holders = servers.prefix(2).compactMap { topology.serverKey($0.id) }
-                topology.created(
-                    VolumeInfo(id: id, replication: placement), on: holders, now: .now)
-            case 5: topology.setVacuuming(id, Bool.random(using: &random))
+            case 4: topology.adopt()
+            case 5:
+                topology.restrictions[id] = Bool.random(using: &random) ? .vacuum : nil
+                topology.refresh(id)
             default:
                 server.add(
                     VolumeInfo(

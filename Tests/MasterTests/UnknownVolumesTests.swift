@@ -22,13 +22,13 @@ import Testing
     }
 
     private func isWaiting(_ core: MasterCore) -> Bool {
-        core.shared.withLock { $0.warmUp.secondsLeft(now: .now) != nil }
+        core.shared.withLock { $0.warmUpSecondsLeft != nil }
     }
 
     @Test func aNewStoreBeginsAtOnceWithSmallIDs() async throws {
         let core = try await core()
         for server in [FakeServer("a:1"), FakeServer("b:1")] {
-            _ = try await core.report(server.report, from: server)
+            try await core.report(server.report, from: server)
         }
         #expect(try await core.assign(wish()).fid.volume < 10)
         #expect(!isWaiting(core))
@@ -39,14 +39,14 @@ import Testing
         let core = try await core()
         let server = FakeServer("a:1")
         server.add(VolumeInfo(id: 7))
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         let first = 14 + RescueMargins.lastVolumeIDs
         #expect(memory.state.maxVolumeID == first)
         // A volume that is there is used, and a new one has to wait for other servers.
         #expect(core.assignNow(try wish())?.fid.volume == 7)
         #expect(isWaiting(core))
         // The next report is nothing new.
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         #expect(memory.state.maxVolumeID == first)
     }
 
@@ -55,7 +55,7 @@ import Testing
         try Files.write(Array(#"{"maxVolumeId":\#(told)}"#.utf8), to: root.file("log"))
         let core = try await core()
         let server = FakeServer("a:1")
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         #expect(memory.state.maxVolumeID == told + RescueMargins.lastVolumeIDs)
     }
 
@@ -64,16 +64,16 @@ import Testing
         let core = try await core()
         let (one, two) = (FakeServer("a:1"), FakeServer("b:1"))
         one.add(VolumeInfo(id: 7))
-        _ = try await core.report(one.report, from: one)
+        try await core.report(one.report, from: one)
         let first = memory.state.maxVolumeID
         #expect((range.lowerBound + 7...range.upperBound + 7).contains(first))
         #expect(isWaiting(core))
         two.add(VolumeInfo(id: 20))
-        _ = try await core.report(two.report, from: two)
+        try await core.report(two.report, from: two)
         #expect(memory.state.maxVolumeID == first)
         // An id above all that were given out: there are others again.
         two.add(VolumeInfo(id: first + 1))
-        _ = try await core.report(two.report, from: two)
+        try await core.report(two.report, from: two)
         #expect(memory.state.maxVolumeID >= first + 1 + range.lowerBound)
     }
 
@@ -83,7 +83,7 @@ import Testing
         try Files.write([0, 0], to: root.file("m9333/logs.dat"))
         let core = try await core()
         let server = FakeServer("a:1")
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         #expect(RescueMargins.unknownVolumeIDs.contains(memory.state.maxVolumeID))
     }
 
@@ -94,7 +94,7 @@ import Testing
         }
         let server = FakeServer("a:1")
         server.add(VolumeInfo(id: 7))
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         #expect(!isWaiting(core))
         let given = try await core.assign(wish("new")).fid
         #expect(given.volume > RescueMargins.unknownVolumeIDs.lowerBound)
@@ -112,7 +112,7 @@ import Testing
         #expect(try await core.takesIn(orphan("lost")))
         let server = FakeServer("a:1")
         server.add(VolumeInfo(id: 7))
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         // The others come later.
         #expect(try await core.takesIn(orphan("lost")))
         #expect(try await !core.takesIn(orphan("another")))
@@ -124,7 +124,7 @@ import Testing
         let core = try await core()
         let server = FakeServer("a:1")
         server.add(VolumeInfo(id: 7))
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         #expect(try await !core.takesIn(orphan("lost")))
         memory.elect(nil)
         await #expect(throws: ProposalError.self) { try await core.takesIn(orphan("lost")) }

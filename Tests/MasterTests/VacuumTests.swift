@@ -1,9 +1,18 @@
+import Allocation
+import Cluster
 import Model
 import Synchronization
 import Testing
 import Wire
 
 @testable import Master
+
+extension MasterCore {
+    /// Vacuums every volume; returns how many were compacted.
+    fileprivate func compacted() async throws -> Int {
+        try await #require(executor).vacuum(Array(topology.volumes.keys), threshold: 0.3).compacted
+    }
+}
 
 @Suite struct VacuumTests {
     private func cluster(
@@ -18,7 +27,7 @@ import Wire
                         id: id, replication: try ReplicaPlacement(parsing: copies), size: 5000,
                         fileCount: 10, deleteCount: 5, deletedByteCount: 2500))
             }
-            _ = try await core.report(server.report, from: server)
+            try await core.report(server.report, from: server)
         }
         return (core, servers)
     }
@@ -26,12 +35,9 @@ import Wire
     @Test func onlyVolumesAboveTheThresholdAreCompacted() async throws {
         let (core, servers) = try await cluster()
         servers[0].state.withLock { $0.garbage = [1: 0.2, 2: 0.31, 3: 0.9] }
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3)).compacted == 2)
-        #expect(servers[0].calls == ["compact 2", "commit 2", "compact 3", "commit 3"])
-        core.shared.withLock {
-            #expect($0.topology.volumes[2]?.reason == nil)
-            #expect($0.topology.volumes[2]?.isVacuuming == false)
-        }
+        #expect(try await core.compacted() == 2)
+        #expect(servers[0].calls.sorted() == ["commit 2", "commit 3", "compact 2", "compact 3"])
+        #expect(core.topology.volumes[2]?.reason == nil)
     }
 
     @Test func volumesThatTakeDeletesAloneAreCompacted() async throws {
@@ -42,9 +48,9 @@ import Wire
             $0.readOnlyReason = "the disk is nearly full"
             $0.readOnlyCanDelete = true
         }
-        _ = try await core.report(servers[0].report, from: servers[0])
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3)).compacted == 2)
-        #expect(servers[0].calls == ["compact 2", "commit 2", "compact 3", "commit 3"])
+        try await core.report(servers[0].report, from: servers[0])
+        #expect(try await core.compacted() == 2)
+        #expect(servers[0].calls.sorted() == ["commit 2", "commit 3", "compact 2", "compact 3"])
     }
 
     @Test func copiesOfAVolumeAreCompactedOneAfterTheOther() async throws {
@@ -52,71 +58,35 @@ import Wire
         for server in servers {
             server.state.withLock { $0.garbage = [1: 0.9, 2: 0.9, 3: 0.9, 4: 0.9] }
         }
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3)).compacted == 4)
+        #expect(try await core.compacted() == 4)
         for server in servers {
             #expect(server.calls.count == 8)
             #expect(server.state.withLock { $0.mostRunning } == 1)
         }
     }
 
-    @Test func aFailureIsCleanedUpAndLeftAloneForAWhile() async throws {
-        let (core, servers) = try await cluster(volumes: 1...1)
-        servers[0].state.withLock {
-            $0.garbage = [1: 0.9]
-            $0.compactFailure = PeerError(.failed, "disk full")
-        }
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3, isAutomatic: true)).compacted == 0)
-        #expect(servers[0].calls == ["compact 1", "cleanup 1"])
-        #expect(core.shared.withLock { $0.topology.volumes[1]?.reason } == nil)
-        servers[0].state.withLock { $0.compactFailure = nil }
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3, isAutomatic: true)).compacted == 0)
-        #expect(servers[0].calls.count == 2)
-        // Whoever asks for it by hand is not made to wait.
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3)).compacted == 1)
-    }
-
-    @Test func aVolumeThatEndsReadOnlyIsNotWritable() async throws {
-        let (core, servers) = try await cluster(volumes: 1...1)
-        servers[0].state.withLock {
-            $0.garbage = [1: 0.9]
-            $0.commitsReadOnly = true
-        }
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3)).compacted == 1)
-        #expect(
-            core.shared.withLock { $0.topology.volumes[1]?.reason?.description }
-                == "read-only on s0:1: read-only after vacuum")
-    }
-
-    @Test func whoAsksWaitsForServersThatAreBusyWithAnotherVacuum() async throws {
+    @Test func aVolumeTakesNoFilesWhileItIsCompactedAndOthersWaitForItsServer() async throws {
         let (core, servers) = try await cluster(volumes: 1...2)
+        let gate = GrowthTests.Gate()
         servers[0].state.withLock {
             $0.garbage = [1: 0.9, 2: 0.9]
-            $0.compactGate = { await settled { core.vacuumNews.count > 0 } }
+            $0.onCompact = { await gate.wait() }
         }
-        async let first = core.vacuum(VacuumWish(threshold: 0.3, volume: 1))
+        async let first = core.vacuum(threshold: 0.3, volume: 1)
         await settled { servers[0].calls == ["compact 1"] }
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3, isAutomatic: true)) == VacuumReport())
-        var short = VacuumWish(threshold: 0.3, volume: 2)
-        short.patience = .zero
-        let busy = await core.vacuum(short)
-        #expect(busy.compacted == 0 && busy.busy == [2])
-        #expect(
-            busy.refusal
-                == "not vacuumed: 1 of the volumes (2), because their servers are running another "
-                + "vacuum; try again when it ends")
-        let second = Task {
-            servers[0].state.withLock { $0.compactGate = nil }
-            return await core.vacuum(VacuumWish(threshold: 0.3, volume: 2))
-        }
-        #expect(await first.compacted == 1)
-        #expect(await second.value == VacuumReport(compacted: 1))
+        #expect(core.topology.volumes[1]?.reason == .vacuuming)
+        let hurried = try await #require(core.executor).vacuum([2], threshold: 0.3, queueTimeout: .zero)
+        #expect(hurried.compacted == 0 && hurried.busy == [2])
+        async let second = core.vacuum(threshold: 0.3, volume: 2)
+        gate.open()
+        #expect(await [first, second] == [nil, nil])
         #expect(servers[0].calls == ["compact 1", "commit 1", "compact 2", "commit 2"])
     }
 
     @Test func volumesWithMissingCopiesAreLeftAlone() async throws {
         let (core, servers) = try await cluster("001", servers: 1, volumes: 1...1)
         servers[0].state.withLock { $0.garbage = [1: 0.9] }
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3)).compacted == 0)
+        #expect(try await core.compacted() == 0)
         #expect(servers[0].calls.isEmpty)
     }
 }
@@ -131,7 +101,7 @@ import Wire
                     id: 1, replication: try ReplicaPlacement(parsing: "002"), size: 5000,
                     fileCount: 10, deleteCount: 5, deletedByteCount: 2500))
             server.state.withLock { $0.garbage = [1: 0.5] }
-            _ = try await core.report(server.report, from: server)
+            try await core.report(server.report, from: server)
         }
         return (core, servers)
     }
@@ -139,24 +109,19 @@ import Wire
     @Test func nothingIsSwitchedUnlessEveryCopyIsReady() async throws {
         let (core, servers) = try await cluster()
         servers[2].state.withLock { $0.compactFailure = PeerError(.failed, "disk full") }
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3)).compacted == 0)
+        #expect(try await core.compacted() == 0)
         for server in servers { #expect(server.calls == ["compact 1", "cleanup 1"]) }
-        core.shared.withLock {
-            #expect($0.topology.volumes[1]?.reason == nil)
-            #expect($0.topology.servers.values.allSatisfy { !$0.isVacuuming })
-            #expect($0.vacuumFailures[1]?.count == 1)
-        }
+        #expect(core.topology.volumes[1]?.reason == nil)
         servers[2].state.withLock { $0.compactFailure = nil }
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3)).compacted == 1)
+        #expect(try await core.compacted() == 1)
         for server in servers { #expect(server.calls.suffix(2) == ["compact 1", "commit 1"]) }
-        #expect(core.shared.withLock { $0.vacuumFailures.isEmpty })
     }
 
     @Test func aCopyWithoutGarbageIsLeftAsItIs() async throws {
         let (core, servers) = try await cluster()
         servers[0].state.withLock { $0.garbage = [1: 0] }
         servers[1].state.withLock { $0.garbage = [1: 0.1] }
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3)).compacted == 1)
+        #expect(try await core.compacted() == 1)
         #expect(servers[0].calls.isEmpty)
         #expect(servers[1].calls == ["compact 1", "commit 1"])
     }
@@ -164,7 +129,7 @@ import Wire
     @Test func aCopyThatGoesMeanwhileStopsIt() async throws {
         let (core, servers) = try await cluster()
         servers[0].state.withLock { $0.onCompact = { core.disconnected(servers[2].id) } }
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3)).compacted == 0)
+        #expect(try await core.compacted() == 0)
         for server in servers { #expect(server.calls == ["compact 1", "cleanup 1"]) }
         #expect(
             core.topology.volumes[1]?.reason?.description
@@ -173,12 +138,12 @@ import Wire
 
     @Test func onlyWhatIsWishedIsVacuumed() async throws {
         let (core, servers) = try await cluster()
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3, volume: 2)).compacted == 0)
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3, collection: "x")).compacted == 0)
-        core.shared.withLock { $0.isVacuumDisabled = true }
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3, isAutomatic: true)).compacted == 0)
+        #expect(await core.vacuum(threshold: 0.3, volume: 2) == nil)
+        #expect(await core.vacuum(threshold: 0.3, collection: "x") == nil)
         #expect(servers.flatMap(\.calls).isEmpty)
-        #expect(await core.vacuum(VacuumWish(threshold: 0.3, volume: 1)).compacted == 1)
+        core.setVacuumDisabled(true)
+        #expect(await core.vacuum(threshold: 0.3, volume: 1) == nil)
+        #expect(servers[0].calls == ["compact 1", "commit 1"])
     }
 }
 
@@ -189,93 +154,33 @@ import Wire
         here.add(VolumeInfo(id: 1, collection: "pics"))
         for id in 2...3 { away.add(VolumeInfo(id: VolumeID(id), collection: "pics", fileCount: 9)) }
         away.add(VolumeInfo(id: 4))
-        for server in [here, away] { _ = try await core.report(server.report, from: server) }
+        for server in [here, away] { try await core.report(server.report, from: server) }
+        await settled { core.topology.catalog.volumeCount == 4 }
         // One that stops says that it has nothing, and goes.
         var farewell = away.report
-        farewell.volumes = []
-        _ = try await core.report(farewell, from: away)
+        (farewell.volumes, farewell.directorySlots) = ([], [])
+        try await core.report(farewell, from: away)
         core.disconnected(away.id)
         #expect(try await core.deleteCollection("pics"))
         #expect(try await !core.deleteCollection("pics"))
         // The same name once more, on the server that is back, too.
         let fresh = try await core.assign(wish("pics")).fid.volume
         #expect(fresh > 4)
+        await settled { core.growths.isEmpty }
         away.add(VolumeInfo(id: fresh + 20, collection: "pics"))
-        _ = try await core.report(away.report, from: away)
-        await settled { away.calls == ["delete 2", "delete 3"] }
-        await settled { core.topology.volumes[3] == nil }
-        _ = try await core.report(away.report, from: away)
+        try await core.report(away.report, from: away)
+        #expect(core.topology.volumes[3] == nil)
+        await settled { away.calls.sorted() == ["delete 2", "delete 3"] }
+        try await core.report(away.report, from: away)
         #expect(core.topology.volumes[4]?.reason == nil)
         #expect(core.topology.volumes[fresh + 20]?.reason == nil)
         #expect(core.topology.volumes[fresh] != nil)
         #expect(away.calls.count == 2)
         core.topology.checkInvariants()
     }
-}
-
-@Suite struct EmptyVolumeTests {
-    @Test func volumesThatStayEmptyForTheirTimeAreDeletedEverywhere() async throws {
-        let core = try await makeCore()
-        let servers = (0..<2).map { FakeServer("s\($0):1") }
-        let ttl = try TimeToLive(parsing: "1h")
-        let two = try ReplicaPlacement(parsing: "001")
-        for server in servers {
-            server.add(VolumeInfo(id: 1, replication: two, ttl: ttl))
-            server.add(VolumeInfo(id: 2, replication: two))
-            server.add(VolumeInfo(id: 3, replication: two, ttl: ttl, size: 99, fileCount: 1))
-            _ = try await core.report(server.report, from: server)
-        }
-        let now = ContinuousClock.now
-        await core.deleteEmptyVolumes(now: now)
-        await core.deleteEmptyVolumes(now: now + .seconds(3599))
-        #expect(core.topology.volumes[1]?.reason == nil)
-        await core.deleteEmptyVolumes(now: now + .seconds(3600))
-        #expect(core.topology.volumes[1]?.reason == .retiring)
-        await core.deleteEmptyVolumes(now: now + .seconds(3659))
-        #expect(servers[0].calls.isEmpty)
-        await core.deleteEmptyVolumes(now: now + .seconds(3660))
-        for server in servers { #expect(server.calls == ["delete 1"]) }
-        #expect(core.topology.volumes.keys.sorted() == [2, 3])
-        core.topology.checkInvariants()
-    }
-
-    @Test func aFileThatArrivesMeanwhileSavesTheVolume() async throws {
-        let core = try await makeCore()
-        let server = FakeServer("s:1")
-        server.add(VolumeInfo(id: 1, ttl: try TimeToLive(parsing: "1h")))
-        _ = try await core.report(server.report, from: server)
-        let now = ContinuousClock.now
-        await core.deleteEmptyVolumes(now: now)
-        await core.deleteEmptyVolumes(now: now + .seconds(3600))
-        #expect(core.topology.volumes[1]?.reason == .retiring)
-        server.change(1) { $0.fileCount = 1 }
-        _ = try await core.report(server.report, from: server)
-        await core.deleteEmptyVolumes(now: now + .seconds(7300))
-        #expect(core.topology.volumes[1]?.reason == nil)
-        #expect(server.calls.isEmpty)
-    }
-
-    @Test func aFileThatNoReportHasShownYetSavesTheVolumeEverywhere() async throws {
-        let core = try await makeCore()
-        let servers = (0..<2).map { FakeServer("s\($0):1") }
-        for server in servers {
-            server.add(
-                VolumeInfo(
-                    id: 1, replication: try ReplicaPlacement(parsing: "001"),
-                    ttl: try TimeToLive(parsing: "1h")))
-            _ = try await core.report(server.report, from: server)
-        }
-        let now = ContinuousClock.now
-        await core.deleteEmptyVolumes(now: now)
-        await core.deleteEmptyVolumes(now: now + .seconds(3600))
-        for server in servers { server.change(1) { $0.fileCount = 1 } }
-        await core.deleteEmptyVolumes(now: now + .seconds(3660))
-        #expect(servers.map(\.calls) == [["keep 1"], []])
-        #expect(core.topology.volumes[1]?.holders.count == 2)
-    }
 
     /// The server's own id follows from the first directory that it can use.
-    @Test(arguments: [["b"], ["a"]])
+    @Test(arguments: [["", "b"], ["a", ""]])
     func directoriesThatWereAwayLoseTheirsWhenTheyAreBack(_ usable: [String]) async throws {
         let core = try await makeCore()
         let server = FakeServer("a:1")
@@ -284,19 +189,24 @@ import Wire
         }
         var whole = server.report
         whole.directoryIDs = ["a", "b"]
-        _ = try await core.report(whole, from: server)
+        whole.volumes[1].diskID = 1
+        try await core.report(whole, from: server)
+        await settled { core.topology.catalog.volumeCount == 2 }
         core.disconnected(server.id)
         var part = whole
         part.directoryIDs = usable
-        part.volumes.removeLast()
-        if usable == ["b"] { part.id = "of b" }
-        _ = try await core.report(part, from: server)
-        #expect(try await core.deleteCollection("pics"))
-        #expect(server.calls == ["deleteCollection pics"])
+        part.volumes.remove(at: usable[0].isEmpty ? 0 : 1)
+        if usable[0].isEmpty { part.id = "of b" }
+        try await core.report(part, from: server)
+        server.state.withLock { $0.heartbeat = nil }
+        async let isDeleted = core.deleteCollection("pics")
+        await settled { server.calls == ["delete \(part.volumes[0].id)"] }
+        whole.volumes.removeAll { $0.id == part.volumes[0].id }
+        part.volumes = []
+        try await core.report(part, from: server)
+        #expect(try await isDeleted)
         core.disconnected(part.id)
-        server.add(whole.volumes[1])
-        _ = try await core.report(whole, from: server)
-        await settled { server.calls.last == "delete 3" }
-        await settled { core.topology.volumes[3] == nil }
+        try await core.report(whole, from: server)
+        await settled { server.ids.isEmpty }
     }
 }

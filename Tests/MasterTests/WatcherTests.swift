@@ -34,13 +34,14 @@ import Wire
         let core = try await makeCore()
         let server = FakeServer("s:1", slots: ["": 20])
         server.add(VolumeInfo(id: 4))
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         let watching = try #require(core.watch(ClientIdentity(type: "client", address: "c")))
         let location = try #require(core.topology.servers.values.first?.location)
         #expect(watching.first == [.locations(LocationChange(server: location, added: [4]))])
         let given = try await core.assign(wish("pics"))
+        await settled { core.growths.isEmpty }
         server.state.withLock { $0.volumes[4] = nil }
-        _ = try await core.report(server.report, from: server)
+        try await core.report(server.report, from: server)
         core.disconnected(server.id)
         core.shared.withLock { $0.watchers.leaveAll() }
         var present: Set<VolumeID> = [4]
@@ -91,10 +92,12 @@ import Wire
             guard Bool.random(using: &random) else { continue }
             var report = server.report
             if Int.random(in: 0..<20, using: &random) == 0 { report.url = "t\(step):1" }
-            _ = try await core.report(report, from: server)
+            try await core.report(report, from: server)
         }
-        let topology = core.topology
-        core.shared.withLock { $0.watchers.leaveAll() }
+        let topology = core.shared.withLock { shared in
+            shared.watchers.leaveAll()
+            return shared.topology
+        }
         var told: [String: Set<VolumeID>] = [:]
         for case .locations(let change) in await all(watching) {
             told[change.server.url, default: []].formUnion(change.added)
@@ -102,7 +105,7 @@ import Wire
         }
         for server in topology.servers.values {
             let found = topology.volumes.values
-                .filter { topology.shownHolders($0).contains(server.key) }.map(\.id)
+                .filter { $0.lookup.contains(server.key) }.map(\.id)
             #expect(told[server.url] ?? [] == Set(found), "seed \(seed): \(server.url)")
             told[server.url] = nil
         }

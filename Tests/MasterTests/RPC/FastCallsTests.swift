@@ -22,7 +22,7 @@ import WireMessages
             let (core, server) = (try await makeCore(), server)
             self.core = core
             let source = RemoteCalls(
-                peers: .none, volumeServer: { _ in server }, ping: { _, _ in 0 })
+                volumeServer: { _ in server }, ping: { _, _ in 0 })
             func serve(_ path: FastPath) async throws -> RPCServer {
                 try await RPCServer.start(
                     host: "127.0.0.1", port: 0,
@@ -64,7 +64,7 @@ import WireMessages
         let pair = try await Pair()
         pair.server.add(VolumeInfo(id: 3))
         pair.server.add(VolumeInfo(id: 4, collection: "pictures"))
-        _ = try await pair.core.report(pair.server.report, from: pair.server)
+        try await pair.core.report(pair.server.report, from: pair.server)
         let many = (0..<5000).map { "\($0),01637037d6" }
         for (ids, collection) in [
             ([], ""), (["3"], ""), (["3,01637037d6", "4", "7", "x", "", "3"], ""),
@@ -95,7 +95,7 @@ import WireMessages
     @Test func assignsDifferInTheFileOnly() async throws {
         let pair = try await Pair()
         pair.server.add(VolumeInfo(id: 3))
-        _ = try await pair.core.report(pair.server.report, from: pair.server)
+        try await pair.core.report(pair.server.report, from: pair.server)
         for count in [0, 1, 7] as [UInt64] {
             var answers = try await pair.both {
                 try await $0.unary(MasterPb_Seaweed.assign, .with { $0.count = count })
@@ -114,7 +114,7 @@ import WireMessages
     @Test func refusalsAreTheSame() async throws {
         let pair = try await Pair()
         pair.server.add(VolumeInfo(id: 3))
-        _ = try await pair.core.report(pair.server.report, from: pair.server)
+        try await pair.core.report(pair.server.report, from: pair.server)
         let bad: [@Sendable (inout MasterPb_AssignRequest) -> Void] = [
             { $0.replication = "9x9" }, { $0.ttl = "3zz" }, { $0.count = .max },
             { $0.dataCenter = "zz" }, { $0.collection = "a/b" },
@@ -136,7 +136,7 @@ import WireMessages
 
     @Test func whileThereIsNoVolumeOneIsMade() async throws {
         let pair = try await Pair()
-        _ = try await pair.core.report(pair.server.report, from: pair.server)
+        try await pair.core.report(pair.server.report, from: pair.server)
         let answers = try await pair.both { try await $0.unary(MasterPb_Seaweed.assign, .init()) }
             .map { try $0.get() }
         let volumes = Set(pair.server.report.volumes.map { "\($0.id)" })

@@ -36,10 +36,10 @@ import WireMessages
             let server = FakeServer("127.0.0.1:8080")
             server.add(VolumeInfo(id: 3))
             server.add(VolumeInfo(id: 4))
-            _ = try await masters.cores[0].report(server.report, from: server)
+            try await masters.cores[0].report(server.report, from: server)
             await settled { heard(3) == 1 }
             server.state.withLock { $0.volumes[4] = nil }
-            _ = try await masters.cores[0].report(server.report, from: server)
+            try await masters.cores[0].report(server.report, from: server)
             await settled { heard(4) == 0 }
             masters.cluster.elect(nil)
             // The master that led, and the one that listened.
@@ -69,7 +69,7 @@ import WireMessages
             masters.cluster.has([1: places[0], 2: places[1]])
             let server = FakeServer("127.0.0.1:8080")
             server.add(VolumeInfo(id: 3))
-            _ = try await masters.cores[0].report(server.report, from: server)
+            try await masters.cores[0].report(server.report, from: server)
             let peers = RemoteCalls(masters.channels).peers
             func finds(_ core: MasterCore, _ id: VolumeID) -> Bool {
                 if case .found = core.lookUp(id) { true } else { false }
@@ -119,7 +119,7 @@ import WireMessages
     @Test func callsOverGRPCFindTheLeader() async throws {
         try await withRemoteMasters { masters in
             let server = FakeServer("127.0.0.1:8080")
-            _ = try await masters.cores[0].report(server.report, from: server)
+            try await masters.cores[0].report(server.report, from: server)
             // Assigned beforehand: the fake is not reached over gRPC.
             _ = try await masters.cores[0].assign(wish())
             let leader = masters.cores[0].longAddress

@@ -52,6 +52,21 @@ import WireMessages
         }
     }
 
+    @Test func serversHearOfACatalogThatIsTurnedOnLater() async throws {
+        let cluster = MemoryCluster()
+        cluster.alter(isAnnounced: false) { $0.supportsCatalog = false }
+        let server = FakeServer("127.0.0.1:8081")
+        try await rpc.withMaster([server], cluster: cluster) { core, channels, address in
+            let authorities = Mutex<[UInt64]>([])
+            try await reportOnce(server, channels, address) { answer in
+                authorities.withLock { $0.append(answer.catalogAuthority) }
+                cluster.alter(isAnnounced: true) { _ in }
+                return answer.catalogAuthority == 0
+            }
+            #expect(authorities.withLock { $0 } == [0, core.consensus.standing.authority])
+        }
+    }
+
     @Test func aServerThatFallsSilentIsGone() async throws {
         let server = FakeServer("127.0.0.1:8081")
         server.add(VolumeInfo(id: 3))
@@ -169,7 +184,7 @@ import WireMessages
             ]
             #expect(refusals.allSatisfy { $0 == .permissionDenied })
             // A server speaks for its own copies from where it reports; for others it does not.
-            _ = try await core.report(far.report, from: far)
+            try await core.report(far.report, from: far)
             _ = try await rpc.connected(near, channels, address) { _ in
                 for (port, id, expected) in [
                     (8081, 1, nil), (8082, 2, .permissionDenied),

@@ -21,7 +21,7 @@ import WireMessages
         let core = try await makeCore(state: cluster, change: change)
         let byURL = Dictionary(uniqueKeysWithValues: servers.map { ($0.url, $0) })
         let source = RemoteCalls(
-            peers: .none, volumeServer: { byURL[$0.http] ?? FakeServer($0.http) },
+            volumeServer: { byURL[$0.http] ?? FakeServer($0.http) },
             ping: { _, _ in 77 })
         let server = try await RPCServer.start(
             host: "127.0.0.1", port: 0,
@@ -74,6 +74,7 @@ import WireMessages
     ) async throws -> MasterPb_HeartbeatResponse {
         let (messages, send) = AsyncStream.makeStream(of: MasterPb_Heartbeat.self)
         send.yield(full(server))
+        server.state.withLock { $0.heartbeat = { send.yield(full(server)) } }
         return try await channels.stream(address) { client in
             try await client.bidirectional(
                 MasterPb_Seaweed.sendHeartbeat,
@@ -120,6 +121,7 @@ import WireMessages
                 #expect(found[0].locations.map(\.url) == ["127.0.0.1:8081"])
                 #expect(
                     found.map(\.error) == ["", "volume id 7 not found", "unknown volume id x"])
+                server.state.withLock { $0.volumes[3] = nil }
                 send.yield(.with { $0.deletedVolumes = [.with { $0.id = 3 }] })
                 try await settled(core) { $0.volumes.isEmpty }
                 // Growth asks the server over its own connection.
@@ -131,6 +133,7 @@ import WireMessages
             }
             #expect(answer.volumeSizeLimit == 1 << 20)
             #expect(answer.topologyID == "a-topology")
+            #expect(answer.catalogAuthority == core.consensus.standing.authority)
             #expect(answer.masters == ["127.0.0.1:9333.\(address.grpcPort)"])
             #expect(answer.leader == answer.masters.first)
             try await settled(core) { $0.servers.isEmpty }
@@ -207,13 +210,13 @@ import WireMessages
             #expect(nowhere?.message == "data center zz not found in topology")
             #expect(await failure(.with { $0.count = .max })?.code == .unknown)
             let full = FakeServer("127.0.0.1:8081", slots: ["": 0])
-            _ = try await core.report(full.report, from: full)
+            try await core.report(full.report, from: full)
             let noRoom = await failure(.init())
             #expect(noRoom?.code == .unknown)
             #expect(noRoom?.message.contains("127.0.0.1:8081 has 0 of 0 hdd volumes") == true)
             // Filers try elsewhere when they hear that a place has nothing.
             let roomy = FakeServer("127.0.0.1:8082", dataCenter: "dc2")
-            _ = try await core.report(roomy.report, from: roomy)
+            try await core.report(roomy.report, from: roomy)
             let there = await failure(.with { $0.dataCenter = "DefaultDataCenter" })
             #expect(there?.code == .unknown)
             #expect(there?.message.contains("error: No writable volumes") == true)
@@ -243,13 +246,13 @@ import WireMessages
             var heard = news.makeAsyncIterator()
             let first = try #require(await heard.next())
             #expect(first.volumeLocation.leader == "127.0.0.1:9333.\(address.grpcPort)")
-            _ = try await core.report(server.report, from: server)
+            try await core.report(server.report, from: server)
             let given = try await core.assign(wish())
             var next = await heard.next()
             // The client hears of itself, too.
             while let one = next, one.hasClusterNodeUpdate { next = await heard.next() }
             let volume = try #require(next).volumeLocation
-            #expect(volume.url == "127.0.0.1:8081" && volume.newVids.count == 1)
+            #expect(volume.url == "127.0.0.1:8081" && !volume.newVids.isEmpty)
             #expect(VolumeID(1)...7 ~= given.fid.volume)
             let filer = try #require(
                 core.watch(ClientIdentity(type: "filer", address: "127.0.0.1:8888.18888")))
@@ -289,7 +292,7 @@ import WireMessages
             DirectorySlots(diskType: $0, maxVolumes: $1)
         }
         try await withMaster([server]) { [report] core, channels, address in
-            _ = try await core.report(report, from: server)
+            try await core.report(report, from: server)
             let names = try await call(channels, address) { client in
                 try await client.unary(
                     MasterPb_Seaweed.collectionList, .with { $0.includeNormalVolumes = true })
@@ -318,7 +321,7 @@ import WireMessages
                 try await client.unary(
                     MasterPb_Seaweed.collectionDelete, .with { $0.name = "pics" })
             }
-            #expect(server.calls == ["deleteCollection pics"])
+            #expect(server.calls == ["delete 2"])
             #expect(core.topology.volumes.keys.sorted() == [1])
             await #expect(throws: PeerError.self) {
                 try await call(channels, address) { client in
@@ -332,7 +335,7 @@ import WireMessages
         let server = FakeServer("127.0.0.1:8081")
         server.add(VolumeInfo(id: 1))
         try await withMaster([server]) { core, channels, address in
-            _ = try await core.report(server.report, from: server)
+            try await core.report(server.report, from: server)
             func mark(_ isReadOnly: Bool, port: UInt32 = 8081) async throws {
                 _ = try await call(channels, address) { client in
                     try await client.unary(

@@ -1,0 +1,98 @@
+import Allocation
+import Cluster
+import Model
+import Synchronization
+import Testing
+import Wire
+
+@testable import Master
+
+/// How a leader turns the catalog on, and takes over from an earlier release.
+@Suite(.timeLimit(.minutes(2))) struct CatalogUpgradeTests {
+    private func held() -> MemoryCluster {
+        let masters = MemoryCluster()
+        masters.alter(isAnnounced: false) { $0.supportsCatalog = false }
+        return masters
+    }
+
+    @Test func theCatalogStaysInMemoryUntilEveryMasterSupportsIt() async throws {
+        let cluster = try await ManagedCluster("a", "a", masters: held())
+        #expect(cluster.masters.state.catalog == Catalog())
+        #expect(cluster.lookup == ["s0:1"] && cluster.reason == nil)
+        await #expect(throws: Obstacle.self) { try await cluster.perform(.move(from: nil, to: nil)) }
+
+        cluster.masters.alter(isAnnounced: true) { _ in }
+        await settled { cluster.masters.state.catalog[3] != nil }
+        #expect(cluster.lookup == ["s0:1"] && cluster.reason == nil)
+        for server in cluster.servers { try await cluster.core.report(server.report, from: server) }
+        #expect(try await cluster.perform(.move(from: nil, to: nil)).state == .done)
+    }
+
+    @Test func recoveredMastersAdoptEveryVolumeAgain() async throws {
+        let cluster = try await ManagedCluster("a", "a", replication: "001")
+        let recovered = cluster.masters.afterCrash()
+        cluster.masters.elect(nil)
+        recovered.alter(isAnnounced: false) { $0.epoch = 1 }
+        let core = try await makeCore(state: recovered)
+        #expect(core.topology.catalog.authority == core.consensus.standing.authority)
+        #expect(core.topology.catalog[3]?.stage == .adopting)
+    }
+
+    @Test func theReplicaSetOfAnEarlierReleaseDecidesOnceAndIsCleared() async throws {
+        let masters = MemoryCluster()
+        _ = try await MemoryConsensus(masters, 1).propose(.setHolders(3, [PlaceID("id-s1:1")]))
+        let servers = ["s0:1", "s1:1"].map { FakeServer($0) }
+        for server in servers { server.add(VolumeInfo(id: 3, fileCount: 1)) }
+        let cluster = try await ManagedCluster(servers, masters: masters)
+        #expect(cluster.lookup == ["s1:1"])
+        await settled { !masters.state.holders.know(3) }
+        #expect(cluster.lookup == ["s1:1"] && cluster.row?.members == [PlaceID("id-s1:1")])
+    }
+
+    @Test func changesThatComeTogetherShareEntries() async throws {
+        let queue = CommitQueue()
+        let (gate, entries) = (GrowthTests.Gate(), Mutex<[Int]>([]))
+        let submitted = Atomic(0)
+        await withDiscardingTaskGroup { group in
+            for id in 1...100 {
+                group.addTask {
+                    submitted.add(1, ordering: .relaxed)
+                    let outcome = try? await queue.commit(.drop(VolumeID(id), revision: 0)) { changes in
+                        await gate.wait()
+                        entries.withLock { $0.append(changes.count) }
+                        return .success(changes.map { $0 == .drop(7, revision: 0) ? .conflict : .applied })
+                    }
+                    #expect(outcome == (id == 7 ? .conflict : .applied))
+                }
+            }
+            await settled { submitted.load(ordering: .relaxed) == 100 }
+            gate.open()
+        }
+        #expect(entries.withLock { $0.reduce(0, +) == 100 && $0.count < 50 })
+    }
+
+    @Test func aFollowerKnowsWhatTheDirectoriesOfAServerHeld() async throws {
+        let masters = MemoryCluster()
+        masters.has([1: "127.0.0.1:9333", 2: "127.0.0.1:9334"])
+        let cluster = try await ManagedCluster("a", "a", masters: masters)
+        let follower = try makeMember(masters, 2)
+        await settled { masters.state.catalog.directories.count == 2 }
+        cluster.core.disconnected(cluster.servers[0].id)
+        let records = follower.directoryRecords(of: "s0:1")
+        #expect(records.map { "\($0.id) \($0.path) \($0.volumes.map(\.id))" } == ["id-s0:1 /data [3]"])
+        #expect(follower.directoryRecords(of: "nobody:1").isEmpty)
+    }
+
+    @Test func aNewLeaderWaitsOnlyForTheServersThatTheLastOneHad() async throws {
+        let cluster = try await ManagedCluster("a", "a", "a")
+        await settled { cluster.masters.state.catalog.directories.count == 3 }
+        cluster.core.disconnected(cluster.servers[2].id)
+        await settled { cluster.masters.state.catalog.directories[PlaceID("id-s2:1")]?.lastSeen != 0 }
+        let next = try await makeCore(state: cluster.masters.afterCrash())
+        for server in cluster.servers.prefix(2) {
+            #expect(next.shared.withLock { $0.warmUpSecondsLeft } != nil)
+            try await next.report(server.report, from: server)
+        }
+        #expect(next.shared.withLock { $0.warmUpSecondsLeft } == nil)
+    }
+}

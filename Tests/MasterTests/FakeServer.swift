@@ -1,0 +1,260 @@
+import Model
+import ReplicaControl
+import Synchronization
+import Wire
+
+@testable import Master
+
+/// A volume server that keeps its volumes in memory and does as the test says.
+///
+/// It behaves as SeaweedFS does until it is told to take directives.
+final class FakeServer: DirectivePeer, VolumeServerCalls {
+    struct State {
+        var volumes: [VolumeID: VolumeInfo] = [:]
+        var garbage: [VolumeID: Double] = [:]
+        var calls: [String] = []
+        var refusal: PeerError?
+        var compactFailure: PeerError?
+        var copyFailure: PeerError?
+        /// Called while a volume is compacted, and while one is copied here.
+        var onCompact, onCopy: (@Sendable () async -> Void)?
+        var running = 0
+        var mostRunning = 0
+        var space: [String: DiskSpace] = [:]
+        /// Volumes whose changes wait.
+        var held: Set<VolumeID> = []
+        var takesDirectives = false
+        var statuses: [VolumeID: ReplicaStatus] = [:]
+        var absences: [VolumeID: Absence] = [:]
+        var lastOpenID: OpenID = 0
+        /// The servers that it can read from.
+        var others: [FakeServer] = []
+        /// Sends a heartbeat; called after each call that changed something.
+        var heartbeat: (@Sendable () -> Void)?
+
+        mutating func open(_ volume: VolumeInfo, isJoining: Bool = false) {
+            volumes[volume.id] = volume
+            lastOpenID += 1
+            var status = ReplicaStatus(openID: lastOpenID)
+            status.phase = volume.replication.copies == 1 && !isJoining ? .single : .inactive
+            status.hasFingerprints = true
+            (statuses[volume.id], absences[volume.id]) = (status, nil)
+        }
+    }
+
+    let id: String
+    let url: String
+    let dataCenter: String
+    let rack: String
+    let slots: [String: Int]
+    let state = Mutex(State())
+    /// Called in every allocation, before it takes effect.
+    let onAllocate: (@Sendable (AllocateVolume) async -> Void)?
+
+    init(
+        _ url: String, dataCenter: String = "", rack: String = "", slots: [String: Int] = ["": 8],
+        onAllocate: (@Sendable (AllocateVolume) async -> Void)? = nil
+    ) {
+        id = "id-\(url)"
+        self.url = url
+        self.dataCenter = dataCenter
+        self.rack = rack
+        self.slots = slots
+        self.onAllocate = onAllocate
+    }
+
+    var peer: any VolumeServerPeer { self }
+
+    var report: ServerReport {
+        let state = state.withLock { $0 }
+        var report = ServerReport(
+            id: id, url: url, publicURL: url, grpcPort: 18080, dataCenter: dataCenter, rack: rack,
+            directorySlots: slots.sorted { $0.key < $1.key }.map {
+                DirectorySlots(diskType: $0, maxVolumes: $1)
+            },
+            volumes: state.volumes.values.sorted { $0.id < $1.id })
+        report.heldVolumes = state.held.sorted()
+        report.directoryPaths = slots.keys.sorted().map { "/data\($0)" }
+        report.directoryIDs = slots.keys.sorted().map { "\(id)\($0)" }
+        report.diskSpace = state.space
+        report.takesDirectives = state.takesDirectives
+        if state.takesDirectives {
+            (report.statuses, report.absences) = (state.statuses, state.absences)
+        }
+        return report
+    }
+
+    var calls: [String] { state.withLock { $0.calls } }
+    var ids: [VolumeID] { state.withLock { $0.volumes.keys.sorted() } }
+
+    func add(_ volume: VolumeInfo) { state.withLock { $0.open(volume) } }
+
+    func change(_ id: VolumeID, _ body: (inout VolumeInfo) -> Void) {
+        state.withLock { state in
+            guard var volume = state.volumes[id] else { return }
+            body(&volume)
+            state.volumes[id] = volume
+        }
+    }
+
+    /// Changes its state, and reports that if it is connected.
+    @discardableResult
+    func update<R: Sendable>(_ body: (inout State) -> R) -> R {
+        let (result, heartbeat) = state.withLock { (body(&$0), $0.heartbeat) }
+        heartbeat?()
+        return result
+    }
+
+    func allocateVolume(_ request: AllocateVolume) async throws(PeerError) {
+        await onAllocate?(request)
+        let refusal = update { state -> PeerError? in
+            state.calls.append("allocate \(request.id)")
+            if let refusal = state.refusal { return refusal }
+            state.open(
+                VolumeInfo(
+                    id: request.id, collection: request.collection,
+                    replication: request.replication, ttl: request.ttl, diskType: request.diskType))
+            return nil
+        }
+        if let refusal { throw refusal }
+    }
+
+    func deleteVolume(_ id: VolumeID) async throws(PeerError) {
+        update {
+            $0.calls.append("delete \(id)")
+            $0.volumes[id] = nil
+        }
+    }
+
+    func deleteEmptyVolume(_ id: VolumeID) async throws(PeerError) {
+        let isEmpty = update { state in
+            let isEmpty = state.volumes[id].map { $0.fileCount <= $0.deleteCount } ?? true
+            state.calls.append(isEmpty ? "delete \(id)" : "keep \(id)")
+            if isEmpty { state.volumes[id] = nil }
+            return isEmpty
+        }
+        if !isEmpty { throw PeerError(.refused, "volume not empty") }
+    }
+
+    func deleteCollection(_ name: String) async throws(PeerError) {
+        update { state in
+            state.calls.append("deleteCollection \(name)")
+            state.volumes = state.volumes.filter { $0.value.collection != name }
+        }
+    }
+
+    func vacuumCheck(_ id: VolumeID) async throws(PeerError) -> Double {
+        state.withLock { $0.garbage[id] ?? 0 }
+    }
+
+    func vacuumCompact(_ id: VolumeID) async throws(PeerError) {
+        state.withLock {
+            $0.calls.append("compact \(id)")
+            $0.running += 1
+            $0.mostRunning = max($0.mostRunning, $0.running)
+        }
+        await state.withLock { $0.onCompact }?()
+        for _ in 0..<10 { await Task.yield() }
+        let failure = state.withLock { state in
+            state.running -= 1
+            return state.compactFailure
+        }
+        if let failure { throw failure }
+    }
+
+    func vacuumCommit(
+        _ id: VolumeID
+    ) async throws(PeerError) -> (isReadOnly: Bool, size: UInt64) {
+        update { state in
+            state.calls.append("commit \(id)")
+            state.garbage[id] = 0
+            state.volumes[id]?.size = 100
+        }
+        return (false, 100)
+    }
+
+    func vacuumCleanup(_ id: VolumeID) async throws(PeerError) {
+        state.withLock { $0.calls.append("cleanup \(id)") }
+    }
+
+    func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64) async throws(PeerError) {
+        update { state in
+            state.calls.append("\(step) \(id)")
+            if step == .resume { state.held.remove(id) }
+        }
+    }
+
+    private func volume(_ id: VolumeID, on address: PeerAddress) -> VolumeInfo? {
+        state.withLock { $0.others }.first { $0.url == address.http }?.state
+            .withLock { $0.volumes[id] }
+    }
+
+    func copyVolume(
+        _ id: VolumeID, from source: PeerAddress, isJoining: Bool,
+        progress: @escaping @Sendable (UInt64) -> Void
+    ) async throws(PeerError) {
+        state.withLock { $0.calls.append("copy \(id) from \(source.http)") }
+        guard let volume = volume(id, on: source) else { throw PeerError(.notFound, "no source") }
+        await state.withLock { $0.onCopy }?()
+        if let failure = state.withLock({ $0.copyFailure }) { throw failure }
+        progress(volume.size)
+        update { $0.open(volume, isJoining: isJoining) }
+    }
+
+    func configure(_ id: VolumeID, _ replication: ReplicaPlacement) async throws(PeerError) {
+        update { $0.volumes[id]?.replication = replication }
+    }
+
+    /// Files are numbered from 1, so a replica has those of any with fewer.
+    func countUniqueFiles(
+        _ id: VolumeID, collection: String, others: [PeerAddress]
+    ) async throws(PeerError) -> UInt64 {
+        let own = state.withLock { $0.volumes[id]?.files ?? 0 }
+        return own - min(own, others.compactMap { volume(id, on: $0)?.files }.max() ?? 0)
+    }
+
+    func direct(
+        _ directives: [Directive], timeout: Duration,
+        receive: @escaping @Sendable (Int, DirectiveResult) -> Void
+    ) async throws(PeerError) {
+        for (index, directive) in directives.enumerated() {
+            var sources: [VolumeInfo] = []
+            switch directive.action {
+            case .reconcile(let how):
+                sources = how.sources.compactMap { volume(directive.volume, on: $0.address) }
+            case .compare(let peers):
+                sources = peers.compactMap { volume(directive.volume, on: $0.address) }
+            default: break
+            }
+            receive(index, update { FakeServer.perform(directive, sources, &$0) })
+        }
+    }
+
+    private static func perform(
+        _ directive: Directive, _ sources: [VolumeInfo], _ state: inout State
+    ) -> DirectiveResult {
+        let id = directive.volume
+        guard var status = state.statuses[id], var volume = state.volumes[id],
+            status.openID == directive.openID
+        else { return .failure(StepError(.stale, "volume \(id) was reopened")) }
+        var files: UInt64 = 0
+        switch directive.action {
+        case .fence: (status.epoch, status.phase) = (directive.epoch, .fenced)
+        case .activate(let activation):
+            let phases: [VolumeMode: ReplicaPhase] = [.single: .single, .epochs: .active]
+            status.phase = phases[activation.mode] ?? .compatibility
+            (status.epoch, status.isWitness, status.standby) = (directive.epoch, true, 0)
+            volume.replication = activation.replication ?? volume.replication
+        case .standBy(let notice): (status.phase, status.standby) = (.inactive, notice.id)
+        case .reconcile: volume.fileCount = sources.first?.fileCount ?? volume.fileCount
+        case .compare: files = volume.files - min(volume.files, sources.map(\.files).max() ?? 0)
+        case .remove: state.calls.append("delete \(id)")
+        case .prepare, .heal: break
+        }
+        state.statuses[id] = status
+        state.volumes[id] = directive.action == .remove ? nil : volume
+        var reply = DirectiveReply(status: status)
+        (reply.digest, reply.files) = (ReplicaDigest(files: volume.files), files)
+        return .success(reply)
+    }
+}
