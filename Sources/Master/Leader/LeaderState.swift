@@ -26,6 +26,8 @@ struct LeaderState {
     /// Volumes being made, by layout: at most one such growth each.
     var growths: [LayoutKey: GrowthInFlight] = [:]
     var adminLocks = AdminLocks()
+    /// What each drain has moved, for its report.
+    var drainProgress: [PlaceID: DrainProgress] = [:]
     /// Whether a change of the drains is being committed.
     var isChangingDrains = false
     /// Volumes with a row and a replica set that an earlier release committed.
