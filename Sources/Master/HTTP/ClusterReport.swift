@@ -1,3 +1,5 @@
+import Allocation
+import Cluster
 import Model
 import Pages
 import Synchronization
@@ -8,8 +10,8 @@ extension MasterHandler {
     ///
     /// Only the leader knows of volumes and their servers.
     func clusterReport(pretty: Bool) -> Reply {
-        let cluster = core.clusterView
-        let (view, topology) = (cluster.masters, cluster.topology)
+        let cluster = core.clusterView()
+        let view = cluster.masters
         let members = core.memberRows(view)
         let troubles = core.troubles(cluster)
         return .json(pretty: pretty) {
@@ -28,13 +30,38 @@ extension MasterHandler {
                         }
                     }
                 }
-                guard view.isOwn else { return }
-                $0.field("volumes", topology.volumes.count)
-                $0.field("volumesLackingCopies", topology.short.count)
-                $0.array("servers") {
-                    for server in topology.sortedServers { server.write(to: &$0) }
-                }
+                cluster.leader?.write(to: &$0)
             }
+        }
+    }
+}
+
+extension ClusterView.Judged {
+    fileprivate func write(to json: inout JSONWriter) {
+        json.field("volumes", view.topology.volumes.count)
+        json.field("volumesLackingCopies", health.count(.lost, .onlyStale, .underReplicated))
+        json.array("servers") {
+            for server in view.topology.sortedServers { server.write(to: &$0) }
+        }
+        json.array("absentServers") {
+            for server in health.absentServers { server.write(to: &$0) }
+        }
+        json.field("volumesUnavailable", health.count(.lost, .onlyStale))
+        json.field("volumesInCompatibilityMode", health.count(.compatibility))
+        json.field("catalog", view.topology.catalog.isEnabled)
+    }
+}
+
+extension AbsentServer {
+    fileprivate func write(to json: inout JSONWriter) {
+        json.object {
+            $0.field("address", url)
+            $0.field("dataCenter", directories[0].dataCenter)
+            $0.field("rack", directories[0].rack)
+            $0.array("directories") { for row in directories { $0.value(row.path) } }
+            $0.field("isRunning", isRunning)
+            $0.field("replicas", members)
+            if lastSeen > 0 { $0.field("lastSeen", lastSeen) }
         }
     }
 }

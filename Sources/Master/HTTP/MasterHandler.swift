@@ -61,18 +61,21 @@ struct MasterHandler: RequestHandler {
         case .file: redirect(request, exchange)
         case .unclean: clean(request, exchange)
         case .page, .ownPage: page(request, exchange)
-        case .health, .favicon, .clusterStatus, .clusterReport, .clusterHealth, .ready, .unknown,
+        // It judges every volume, which must not hold up the event loop.
+        case .clusterReport: Task { simpleReply(route, request).sendLater(request, exchange) }
+        case .health, .favicon, .clusterStatus, .clusterHealth, .ready, .unknown,
             .statsCounter, .statsMemory, .directories:
             simpleReply(route, request).send(request, exchange)
-        case .status, .volumeStatus, .volumeGrow, .volumeVacuum, .volumeLookup, .volumeAccept,
+        case .status, .volumeStatus, .volumeGrow, .volumeVacuum, .volumeLookup,
             .collectionDelete, .collectionInfo, .delete:
             withParameters(request, exchange) { parameters in
                 administer(route, parameters, request, exchange)
             }
-        case .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance:
+        case .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
+            .replicas, .forgetServer, .volumeAccept:
             withParameters(request, exchange) { parameters in
                 Task {
-                    let reply = await moves(route, parameters, request.method)
+                    let reply = await operate(route, parameters, request.method)
                     reply.sendLater(request, exchange)
                 }
             }

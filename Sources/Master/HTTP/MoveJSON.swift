@@ -1,5 +1,6 @@
+import Cluster
 import Model
-import Synchronization
+import ReplicaControl
 import Wire
 
 /// What has fields in an answer.
@@ -27,22 +28,52 @@ extension Reply {
     }
 }
 
-extension VolumeMove: JSONFields {
+/// A job that moves a replica, as `/vol/moves` shows it.
+struct MoveReport: JSONFields {
+    let job: Job
+
+    /// `nil` unless it is a move that was asked for, or part of a drain or of balancing.
+    init?(_ job: Job) {
+        guard [.move, .drain, .balance].contains(job.kind) else { return nil }
+        self.job = job
+    }
+
+    func write(to json: inout JSONWriter) {
+        json.field("id", job.id)
+        json.field("volume", job.volume)
+        json.field("collection", job.collection)
+        json.field("source", job.source?.url ?? "")
+        json.field("target", job.target?.url ?? "")
+        json.field("reason", job.kind == .move ? "asked" : job.kind.rawValue)
+        let running = job.isStoppable ? "copying" : "switching"
+        json.field("state", job.state == .running ? running : job.state.rawValue)
+        job.writeProgress(to: &json)
+    }
+}
+
+extension Job: JSONFields {
     func write(to json: inout JSONWriter) {
         json.field("id", id)
+        json.field("kind", kind.rawValue)
         json.field("volume", volume)
         json.field("collection", collection)
-        json.field("source", sourceURL)
-        json.field("target", targetURL)
-        json.field("reason", reason.rawValue)
         json.field("state", state.rawValue)
+        json.field("requested", request != nil)
+        if let step { json.field("step", step.name) }
+        if let source { json.field("source", source.url) }
+        if let target { json.field("target", target.url) }
+        writeProgress(to: &json)
+        if state == .failed, let failure { json.field("cause", "\(failure)") }
+    }
+
+    fileprivate func writeProgress(to json: inout JSONWriter) {
         json.field("bytes", bytes)
-        let copied = control.copied.load(ordering: .relaxed)
-        json.field("copied", state == .done ? max(bytes, copied) : copied)
+        json.field("copied", state == .done && kind.isMove ? max(bytes, copied) : copied)
         json.field("asked", asked)
         if let begun { json.field("begun", begun) }
         if let ended { json.field("ended", ended) }
         if !error.isEmpty { json.field("error", error) }
+        if !remark.isEmpty { json.field("remark", remark) }
     }
 }
 
@@ -50,25 +81,16 @@ extension DrainReport: JSONFields {
     /// Volumes named that cannot be moved.
     private static let namedVolumes = 100
 
-    /// Whether it is the one that an operator means.
-    func isNamed(_ node: String, _ directory: String) -> Bool {
-        func plain(_ path: String) -> Substring {
-            path.count > 1 && path.hasSuffix("/") ? path.dropLast() : path[...]
-        }
-        return (drain.node == node || drain.place.server == node)
-            && plain(drain.directory) == plain(directory)
-    }
-
     func write(to json: inout JSONWriter) {
-        json.field("node", drain.node)
-        json.field("directory", drain.directory)
+        json.field("node", drain.url)
+        json.field("directory", drain.path)
         json.field("state", state.rawValue)
         json.field("safeToRemove", state == .done)
-        json.field("volumes", max(drain.volumes, rest.volumes.count))
-        json.field("volumesLeft", rest.volumes.count)
-        json.field("bytes", max(drain.bytes, rest.bytes))
-        json.field("bytesLeft", rest.bytes)
-        json.field("since", drain.since)
+        json.field("volumes", progress.volumes)
+        json.field("volumesLeft", drain.volumes.count)
+        json.field("bytes", progress.bytes)
+        json.field("bytesLeft", drain.bytes)
+        json.field("since", progress.since)
         json.field("bytesPerSecond", rate)
         if let secondsLeft { json.field("secondsLeft", secondsLeft) }
         if !drain.stuck.isEmpty {
@@ -82,7 +104,9 @@ extension DrainReport: JSONFields {
                 }
             }
         }
-        let problems = (drain.error.isEmpty ? [] : [drain.error]) + rest.problems
-        if !problems.isEmpty { json.field("error", problems.joined(separator: "; ")) }
+        if !drain.problems.isEmpty {
+            json.field("error", drain.problems.listed(DrainReport.namedVolumes, separator: "; "))
+        }
+        if !remarks.isEmpty { json.array("remarks") { for text in remarks { $0.value(text) } } }
     }
 }

@@ -7,6 +7,7 @@ enum Route: Sendable, Hashable {
     /// What this master remembers of the directories of a volume server.
     case directories
     case move, moveStop, moves, drain, drainStop, drains, balance
+    case job, jobStop, jobs, replicas, forgetServer
     case collectionDelete, collectionInfo
     case submit, delete
     case clusterStatus, clusterReport, clusterHealth, health, ready
@@ -31,7 +32,8 @@ enum Route: Sendable, Hashable {
         switch self {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .file, .page,
-            .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance:
+            .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
+            .replicas, .forgetServer:
             .leader
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .ownPage, .favicon,
             .statsCounter, .statsMemory, .unclean, .unknown, .directories:
@@ -43,7 +45,7 @@ enum Route: Sendable, Hashable {
     var isRepeatable: Bool {
         switch self {
         case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .file, .page,
-            .moves, .drains:
+            .moves, .drains, .jobs, .replicas:
             true
         default: false
         }
@@ -54,7 +56,8 @@ enum Route: Sendable, Hashable {
         switch self {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .move, .moveStop,
-            .moves, .drain, .drainStop, .drains, .balance, .directories:
+            .moves, .drain, .drainStop, .drains, .balance, .directories, .job, .jobStop, .jobs,
+            .replicas, .forgetServer:
             true
         default: false
         }
@@ -89,6 +92,8 @@ enum Route: Sendable, Hashable {
         ("/vol/accept", .volumeAccept), ("/vol/move", .move), ("/vol/move/stop", .moveStop),
         ("/vol/moves", .moves), ("/vol/drain", .drain), ("/vol/drain/stop", .drainStop),
         ("/vol/drains", .drains), ("/vol/balance", .balance), ("/vol/directories", .directories),
+        ("/vol/job", .job), ("/vol/job/stop", .jobStop), ("/vol/jobs", .jobs),
+        ("/vol/replicas", .replicas), ("/vol/server/forget", .forgetServer),
         ("/col/delete", .collectionDelete), ("/collection/info", .collectionInfo),
         ("/submit", .submit), ("/delete", .delete), ("/cluster/status", .clusterStatus),
         ("/cluster/report", .clusterReport),

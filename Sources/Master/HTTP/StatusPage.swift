@@ -1,3 +1,4 @@
+import Cluster
 import Model
 import Pages
 import Wire
@@ -5,11 +6,11 @@ import Wire
 /// The page people look at in a browser: first whether their files are safe, and what to do if not.
 enum StatusPage {
     /// What the parameters of its tables begin with.
-    static let tables = ["", "s-", "c-", "m-", "v-"]
+    static let tables = ["", "s-", "c-", "m-", "j-", "a-"]
 
     /// The page of a master.
     static func html(_ core: MasterCore, _ address: PageAddress) -> HTML {
-        let view = core.clusterView
+        let view = core.clusterView()
         let masters = core.memberRows(view.masters)
         var page = Page(
             "weed master \(core.advertised)", troubles: core.troubles(view), verdict: "",
@@ -17,16 +18,21 @@ enum StatusPage {
             footer: "Version \(core.configuration.version), cluster \(core.topologyID)")
         let own = Table<MemberRow>.masters(address).html(masters, of: masters.count)
         page.sections.append(Page.Section(id: "masters", title: "Masters", body: own))
-        if view.masters.isOwn {
-            let volumes = VolumeRow.rows(view.topology)
-            describe(view.topology, volumes, on: &page)
-            if view.secondsLeft != nil {
-                page.verdict = "Checking replication"
+        if let leader = view.leader {
+            let topology = leader.view.topology
+            let volumes = ShownVolume.rows(topology)
+            describe(topology, volumes, on: &page)
+            if leader.health.isWarmingUp { page.verdict = "Checking replication" }
+            page.sections += sections(topology, volumes, address, core.advertised)
+            if case let absent = leader.health.absentServers, !absent.isEmpty {
+                let table = Table<AbsentServer>.absent(address).html(absent, of: absent.count)
+                page.sections.append(
+                    Page.Section(id: "absent", title: "Disconnected servers and disks", body: table)
+                )
             }
-            page.sections += sections(view.topology, volumes, address, core.advertised)
-            if !view.moves.isEmpty {
-                let moves = Table<VolumeMove>.moves(address).html(view.moves, of: view.moves.count)
-                page.sections.append(Page.Section(id: "moves", title: "Moves", body: moves))
+            if case let jobs = leader.view.scheduler.jobs, !jobs.isEmpty {
+                let table = Table<Job>.jobs(address).html(jobs, of: jobs.count)
+                page.sections.append(Page.Section(id: "jobs", title: "Jobs", body: table))
             }
         } else if let leader = view.masters.shownLeader {
             page.verdict = "The leader is \(leader.http)"
@@ -42,7 +48,7 @@ enum StatusPage {
 
     /// Says what there is in numbers.
     private static func describe(
-        _ topology: Topology, _ volumes: [VolumeRow], on page: inout Page
+        _ topology: Topology, _ volumes: [ShownVolume], on page: inout Page
     ) {
         var (files, bytes, garbage, single) = (0 as UInt64, 0 as UInt64, 0 as UInt64, 0)
         for volume in volumes {
@@ -72,10 +78,10 @@ enum StatusPage {
     }
 
     private static func sections(
-        _ topology: Topology, _ rows: [VolumeRow], _ address: PageAddress, _ master: String
+        _ topology: Topology, _ rows: [ShownVolume], _ address: PageAddress, _ master: String
     ) -> [Page.Section] {
         let servers = Table<DiskRow>.disks(address, master: master)
-        let volumes = Table<VolumeRow>.volumes(address, topology, master: master)
+        let volumes = Table<ShownVolume>.volumes(address, topology, master: master)
         let (disks, layouts) = (DiskRow.rows(topology), topology.shownLayouts)
         return [
             Page.Section(

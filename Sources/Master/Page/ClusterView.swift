@@ -1,43 +1,68 @@
+import Cluster
 import Model
 import Pages
 import Synchronization
 import Wire
 
-/// What a master knows of the cluster at one moment.
-///
-/// A copy, so that a page can be made of it while others go on changing it.
-struct ClusterView {
-    var masters: MastersView
-    var topology: Topology
+/// A copy of what the leader knows, so that it can be judged while others go on changing it.
+struct LeaderView {
+    let topology: Topology
+    let scheduler: Scheduler
+    let conditions: Conditions
     /// Why a volume server of another cluster was refused, as long as none of this one has come.
-    var foreigner: String?
+    let foreigner: String?
     /// Seconds that this leader waits for servers that were there before; `nil` when it does not.
-    var secondsLeft: Int?
-    /// Ids of those that have not come.
-    var awaited: Set<String> = []
-    /// Who keeps the master from changing volumes by itself.
-    var lockHolders: [String] = []
-    /// Volumes that get a copy just now.
-    var repaired: Set<VolumeID> = []
-    /// Volumes that go to other servers, wait for it, or went there lately.
-    var moves: [VolumeMove] = []
-    /// Servers and directories that volumes leave.
-    var drains: [DrainReport] = []
+    let secondsLeft: Int?
+    /// The addresses of those that have not come.
+    let awaited: [String]
+
+    /// `nil` unless this master leads.
+    init?(_ shared: MasterShared) {
+        guard let leader = shared.leader else { return nil }
+        topology = shared.topology
+        scheduler = leader.scheduler
+        conditions = shared.conditions
+        foreigner = shared.foreigner
+        secondsLeft = leader.warmUp.secondsLeft(now: .now)
+        awaited = leader.warmUp.awaitedURLs
+    }
+
+    /// `nil` if neither the catalog nor a server knows the volume.
+    func health(of id: VolumeID) -> VolumeHealth? {
+        ReplicaSet(id, in: topology).map { VolumeHealth($0, topology, scheduler, conditions) }
+    }
+
+    /// The address of a replica's server, also while that is disconnected.
+    func url(of replica: ReplicaSet.Replica) -> String {
+        replica.server?.url ?? topology.catalog.directories[replica.directory]?.url ?? ""
+    }
+}
+
+/// The cluster's health at one moment, from which the report, the page and the metrics are made.
+struct ClusterView {
+    /// What only the leader knows.
+    struct Judged {
+        let view: LeaderView
+        let health: Health
+        let drains: [DrainReport]
+    }
+
+    let masters: MastersView
+    let leader: Judged?
 }
 
 extension MasterCore {
-    /// What this master knows now.
-    var clusterView: ClusterView {
-        let view = currentMasters
-        return shared.withLock { shared in
-            ClusterView(
-                masters: view, topology: shared.topology, foreigner: shared.foreigner,
-                secondsLeft: shared.warmUp.secondsLeft(now: .now),
-                awaited: shared.warmUp.awaited ?? [],
-                lockHolders: shared.adminLocks.clients(now: AdminLocks.now),
-                repaired: Set(shared.repairs.running.keys), moves: shared.moves.all,
-                drains: shared.drainReports(.now))
+    var leaderView: LeaderView? { shared.withLock { LeaderView($0) } }
+
+    /// Judges every volume, which takes a while; `visit` sees each.
+    func clusterView(visit: (VolumeHealth) -> Void = { _ in }) -> ClusterView {
+        let masters = currentMasters
+        guard masters.isOwn, let view = leaderView else {
+            return ClusterView(masters: masters, leader: nil)
         }
+        let health = Health(view.topology, view.scheduler, view.conditions, visit: visit)
+        return ClusterView(
+            masters: masters, leader: .init(view: view, health: health, drains: drainReports(view)))
     }
 }
 
@@ -49,7 +74,7 @@ extension ContinuousClock.Instant {
 /// A volume in numbers, as its largest copy has them.
 ///
 /// Without references: there may be 100,000, and what is known of each takes long to copy.
-struct VolumeRow {
+struct ShownVolume {
     let id: VolumeID
     let size, garbage, files: UInt64
     /// How many copies there should be.
@@ -61,14 +86,14 @@ struct VolumeRow {
     }
 
     /// Every volume, by number.
-    static func rows(_ topology: Topology) -> [VolumeRow] {
+    static func rows(_ topology: Topology) -> [ShownVolume] {
         var places: [VolumeID: Int] = [:]
         places.reserveCapacity(topology.volumes.count)
-        var rows: [VolumeRow] = []
+        var rows: [ShownVolume] = []
         rows.reserveCapacity(topology.volumes.count)
         for server in topology.servers.values {
             for held in server.volumes.values {
-                let row = VolumeRow(held.info)
+                let row = ShownVolume(held.info)
                 guard let place = places[row.id] else {
                     places[row.id] = rows.count
                     rows.append(row)
@@ -83,7 +108,7 @@ struct VolumeRow {
 
 extension Topology {
     /// Those volumes that `search` finds: a number, or a part of a collection, a server or a state.
-    func found(_ rows: [VolumeRow], by search: String) -> [VolumeRow] {
+    func found(_ rows: [ShownVolume], by search: String) -> [ShownVolume] {
         if search.isEmpty { return rows }
         let wanted = search.lowercased()
         let number = VolumeID(search)
@@ -104,13 +129,13 @@ extension Topology {
         return rows.filter { row in
             if row.id == number { return true }
             guard let entry = volumes[row.id] else { return false }
-            return collections[entry.layout] || entry.holders.contains(where: servers.contains)
+            return collections[entry.layout] || entry.lookup.contains(where: servers.contains)
                 || isWanted(entry.state)
         }
     }
 
     /// The collection of a volume.
-    func collection(of row: VolumeRow) -> String {
+    func collection(of row: ShownVolume) -> String {
         volumes[row.id].map { layouts[$0.layout].key.collection } ?? ""
     }
 }
@@ -121,14 +146,13 @@ extension VolumeEntry {
         switch reason {
         case nil: "writable"
         case .full: "full"
-        case .missingCopies: "under-replicated"
+        case .missingReplicas: "under-replicated"
         case .readOnly: "read-only"
-        case .oldCopies: "only stale replicas"
-        case .extraCopies: "over-replicated"
+        case .staleReplicas: "only stale replicas"
+        case .extraReplicas: "over-replicated"
         case .twiceOnServer: "duplicate on a server"
-        case .copiesDiffer: "replicas differ"
+        case .replicasDiffer: "replicas differ"
         case .idNotAccepted: "id too high"
-        case .moving: "moving"
         case .retiring: "pending deletion"
         case .some(let reason): reason.description
         }
@@ -137,7 +161,7 @@ extension VolumeEntry {
     /// The same with what else there is to say.
     var shownState: HTML {
         switch reason {
-        case nil, .full, .moving, .retiring: "\(state)"
+        case nil, .full, .retiring: "\(state)"
         case .some(let reason):
             reason.description == state ? "\(state)" : "\(state)<small>\(reason)</small>"
         }

@@ -38,6 +38,7 @@ struct DiskRow {
 
     /// What somebody should know who wonders why it takes no volumes.
     var state: String {
+        if server.isSilent { return "not responding" }
         if server.isInMaintenance { return "in maintenance" }
         if server.isDrained { return "draining" }
         if !server.problems.isEmpty { return "needs attention" }
@@ -89,7 +90,7 @@ extension Table<DiskRow> {
     }
 }
 
-extension Table<VolumeRow> {
+extension Table<ShownVolume> {
     static func volumes(_ address: PageAddress, _ topology: Topology, master: String) -> Table {
         let limit = Double(max(topology.volumeSizeLimit, 1))
         return Table(
@@ -114,8 +115,8 @@ extension Table<VolumeRow> {
                     "\(Quantity.size($0.garbage))"
                 },
                 Column("Replicas") { row in
-                    let holders = topology.volumes[row.id]?.holders ?? []
-                    let urls = holders.compactMap { topology.servers[$0]?.url }
+                    let keys = topology.volumes[row.id]?.lookup ?? []
+                    let urls = keys.compactMap { topology.servers[$0]?.url }
                     return "\(urls.joined(separator: ", "))"
                 },
                 Column("State", "state", by: { topology.volumes[$0.id]?.state ?? "" }) {

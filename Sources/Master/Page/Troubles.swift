@@ -1,3 +1,5 @@
+import Allocation
+import Cluster
 import Model
 import Pages
 import Raft
@@ -10,15 +12,16 @@ extension MasterCore {
 
     private func clusterTroubles(_ view: ClusterView) -> [Trouble] {
         guard view.masters.shownLeader != nil else { return [noLeader(view.masters)] }
-        guard view.masters.isOwn else { return [] }
-        let told =
-            view.topology.troubles(advertised) + view.drains.map { $0.trouble(advertised) }
-        // others are still to be heard of
-        guard view.secondsLeft == nil else { return [view.warmUp] + told }
-        return silentMasters(view.masters)
-            + (view.topology.servers.isEmpty ? [noServer(view)] : [])
-            + view.lostVolumes(advertised)
-            + view.shortVolumes(repairedAfter: configuration.repairAfterSeconds) + told
+        guard let leader = view.leader else { return [] }
+        let advice = Advice(leader, master: advertised, view.masters.standing.catalogBlockers)
+        let told = advice.servers + leader.drains.map(advice.drain)
+        // Until every server has reported, volumes only seem to lack replicas.
+        guard !leader.health.isWarmingUp else { return [leader.view.warmUp] + told }
+        let first =
+            silentMasters(view.masters)
+            + (leader.view.topology.servers.isEmpty ? [noServer(leader.view)] : [])
+        let all = first + advice.volumes + leader.view.unknownServers + told
+        return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
     }
 
     private func noLeader(_ view: MastersView) -> Trouble {
@@ -57,7 +60,7 @@ extension MasterCore {
         }
     }
 
-    private func noServer(_ view: ClusterView) -> Trouble {
+    private func noServer(_ view: LeaderView) -> Trouble {
         let start = "`weed volume -dir=<directory> -master=\(advertised)`"
         let reasons = view.foreigner.map { [$0] } ?? []
         guard view.topology.acceptedVolumeID > 0 else {
@@ -71,95 +74,28 @@ extension MasterCore {
     }
 }
 
-extension ClusterView {
+extension LeaderView {
     fileprivate var warmUp: Trouble {
         let missing = awaited.isEmpty ? "" : ", \(awaited.count) still expected"
         return Trouble(
-            .note,
+            .attention,
             "This master was just elected leader and is waiting for volume server heartbeats",
             reasons: ["\(topology.servers.count) connected\(missing)"],
             remedy: "Wait up to \(Quantity.time(Int64(secondsLeft ?? 0))).")
     }
 
-    /// Volumes with files that only servers have which are away.
-    fileprivate func lostVolumes(_ master: String) -> [Trouble] {
-        let now = Int64(UnixTime.nanoseconds / 1_000_000_000)
-        var away: [(url: String, since: ContinuousClock.Instant, volumes: [VolumeID])] = []
-        for server in topology.departed.away {
-            let volumes = server.volumes.filter { info in
-                let end = info.ttl.isNone ? .max : info.modifiedAtSecond + Int64(info.ttl.seconds)
-                return info.fileCount > info.deleteCount && end > now
-            }
-            away.append((server.url, server.since, volumes.map(\.id)))
-        }
-        let connected = Set(topology.servers.values.map(\.url) + away.map(\.url))
-        away += topology.last.unnamed(besides: connected).map {
-            ($0.url, $0.since, Array($0.volumes))
-        }
-        var ids: Set<VolumeID> = []
-        let lines = away.sorted { $0.url < $1.url }.compactMap { server -> String? in
-            let gone = server.volumes.filter { topology.volumes[$0] == nil }.sorted()
-            ids.formUnion(gone)
-            return gone.isEmpty
-                ? nil : "\(server.url) is disconnected and holds volume \(gone.listed(8))"
-        }
-        if ids.isEmpty { return unknownServers }
-        let missing = away.filter { !ids.isDisjoint(with: $0.volumes) }
-        return [
-            Trouble(
-                .unreadable,
-                ids.count == 1
-                    ? "1 volume is unavailable"
-                    : "\(ids.count) volumes are unavailable",
-                seconds: missing.map(\.since).min()?.secondsAgo, reasons: lines.limited,
-                remedy:
-                    "Restart \(Set(missing.map(\.url)).sorted().listed(5)) with the same "
-                    + "directories: `weed volume -dir=<directory> -master=\(master)`")
-        ]
-    }
-
-    /// After the start of a lone master, which does not know what volumes there were.
-    private var unknownServers: [Trouble] {
-        guard !awaited.isEmpty, masters.standing.membership.members.count < 2 else { return [] }
+    /// Servers that were connected before the catalog knew of them, so their volumes are unknown.
+    fileprivate var unknownServers: [Trouble] {
+        let known = Set(topology.catalog.directories.values.map(\.url))
+        let unknown = awaited.filter { !known.contains($0) }.sorted()
+        guard !unknown.isEmpty else { return [] }
         return [
             Trouble(
                 .attention,
-                awaited.count == 1
-                    ? "1 volume server has not reconnected since this master started"
-                    : "\(awaited.count) volume servers have not reconnected since this master started",
-                reasons: awaited.sorted().map { "server id \($0)" }.limited,
+                "\(Quantity.count(unknown.count, "volume server")) "
+                    + "\(unknown.count == 1 ? "has" : "have") not reconnected since this master started",
+                reasons: unknown.limited,
                 remedy: "Restart them. Ignore servers that you removed on purpose.")
-        ]
-    }
-
-    fileprivate func shortVolumes(repairedAfter seconds: Int) -> [Trouble] {
-        guard let first = topology.short.values.min() else { return [] }
-        let ids = topology.short.keys
-        let why = Dictionary(grouping: ids) { topology.volumes[$0]?.reason?.description ?? "" }
-        let gone = topology.departed.urls
-        var remedy =
-            gone.isEmpty
-            ? "Start the servers that have the missing replicas. " : "Restart \(gone.listed(5)). "
-        if seconds == 0 {
-            remedy += "Automatic repair is disabled (-repairAfterSeconds=0)."
-        } else if !lockHolders.isEmpty {
-            remedy +=
-                "Repair is paused while \(lockHolders.listed(5)) holds the admin lock."
-        } else {
-            remedy +=
-                "Repair starts automatically after a volume has been under-replicated for "
-                + "\(Quantity.time(Int64(seconds)))."
-        }
-        if !repaired.isEmpty {
-            remedy += " Now repairing volume \(repaired.sorted().listed(8))."
-        }
-        return [
-            Trouble(
-                .atRisk,
-                ids.count == 1
-                    ? "1 volume is under-replicated" : "\(ids.count) volumes are under-replicated",
-                seconds: first.secondsAgo,
-                reasons: Topology.reasons(why), remedy: remedy)
         ]
     }
 }

@@ -1,6 +1,8 @@
 import Allocation
+import Cluster
 public import Metrics
 import Model
+import Pages
 import Platform
 import Raft
 import Synchronization
@@ -23,16 +25,25 @@ extension MasterCore {
         ) { $0.add(consensus.commitTimes) }
         MasterCore.write(consensus.standing.timing, to: &text)
         guard isLeading else { return }
-        let (clients, facts) = shared.withLock { shared in
-            (
-                shared.adminLocks.clients(now: AdminLocks.now),
-                shared.topology.facts(now: .now)
-            )
+        var short: [LayoutKey: Int] = [:]
+        let cluster = clusterView { volume in
+            guard volume.has(.underReplicated), let info = volume.set.members.first?.info else {
+                return
+            }
+            short[LayoutKey(info), default: 0] += 1
         }
+        guard let leader = cluster.leader else { return }
         text.gauge("SeaweedFS_master_admin_lock", "1 while a client holds the admin lock.") {
-            for client in clients { $0.add(["client": client], 1) }
+            if let client = leader.view.conditions.lockHolder { $0.add(["client": client], 1) }
         }
-        MasterCore.write(facts, to: &text)
+        MasterCore.write(leader.view.topology, short: short, to: &text)
+        MasterCore.write(leader.health, now: leader.view.conditions.now, to: &text)
+        MasterCore.write(leader.view.scheduler, to: &text)
+        text.gauge(
+            "weed_cluster_healthy", "1 if weed cluster status finds no problem, otherwise 0."
+        ) {
+            $0.add(troubles(cluster).allSatisfy { $0.effect == .note } ? 1 : 0)
+        }
     }
 
     private static func write(_ timing: RaftTiming, to text: inout MetricsText) {
@@ -52,73 +63,78 @@ extension MasterCore {
         }
     }
 
-    private static func write(_ facts: TopologyFacts, to text: inout MetricsText) {
-        let layouts = [
-            ("volume_layout_writable", "Number of writable volumes.", \TopologyFacts.Row.writable),
-            (
-                "volume_layout_crowded", "Number of writable volumes that are nearly full.",
-                \.crowded
-            ),
-            ("under_replicated_volumes", "Number of under-replicated volumes.", \.short),
-        ]
-        for (name, help, field) in layouts {
+    private static func write(
+        _ topology: Topology, short: [LayoutKey: Int], to text: inout MetricsText
+    ) {
+        let layouts = topology.layouts.filter { !$0.volumes.isEmpty }
+            .sorted { $0.key.isBefore($1.key) }
+        func gauge(_ name: String, _ help: String, _ value: (Layout) -> Int) {
             text.gauge("SeaweedFS_master_" + name, help) {
-                for row in facts.rows {
+                for layout in layouts {
                     $0.add(
                         [
-                            "collection": row.key.collection,
-                            "disk": LayoutKey.shown(row.key.diskType),
-                            "rp": row.key.replication.description,
-                            "ttl": row.key.ttl.description,
-                        ], row[keyPath: field])
+                            "collection": layout.key.collection,
+                            "disk": LayoutKey.shown(layout.key.diskType),
+                            "rp": layout.key.replication.description,
+                            "ttl": layout.key.ttl.description,
+                        ], value(layout))
                 }
             }
         }
-        text.gauge("weed_volume_servers", "Number of connected volume servers.") {
-            $0.add(facts.servers)
+        gauge("volume_layout_writable", "Number of writable volumes.") { $0.slots.count }
+        gauge("volume_layout_crowded", "Number of writable volumes that are nearly full.") {
+            $0.crowded
         }
+        gauge("under_replicated_volumes", "Number of under-replicated volumes.") {
+            short[$0.key] ?? 0
+        }
+        text.gauge("weed_volume_servers", "Number of connected volume servers.") {
+            $0.add(topology.servers.count)
+        }
+    }
+
+    private static func write(_ health: Health, now: Duration, to text: inout MetricsText) {
         text.gauge(
             "weed_files_have_all_copies",
             "1 if all known volumes are fully replicated, otherwise 0."
-        ) { $0.add(facts.shortSeconds == nil ? 1 : 0) }
+        ) { $0.add(health.count(.lost, .onlyStale, .underReplicated) == 0 ? 1 : 0) }
+        let lacking: [VolumeIssue.Kind] = [.lost, .onlyStale, .underReplicated]
+        let since = lacking.compactMap { health.findings[$0]?.degradedSince }.min() ?? now
         text.gauge(
             "weed_copies_missing_seconds",
             "Seconds for which the longest-affected volume has been under-replicated."
-        ) { $0.add(facts.shortSeconds ?? 0) }
-    }
-}
-
-/// What there is to say of all volumes in numbers.
-struct TopologyFacts {
-    /// The volumes of one layout.
-    struct Row {
-        let key: LayoutKey
-        var writable = 0
-        var crowded = 0
-        var short = 0
-    }
-
-    var rows: [Row] = []
-    var servers = 0
-    /// How long a volume has lacked copies; `nil` when none does.
-    var shortSeconds: Int64?
-}
-
-extension Topology {
-    func facts(now: ContinuousClock.Instant) -> TopologyFacts {
-        var facts = TopologyFacts(servers: servers.count)
-        var missing: [Int: Int] = [:]
-        for id in short.keys {
-            if let layout = volumes[id]?.layout { missing[layout, default: 0] += 1 }
+        ) { $0.add((now - since).components.seconds) }
+        text.gauge("weed_volumes_unavailable", "Number of volumes without a current replica.") {
+            $0.add(health.count(.lost, .onlyStale))
         }
-        for (index, layout) in layouts.enumerated() where !layout.volumes.isEmpty {
-            facts.rows.append(
-                TopologyFacts.Row(
-                    key: layout.key, writable: layout.slots.count, crowded: layout.crowded,
-                    short: missing[index] ?? 0))
+        text.gauge("weed_volumes_with_issue", "Number of volumes that have an issue.") {
+            for kind in VolumeIssue.Kind.allCases where kind.severity.isFault {
+                $0.add(["issue": kind.rawValue], health.count(kind))
+            }
         }
-        facts.rows.sort { $0.key.isBefore($1.key) }
-        facts.shortSeconds = short.values.min().map { (now - $0).components.seconds }
-        return facts
+        text.gauge(
+            "weed_volumes_in_compatibility_mode", "Number of volumes in that mode, by cause."
+        ) {
+            for cause in CompatibilityCause.allCases {
+                $0.add(["cause": cause.rawValue], health.compatibility[cause] ?? 0)
+            }
+        }
+        text.gauge(
+            "weed_volume_servers_absent", "Number of known volume servers that are disconnected."
+        ) {
+            $0.add(health.absentServers.count { !$0.isRunning })
+        }
+    }
+
+    private static func write(_ scheduler: Scheduler, to text: inout MetricsText) {
+        text.gauge("weed_jobs_running", "Number of running jobs, by kind.") {
+            let running = Dictionary(grouping: scheduler.running.values, by: \.kind)
+            for kind in Job.Kind.allCases where !kind.isControl {
+                $0.add(["kind": kind.rawValue], running[kind]?.count ?? 0)
+            }
+        }
+        text.gauge("weed_jobs_waiting", "Number of requested jobs that have not started.") {
+            $0.add(scheduler.waiting.count)
+        }
     }
 }

@@ -1,0 +1,233 @@
+import Cluster
+import HTTPServer
+import Model
+import ReplicaControl
+import Synchronization
+import Wire
+
+/// Why an operator's request is not met.
+struct Refusal: Error {
+    let status: Int
+    let text: String
+    /// What a program can tell refusals apart by.
+    var cause: String?
+
+    init(_ status: Int, _ text: String) { (self.status, self.text) = (status, text) }
+
+    /// Never 404, by which clients know a master without these routes.
+    init(_ obstacle: Obstacle) {
+        switch obstacle.kind {
+        case .invalid: status = 400
+        case .refused, .notFound: status = 406
+        case .busy, .overloaded: status = 503
+        }
+        (text, cause) = (obstacle.description, "\(obstacle.kind)")
+    }
+
+    static let lostLeadership = Refusal(503, "this master lost leadership: try again")
+
+    func reply(pretty: Bool) -> Reply {
+        var reply = Reply.json(status, pretty: pretty) {
+            $0.object {
+                $0.field("error", text)
+                if let cause { $0.field("cause", cause) }
+            }
+        }
+        if status == 503 { reply.retryAfter = 1 }
+        return reply
+    }
+}
+
+extension MasterHandler {
+    /// Answers the routes that submit, stop and list jobs.
+    func operate(_ route: Route, _ parameters: Parameters, _ method: HTTPMethod) async -> Reply {
+        let isReading = method == .get || method == .head
+        let isWriting = method == .post || method == .put
+        switch route {
+        case .volumeAccept: break
+        case .moves, .drains, .jobs, .replicas:
+            guard isReading else { return .methodNotAllowed("GET, HEAD") }
+        case .balance:
+            guard isReading || isWriting else { return .methodNotAllowed("GET, HEAD, POST") }
+        default:
+            guard isWriting else { return .methodNotAllowed("POST") }
+        }
+        do throws(Refusal) {
+            return try await operate(route, parameters, isWriting: isWriting)
+        } catch {
+            return error.reply(pretty: parameters.isPretty)
+        }
+    }
+
+    private func operate(
+        _ route: Route, _ parameters: Parameters, isWriting: Bool
+    ) async throws(Refusal) -> Reply {
+        let (pretty, path) = (parameters.isPretty, parameters["directory"])
+        switch route {
+        case .job: return .object("job", try core.submitJob(parameters), 202, pretty: pretty)
+        case .jobStop: return .object("job", try core.stopJob(parameters), pretty: pretty)
+        case .jobs: return .list("jobs", try core.jobs(parameters), pretty: pretty)
+        case .replicas: return try core.requireLeader().replicas(parameters)
+        case .move: return .object("move", try core.move(parameters), 202, pretty: pretty)
+        case .moveStop: return .object("move", try core.stopMove(parameters), pretty: pretty)
+        case .moves: return .list("moves", try core.moves(parameters), pretty: pretty)
+        case .drain:
+            let report = try await core.startDrain(try parameters.node(), path)
+            return .object("drain", report, 202, pretty: pretty)
+        case .drainStop:
+            let report = try await core.stopDrain(try parameters.node(), path)
+            return .object("drain", report, pretty: pretty)
+        case .drains: return .list("drains", try core.drains(parameters), pretty: pretty)
+        case .volumeAccept:
+            try await core.accept(parameters)
+            return volumeLookup(parameters)
+        case .forgetServer:
+            let node = try parameters.node()
+            try await core.forgetServer(node)
+            return .json(pretty: pretty) { $0.object { $0.field("node", node) } }
+        default: return try core.balance(isAsked: isWriting, pretty: pretty)
+        }
+    }
+}
+
+extension Parameters {
+    func volumeID() throws(Refusal) -> VolumeID {
+        guard let id = VolumeID(self["volumeId"]) else {
+            throw Refusal(400, "volumeId is required")
+        }
+        return id
+    }
+
+    fileprivate func node() throws(Refusal) -> String {
+        guard !self["node"].isEmpty else {
+            throw Refusal(400, "node is required: the host:port of a volume server")
+        }
+        return self["node"]
+    }
+
+    /// A number that may be left out.
+    func number<Value: FixedWidthInteger>(_ name: String, as _: Value.Type) throws(Refusal)
+        -> Value?
+    {
+        guard !self[name].isEmpty else { return nil }
+        guard let value = Value(self[name]) else {
+            throw Refusal(400, "\(name) must be a number, not \"\(self[name])\"")
+        }
+        return value
+    }
+}
+
+extension LeaderView {
+    /// The connected server that an operator names.
+    func server(named name: String) throws(Refusal) -> ServerFacts {
+        guard let server = topology.server(named: name).flatMap({ topology.server($0.key) }) else {
+            throw Refusal(
+                400,
+                "volume server \"\(name)\" is not connected: use the address shown in /dir/status")
+        }
+        return server
+    }
+
+    /// The same for a parameter that may be left out.
+    func server(_ parameters: Parameters, _ name: String) throws(Refusal) -> ServerKey? {
+        parameters[name].isEmpty ? nil : try server(named: parameters[name]).key
+    }
+
+    fileprivate func request(_ parameters: Parameters) throws(Refusal) -> JobRequest {
+        switch parameters["kind"] {
+        case "repair": return .repair
+        case "delete": return .delete
+        case "forget": return .forget
+        case "merge": return .merge(including: try server(parameters, "node"))
+        case "accept": return .accept(try server(parameters, "node"))
+        case "remove":
+            guard ["", "false", "true"].contains(parameters["force"]) else {
+                throw Refusal(400, "force must be true or false")
+            }
+            let rule: RemovalRule = parameters["force"] == "true" ? .force : .proof
+            return .remove(try server(named: try parameters.node()).key, rule, isTool: false)
+        case "replication":
+            guard case let text = parameters["replication"], !text.isEmpty,
+                let replication = try? ReplicaPlacement(parsing: text)
+            else { throw Refusal(400, "replication is required: three digits, such as 001") }
+            return .setReplication(replication)
+        default:
+            throw Refusal(
+                400,
+                "kind is required: repair, replication, remove, delete, merge, accept or forget")
+        }
+    }
+}
+
+extension MasterCore {
+    func requireLeader() throws(Refusal) -> LeaderView {
+        guard let view = leaderView else { throw .lostLeadership }
+        return view
+    }
+
+    /// Until every server has reported, a volume may only seem lost.
+    func requireWarmLeader() throws(Refusal) -> LeaderView {
+        let view = try requireLeader()
+        guard let seconds = view.secondsLeft else { return view }
+        throw Refusal(503, "\(AssignRefusal.warmingUp(seconds: seconds))")
+    }
+
+    func submit(_ request: JobRequest, for id: VolumeID) throws(Refusal) -> Job {
+        guard let executor else { throw .lostLeadership }
+        do throws(Obstacle) {
+            return try executor.submit(request, for: id)
+        } catch {
+            throw Refusal(error)
+        }
+    }
+
+    fileprivate func submitJob(_ parameters: Parameters) throws(Refusal) -> Job {
+        let id = try parameters.volumeID()
+        return try submit(try requireWarmLeader().request(parameters), for: id)
+    }
+
+    func stopJob(_ parameters: Parameters) throws(Refusal) -> Job {
+        guard let id = Int(parameters["id"]) else {
+            throw Refusal(400, "id is required: a job id from /vol/jobs")
+        }
+        guard let executor else { throw .lostLeadership }
+        do throws(Obstacle) {
+            return try executor.stop(id)
+        } catch {
+            throw Refusal(406, error.description)
+        }
+    }
+
+    func jobs(_ parameters: Parameters) throws(Refusal) -> [Job] {
+        let id = try parameters.number("id", as: Int.self)
+        let volume = try parameters.number("volumeId", as: VolumeID.self)
+        guard let scheduler = shared.withLock({ $0.leader?.scheduler }) else {
+            throw .lostLeadership
+        }
+        return scheduler.jobs.filter { $0.id == id ?? $0.id && $0.volume == volume ?? $0.volume }
+    }
+
+    /// Returns when the volume goes on with the replicas that it has.
+    fileprivate func accept(_ parameters: Parameters) async throws(Refusal) {
+        let id = try parameters.volumeID()
+        let request = JobRequest.accept(try requireWarmLeader().server(parameters, "node"))
+        guard let executor else { throw .lostLeadership }
+        let job: Job
+        do throws(Obstacle) {
+            job = try await executor.perform(request, for: id, queueTimeout: .seconds(20))
+        } catch {
+            throw Refusal(error)
+        }
+        guard job.state == .done else { throw Refusal(406, "volume \(id): \(job.error)") }
+    }
+
+    fileprivate func forgetServer(_ node: String) async throws(Refusal) {
+        _ = try requireWarmLeader()
+        guard let executor else { throw .lostLeadership }
+        do throws(Obstacle) {
+            try await executor.forgetServer(node)
+        } catch {
+            throw Refusal(error)
+        }
+    }
+}

@@ -1,0 +1,117 @@
+import Allocation
+import Cluster
+import Model
+import ReplicaControl
+import Wire
+
+/// `/vol/replicas`: each volume's replicas with role and health, lost volumes included.
+extension LeaderView {
+    /// Volumes in one answer.
+    private static let pageLimit = 10_000
+
+    func replicas(_ parameters: Parameters) throws(Refusal) -> Reply {
+        let named = try parameters.number("volumeId", as: VolumeID.self)
+        let first = try parameters.number("from", as: VolumeID.self) ?? 0
+        let asked = try parameters.number("limit", as: Int.self) ?? .max
+        let limit = min(max(asked, 1), LeaderView.pageLimit)
+        let (node, kinds) = (parameters["node"], try LeaderView.issues(parameters["issue"]))
+        var (volumes, next) = ([VolumeHealth](), VolumeID?.none)
+        for id in named.map({ [$0] }) ?? topology.volumeIDs where id >= first {
+            guard let volume = health(of: id),
+                named != nil || volume.set.isLive || !volume.issues.isEmpty,
+                kinds.isEmpty || kinds.contains(where: volume.has),
+                node.isEmpty || volume.set.replicas.contains(where: { url(of: $0) == node })
+            else { continue }
+            guard volumes.count < limit else {
+                next = id
+                break
+            }
+            volumes.append(volume)
+        }
+        return .json(pretty: parameters.isPretty) { json in
+            json.object { json in
+                json.array("volumes") { json in
+                    for volume in volumes { json.object { write(volume, to: &$0) } }
+                }
+                if let next { json.field("next", next) }
+                json.field("isWarmingUp", conditions.isWarmingUp)
+            }
+        }
+    }
+
+    private static func issues(_ text: String) throws(Refusal) -> [VolumeIssue.Kind] {
+        try text.split(separator: ",").map { word throws(Refusal) in
+            guard let kind = VolumeIssue.Kind(rawValue: String(word)) else {
+                let all = VolumeIssue.Kind.allCases.map(\.rawValue).joined(separator: ", ")
+                throw Refusal(400, "\"\(word)\" is no issue: use \(all)")
+            }
+            return kind
+        }
+    }
+
+    private func write(_ volume: VolumeHealth, to json: inout JSONWriter) {
+        let row = volume.set.row
+        json.field("volume", row.id)
+        json.field("collection", row.collection)
+        json.field("replication", row.replication.description)
+        json.field("ttl", row.ttl.description)
+        json.field("diskType", LayoutKey.shown(row.diskType))
+        json.field("stage", "\(row.stage)")
+        json.field("mode", "\(row.mode)")
+        json.field("epoch", row.epoch)
+        json.field("healthy", volume.isHealthy)
+        json.array("issues") { json in
+            for kind in VolumeIssue.Kind.allCases where volume.has(kind) {
+                json.value(kind.rawValue)
+            }
+        }
+        if let cause = volume.compatibilityCause { json.field("compatibility", cause.rawValue) }
+        if let obstacle = volume.obstacle { json.field("obstacle", obstacle) }
+        if let job = volume.job { json.field("job", job.id) }
+        json.array("replicas") { json in
+            for replica in volume.set.replicas {
+                json.object { write(replica, of: volume, to: &$0) }
+            }
+        }
+    }
+
+    private func write(
+        _ replica: ReplicaSet.Replica, of volume: VolumeHealth, to json: inout JSONWriter
+    ) {
+        let directory =
+            replica.server?.directories.first { $0.id == replica.directory }
+            ?? topology.catalog.directories[replica.directory]
+        json.field("node", url(of: replica))
+        if let server = replica.server { json.field("grpcPort", server.address.grpcPort) }
+        json.field("directory", directory?.path ?? "")
+        json.field("dataCenter", directory?.dataCenter ?? "")
+        json.field("rack", directory?.rack ?? "")
+        json.field("role", replica.role.map { "\($0)" } ?? "unlisted")
+        let issues = volume.issues(in: replica.directory)
+        json.array("issues") { json in
+            for issue in issues { json.value(issue.kind.rawValue) }
+        }
+        guard let observed = replica.observed else {
+            let absence = replica.absence.map { "\($0)" } ?? "gone"
+            return json.field("state", replica.server == nil ? "disconnected" : absence)
+        }
+        json.field("state", observed.status.map { "\($0.phase)" } ?? "open")
+        json.field("size", observed.info.size)
+        json.field("files", observed.info.files)
+        if let count = volume.note?.uniqueFiles[replica.directory] {
+            json.field("uniqueFiles", count)
+        }
+    }
+}
+
+extension VolumeHealth {
+    /// Why what it needs cannot start, or why the last try failed; `nil` while a job is at work.
+    var obstacle: String? {
+        guard job == nil, let note else { return nil }
+        if !note.obstacle.isEmpty { return note.obstacle }
+        let kinds: [Job.Kind] = [
+            .reconfigure, .repair, .rejoin, .placement, .prepare, .heal, .cleanup, .compare,
+        ]
+        return kinds.lazy.compactMap { note.errors[$0] }.first
+    }
+}

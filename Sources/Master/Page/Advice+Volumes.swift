@@ -1,0 +1,328 @@
+import Allocation
+import Cluster
+import Model
+import Pages
+import ReplicaControl
+
+/// What is said of volumes.
+extension Advice {
+    var volumes: [Trouble] {
+        [
+            lost, onlyStale, underReplicated, diverged, unsynchronized, misplaced, overReplicated,
+            unwritable, uniqueFiles, uncompared, orphans, stale, marked, compatibility,
+        ].compactMap(\.self)
+    }
+
+    private func title(_ kind: VolumeIssue.Kind, _ one: String, _ several: String, _ rest: String)
+        -> String
+    {
+        "\(Advice.count(health.count(kind), "volume", one, several)) \(rest)"
+    }
+
+    /// Where the missing members of some volumes are, and the servers that could be started.
+    private func absences(_ volumes: [VolumeHealth]) -> (lines: [String], stopped: [String]) {
+        let running = Set(view.topology.connectedServers.map(\.url))
+        var (places, stopped) = ([String: [VolumeID]](), Set<String>())
+        var others: [(id: VolumeID, reason: String)] = []
+        for volume in volumes {
+            for member in volume.set.missing {
+                let (id, url) = (volume.set.id, view.url(of: member))
+                let path = view.topology.catalog.directories[member.directory]?.path ?? ""
+                if member.server != nil {
+                    others.append((id, "on \(url) \(member.absenceText ?? "")"))
+                } else if running.contains(url) {
+                    places["\(url) is running without the disk of \(path) that holds", default: []]
+                        .append(id)
+                } else {
+                    let name = url.isEmpty ? "an unknown server" : url
+                    places["\(name) is disconnected and holds", default: []].append(id)
+                    if !url.isEmpty { stopped.insert(url) }
+                }
+            }
+        }
+        let lines = places.sorted { $0.key < $1.key }.map { "\($0) volume \($1.listed(8))" }
+        return (lines + Advice.reasons(others), stopped.sorted())
+    }
+
+    private var lost: Trouble? {
+        let volumes = examples(.lost)
+        guard !volumes.isEmpty else { return nil }
+        let (lines, stopped) = absences(volumes)
+        let first =
+            stopped.isEmpty
+            ? "Bring back the disks or files of these volumes."
+            : "Restart \(stopped.listed(5)) with the same directories: "
+                + command("volume -dir=<directory>") + "."
+        let ids = volumes.prefix(20).map { "\($0.set.id)" }.joined(separator: " ")
+        return Trouble(
+            .unreadable, title(.lost, "is", "are", "unavailable"), seconds: seconds(.lost),
+            reasons: lines.limited,
+            remedy: "\(first) If they are lost for good: " + command("volume forget \(ids)"))
+    }
+
+    private var onlyStale: Trouble? {
+        let volumes = examples(.onlyStale)
+        func urls(_ volume: VolumeHealth) -> [String] {
+            volume.set.replicas.compactMap(\.observed?.server.url)
+        }
+        guard let first = volumes.first, let url = urls(first).first else { return nil }
+        let here = volumes.map {
+            ($0.set.id, "only stale replicas are connected, on \(urls($0).listed(8))")
+        }
+        return Trouble(
+            .unreadable, "Some volumes have only stale replicas, which lack the latest writes",
+            seconds: seconds(.onlyStale),
+            reasons: Advice.reasons(here) + absences(volumes).lines.limited,
+            remedy:
+                "Start the servers that have the current replicas. If none is left, go on with a "
+                + "stale one: " + command("volume accept -node=\(url.shellWord) \(first.set.id)"))
+    }
+
+    private var underReplicated: Trouble? {
+        let volumes = examples(.underReplicated)
+        guard !volumes.isEmpty else { return nil }
+        let (lines, stopped) = absences(volumes)
+        let reasons = volumes.map { volume in
+            let (set, urls) = (volume.set, volume.set.members.map(\.server.url))
+            return (
+                set.id,
+                "\(urls.count) of \(max(set.wanted, set.row.members.count)) replicas connected: on "
+                    + urls.joined(separator: ", ") + (volume.obstacle.map { "; \($0)" } ?? "")
+            )
+        }
+        var remedy = stopped.isEmpty ? "" : "Restart \(stopped.listed(5)). "
+        if let holder = view.conditions.lockHolder {
+            remedy += "Repair is paused while \(holder) holds the admin lock."
+        } else if let delay = view.scheduler.settings.repairDelay {
+            remedy +=
+                "Repair starts automatically after a volume has been under-replicated for "
+                + "\(Quantity.time(delay.components.seconds))."
+        } else {
+            remedy += "Automatic repair is disabled (-repairAfterSeconds=0)."
+        }
+        let repaired = view.scheduler.running.values.filter {
+            [.repair, .rejoin].contains($0.kind)
+        }
+        if !repaired.isEmpty {
+            remedy += " Now repairing volume \(repaired.map(\.volume).sorted().listed(8))."
+        }
+        return Trouble(
+            .atRisk, title(.underReplicated, "is", "are", "under-replicated"),
+            seconds: seconds(.underReplicated), reasons: Advice.reasons(reasons) + lines.limited,
+            remedy: remedy + " To repair now: " + command("volume repair -all"))
+    }
+
+    private var diverged: Trouble? {
+        let volumes = examples(.diverged)
+        guard !volumes.isEmpty else { return nil }
+        return Trouble(
+            .atRisk, title(.diverged, "has", "have", "replicas that differ"),
+            reasons: Advice.reasons(
+                volumes.map { ($0.set.id, "on " + $0.set.members.map(\.server.url).listed(8)) }),
+            remedy: "All replicas stay readable. To see the differences, and merge them: "
+                + command("volume merge -all"))
+    }
+
+    /// Members that take no changes, or may lack some.
+    private var unsynchronized: Trouble? {
+        let kinds: [VolumeIssue.Kind] = [
+            .hints, .unreplicatedChanges, .failing, .inactive, .unverified,
+        ]
+        let found = kinds.flatMap(replicas)
+        guard !found.isEmpty else { return nil }
+        let reasons = found.map { volume, issue, url in
+            let what =
+                switch issue.kind {
+                case .hints: "\(url) has changes that other replicas lack"
+                case .unreplicatedChanges: "\(url) took changes by itself"
+                case .failing: "the replica on \(url) could not be reconciled"
+                case .unverified: "its replicas are being compared"
+                default: "the replica on \(url) takes no changes"
+                }
+            return (
+                volume.set.id, what + (volume.note?.errors[.reconfigure].map { ": \($0)" } ?? "")
+            )
+        }
+        var remedy = "They are reconciled automatically when their servers are reachable."
+        if let waiting = found.first(where: {
+            !$0.volume.set.hasSource && $0.issue.kind == .inactive
+        }),
+            !waiting.volume.set.missing.isEmpty
+        {
+            remedy +=
+                " Replicas that have restarted wait for a missing one, which may have later changes. "
+                + "To go on without it: " + command("volume accept \(waiting.volume.set.id)")
+        }
+        let isAtRisk = found.contains { $0.issue.kind.severity == .atRisk }
+        return Trouble(
+            isAtRisk ? .atRisk : .attention, "Some replicas are not known to be in sync",
+            reasons: Advice.reasons(reasons), remedy: remedy)
+    }
+
+    private var misplaced: Trouble? {
+        let reasons = examples(.misplaced).map { volume in
+            let places = volume.set.members.map(\.server).map {
+                "\($0.url) (\($0.location.dataCenter), \($0.location.rack))"
+            }
+            return (
+                volume.set.id,
+                "replication \(volume.set.row.replication), on \(places.listed(8))"
+                    + (volume.obstacle.map { "; \($0)" } ?? "")
+            )
+        }
+        guard !reasons.isEmpty else { return nil }
+        return Trouble(
+            .attention, title(.misplaced, "has", "have", "misplaced replicas"),
+            reasons: Advice.reasons(reasons),
+            remedy:
+                "They are moved automatically once a server in a wanted rack or data center has room."
+        )
+    }
+
+    private var overReplicated: Trouble? {
+        let volumes = examples(.overReplicated)
+        guard let first = volumes.first?.set else { return nil }
+        let reasons = volumes.map(\.set).map { set in
+            (
+                set.id,
+                "\(set.members.count) replicas instead of \(set.wanted): on "
+                    + set.members.map(\.server.url).listed(8)
+            )
+        }
+        return Trouble(
+            .attention, title(.overReplicated, "is", "are", "over-replicated"),
+            reasons: Advice.reasons(reasons),
+            remedy: "New files go to other volumes. To verify the replicas and delete the surplus: "
+                + command("volume replication \(first.row.replication) \(first.id)"))
+    }
+
+    private var unwritable: Trouble? {
+        // A full disk is told of once.
+        let told = Set(view.topology.servers.values.flatMap(\.problems.values))
+        var reasons: [(id: VolumeID, reason: String)] = []
+        for (volume, issue, url) in replicas(.readOnly) + replicas(.settingsDiffer) {
+            guard let info = issue.directory.flatMap(volume.set.replica(in:))?.info else {
+                continue
+            }
+            if issue.kind == .settingsDiffer {
+                reasons.append((info.id, "replicas differ: \(LayoutKey(info)) on \(url)"))
+            } else if let why = info.readOnlyReason, !told.contains(why) {
+                reasons.append((info.id, "read-only on \(url): \(why)"))
+            }
+        }
+        reasons += examples(.notAdopted).map {
+            ($0.set.id, "its id is too far above the cluster's largest volume id")
+        }
+        for server in view.topology.sortedServers {
+            reasons += server.doubles.map { id, places in
+                (id, "\(UnwritableReason.twiceOnServer(server: server.url, directories: places))")
+            }
+        }
+        guard !reasons.isEmpty else { return nil }
+        var count = Set(reasons.map(\.id)).count
+        if count >= Health.exampleLimit { count = max(count, health.count(.readOnly)) }
+        return Trouble(
+            .attention, Advice.count(count, "volume", "is", "are") + " not writable",
+            reasons: Advice.reasons(reasons),
+            remedy: "Reads continue, and new files go to other volumes.")
+    }
+
+    private func about(_ found: Found) -> String {
+        "-node=\(found.url.shellWord) \(found.volume.set.id)"
+    }
+
+    private var uniqueFiles: Trouble? {
+        let found = replicas(.uniqueFiles)
+        guard let first = found.first else { return nil }
+        return Trouble(
+            .attention,
+            title(.uniqueFiles, "has", "have", "an unlisted replica with files of its own"),
+            reasons: found.map {
+                "volume \($0.volume.set.id): \(Quantity.count(Int(clamping: $0.issue.count), "file")) only on \($0.url)"
+            }.limited,
+            remedy:
+                "Lookups leave it out. Its files may be lost writes, or may have been deleted or "
+                + "overwritten since. To see and keep them: "
+                + command("volume merge \(about(first))")
+                + ". To discard them: " + command("volume delete -yes \(about(first))"))
+    }
+
+    private var uncompared: Trouble? {
+        let reasons = replicas(.uncompared).map { volume, _, url in
+            (volume.set.id, "on \(url)" + (volume.obstacle.map { ": \($0)" } ?? ""))
+        }
+        guard !reasons.isEmpty else { return nil }
+        return Trouble(
+            .attention, title(.uncompared, "has", "have", "a replica of unknown content"),
+            reasons: Advice.reasons(reasons),
+            remedy: "Lookups leave it out, and the master compares it with the others: "
+                + command("volume jobs"))
+    }
+
+    private var orphans: Trouble? {
+        let found = replicas(.orphan)
+        guard let first = found.first else { return nil }
+        return Trouble(
+            .attention, title(.orphan, "was", "were", "deleted, but a replica has appeared"),
+            reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),
+            remedy: "It is not served. To bring the volume back: "
+                + command("volume accept \(about(first))") + ". To delete the replica: "
+                + command("volume delete \(about(first))"))
+    }
+
+    private var stale: Trouble? {
+        // The leader is deleting the others.
+        let found = replicas(.stale).filter { $0.volume.job == nil }
+        guard let first = found.first else { return nil }
+        return Trouble(
+            .note, title(.stale, "has", "have", "a stale replica that nothing needs"),
+            reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),
+            remedy: "Lookups leave it out. To free its space: "
+                + command("volume delete \(about(first))"))
+    }
+
+    private var marked: Trouble? {
+        let found = replicas(.marked)
+        guard let first = found.first?.volume.set.id else { return nil }
+        return Trouble(
+            .note, title(.marked, "is", "are", "marked read-only"),
+            reasons: Advice.reasons(found.map { ($0.volume.set.id, "read-only on \($0.url)") }),
+            remedy: "Reads continue, and new files go to other volumes. To clear the mark: "
+                + command("volume mark -writable \(first)"))
+    }
+
+    private var compatibility: Trouble? {
+        let isOff = !view.topology.catalog.isEnabled && !blockers.isEmpty
+        guard isOff || health.count(.compatibility) > 0 else { return nil }
+        let reasons = CompatibilityCause.allCases.compactMap { cause in
+            health.compatibility[cause].map {
+                "\(Quantity.count($0, "volume")): \(cause.explanation)"
+            }
+        }
+        return Trouble(
+            .note,
+            reasons.isEmpty
+                ? "The catalog is off"
+                : title(.compatibility, "is", "are", "in compatibility mode"),
+            reasons: reasons + (isOff ? blockers.limited : []),
+            remedy: isOff
+                ? "Replicas are not added or moved, and a new leader forgets lost volumes, until "
+                    + "every master runs this release without `-holdUpgrade`."
+                : "They replicate as SeaweedFS does, and leave this mode automatically once its cause is gone."
+        )
+    }
+}
+
+extension CompatibilityCause {
+    fileprivate var explanation: String {
+        switch self {
+        case .catalogOff: "the catalog is off"
+        case .legacyServer: "a replica is on SeaweedFS or an earlier release"
+        case .diverged: "the replicas differ"
+        case .missingMember: "a replica is missing"
+        case .fingerprints: "the replicas are being read once, to compute their fingerprints"
+        case .hints: "hints wait for replay"
+        case .comparison: "the replicas are being compared"
+        }
+    }
+}

@@ -1,0 +1,64 @@
+import Allocation
+import Cluster
+import Model
+import Pages
+
+/// Puts the cluster's health into words, with the commands that mend it.
+struct Advice {
+    /// One issue of one replica.
+    typealias Found = (volume: VolumeHealth, issue: VolumeIssue, url: String)
+
+    let view: LeaderView
+    let health: Health
+    /// `host:port` of this master.
+    let master: String
+    /// Why the catalog is off.
+    let blockers: [String]
+
+    init(_ leader: ClusterView.Judged, master: String, _ blockers: [String]) {
+        (view, health) = (leader.view, leader.health)
+        (self.master, self.blockers) = (master, blockers)
+    }
+
+    func command(_ words: String) -> String { "`weed \(words) -master=\(master)`" }
+
+    /// `1 volume is`, or `2 volumes are`.
+    static func count(_ count: Int, _ noun: String, _ one: String, _ several: String) -> String {
+        "\(Quantity.count(count, noun)) \(count == 1 ? one : several)"
+    }
+
+    /// The first volumes with an issue.
+    func examples(_ kind: VolumeIssue.Kind) -> [VolumeHealth] {
+        health.findings[kind]?.examples ?? []
+    }
+
+    /// The replicas of those that have it.
+    func replicas(_ kind: VolumeIssue.Kind) -> [Found] {
+        examples(kind).flatMap { volume in
+            volume.issues.filter { $0.kind == kind }.map { issue in
+                (volume, issue, issue.directory.flatMap(volume.set.replica(in:))?.server.url ?? "")
+            }
+        }
+    }
+
+    /// For how long the first of the volumes with an issue has lacked a member.
+    func seconds(_ kind: VolumeIssue.Kind) -> Int64? {
+        health.findings[kind]?.degradedSince.map { (view.conditions.now - $0).components.seconds }
+    }
+
+    /// Volumes with the same reason share a line; the most frequent one comes first.
+    static func reasons(_ pairs: [(id: VolumeID, reason: String)]) -> [String] {
+        Dictionary(grouping: pairs, by: \.reason)
+            .sorted { ($1.value.count, $0.key) < ($0.value.count, $1.key) }
+            .map { reason, pairs in "volume \(pairs.map(\.id).sorted().listed(8)): \(reason)" }
+            .limited
+    }
+}
+
+extension String {
+    /// As one word that a shell takes for text.
+    var shellWord: String {
+        if allSatisfy({ $0.isLetter || $0.isNumber || "/.:_-".contains($0) }) { return self }
+        return "'" + map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
+    }
+}

@@ -1,0 +1,52 @@
+import Allocation
+import Cluster
+import Model
+import Pages
+import Platform
+
+extension Table<Job> {
+    static func jobs(_ address: PageAddress) -> Table {
+        Table(
+            "jobs", prefix: "j-", at: address, empty: "<p>No recent jobs.</p>",
+            columns: [
+                Column("Job") { "\($0.id)" },
+                Column("Kind", "kind", by: { $0.kind.rawValue }) { "\($0.kind.rawValue)" },
+                Column("Volume") { "\($0.volume)" },
+                Column("From") { "\($0.source?.url ?? "")" },
+                Column("To") { "\($0.target?.url ?? "")" },
+                Column("State", "state", by: { $0.state.rawValue }) { job in
+                    let step = job.step?.name
+                    let share = Double(job.copied) / Double(max(job.bytes, 1))
+                    let words = [job.error, job.remark].filter { !$0.isEmpty }.joined(
+                        separator: "; ")
+                    return """
+                        \(job.state.rawValue)\(step.map { ": \($0)" } ?? "" as String)\
+                        \(step == "copy" ? HTML.bar(share) : "")\
+                        \(words.isEmpty ? "" : "<small>\(words)</small>" as HTML)
+                        """
+                },
+            ])
+    }
+}
+
+extension Table<AbsentServer> {
+    static func absent(_ address: PageAddress) -> Table {
+        Table(
+            "absent", prefix: "a-", at: address,
+            columns: [
+                Column("Server") { "\($0.url)" },
+                Column("Directories") { "\($0.directories.map(\.path).joined(separator: ", "))" },
+                Column("Replicas still missed") { "\(HTML.number($0.members))" },
+                Column("Last seen") { server in
+                    server.secondsAway.map { "\(Quantity.time($0)) ago" } ?? ""
+                },
+            ])
+    }
+}
+
+extension AbsentServer {
+    /// `nil` until a leader has recorded when it went.
+    var secondsAway: Int64? {
+        lastSeen == 0 ? nil : max(0, Int64(clamping: WallClock.seconds) - Int64(clamping: lastSeen))
+    }
+}
