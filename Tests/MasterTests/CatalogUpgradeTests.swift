@@ -19,7 +19,9 @@ import Wire
         let cluster = try await ManagedCluster("a", "a", masters: held())
         #expect(cluster.masters.state.catalog == Catalog())
         #expect(cluster.lookup == ["s0:1"] && cluster.reason == nil)
-        await #expect(throws: Obstacle.self) { try await cluster.perform(.move(from: nil, to: nil)) }
+        await #expect(throws: Obstacle.self) {
+            try await cluster.perform(.move(from: nil, to: nil))
+        }
 
         cluster.masters.alter(isAnnounced: true) { _ in }
         await settled { cluster.masters.state.catalog[3] != nil }
@@ -57,10 +59,12 @@ import Wire
             for id in 1...100 {
                 group.addTask {
                     submitted.add(1, ordering: .relaxed)
-                    let outcome = try? await queue.commit(.drop(VolumeID(id), revision: 0)) { changes in
+                    let outcome = try? await queue.commit(.drop(VolumeID(id), revision: 0)) {
+                        changes in
                         await gate.wait()
                         entries.withLock { $0.append(changes.count) }
-                        return .success(changes.map { $0 == .drop(7, revision: 0) ? .conflict : .applied })
+                        return .success(
+                            changes.map { $0 == .drop(7, revision: 0) ? .conflict : .applied })
                     }
                     #expect(outcome == (id == 7 ? .conflict : .applied))
                 }
@@ -79,7 +83,8 @@ import Wire
         await settled { masters.state.catalog.directories.count == 2 }
         cluster.core.disconnected(cluster.servers[0].id)
         let records = follower.directoryRecords(of: "s0:1")
-        #expect(records.map { "\($0.id) \($0.path) \($0.volumes.map(\.id))" } == ["id-s0:1 /data [3]"])
+        #expect(
+            records.map { "\($0.id) \($0.path) \($0.volumes.map(\.id))" } == ["id-s0:1 /data [3]"])
         #expect(follower.directoryRecords(of: "nobody:1").isEmpty)
     }
 
@@ -87,7 +92,9 @@ import Wire
         let cluster = try await ManagedCluster("a", "a", "a")
         await settled { cluster.masters.state.catalog.directories.count == 3 }
         cluster.core.disconnected(cluster.servers[2].id)
-        await settled { cluster.masters.state.catalog.directories[PlaceID("id-s2:1")]?.lastSeen != 0 }
+        await settled {
+            cluster.masters.state.catalog.directories[PlaceID("id-s2:1")]?.lastSeen != 0
+        }
         let next = try await makeCore(state: cluster.masters.afterCrash())
         for server in cluster.servers.prefix(2) {
             #expect(next.shared.withLock { $0.warmUpSecondsLeft } != nil)

@@ -109,7 +109,9 @@ struct ManagedCluster: Sendable {
     @Test func theNextLeaderDeletesWhatAnInterruptedMoveLeft() async throws {
         let cluster = try await ManagedCluster("a", "a")
         cluster.servers[1].state.withLock { $0.onCopy = { cluster.masters.elect(nil) } }
-        await #expect(throws: Obstacle.self) { try await cluster.perform(.move(from: nil, to: nil)) }
+        await #expect(throws: Obstacle.self) {
+            try await cluster.perform(.move(from: nil, to: nil))
+        }
         await settled { cluster.servers[1].ids == [3] }
         let next = try await cluster.afterElection()
         #expect(next.lookup == ["s0:1"] && next.listed == ["s0:1 000"])
@@ -167,7 +169,8 @@ struct ManagedCluster: Sendable {
         await withThrowingTaskGroup(of: Void.self) { group in
             for one in marks { group.addTask { try await cluster.core.setDrained(one, true) } }
         }
-        #expect(cluster.masters.state.holders.marks[VolumeHolders.drained] == marks.joined().sorted())
+        #expect(
+            cluster.masters.state.holders.marks[VolumeHolders.drained] == marks.joined().sorted())
         #expect(cluster.core.topology.drainedDirectories(of: "id-s1:1") == ["id-s1:1"])
     }
 
@@ -199,7 +202,9 @@ struct ManagedCluster: Sendable {
             shared.leader?.scheduler.requestBalance()
             shared.news += 1
         }
-        await settled { cluster.core.shared.withLock { $0.leader?.scheduler.balance.isRunning == false } }
+        await settled {
+            cluster.core.shared.withLock { $0.leader?.scheduler.balance.isRunning == false }
+        }
         await settled { cluster.servers.map(\.ids.count) == [2, 2] }
     }
 
@@ -219,7 +224,9 @@ struct ManagedCluster: Sendable {
         #expect(cluster.listed == ["s0:1 000", "s1:1 000"])
         try await cluster.core.changeReplica(change(.remove, on: "s0:1"))
         #expect(cluster.lookup == ["s1:1"] && cluster.servers[0].ids.isEmpty)
-        await #expect { try await cluster.core.changeReplica(change(.remove, on: "s0:1")) } throws: {
+        await #expect {
+            try await cluster.core.changeReplica(change(.remove, on: "s0:1"))
+        } throws: {
             ($0 as? PeerError)?.kind == .notFound
         }
     }

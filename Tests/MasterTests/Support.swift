@@ -73,9 +73,14 @@ extension Heartbeat {
         for (number, slots) in report.directorySlots.enumerated() {
             directorySlots[UInt32(number)] = slots
         }
-        (volumes, problems, diskSpace) = (report.volumes, report.directoryProblems, report.diskSpace)
-        (takesDirectives, statuses, absences) = (report.takesDirectives, report.statuses, report.absences)
-        largestKey = report.volumes.map(\.maxKey).filter { $0 < ServerReport.masterKeyLimit }.max() ?? 0
+        (volumes, problems, diskSpace) = (
+            report.volumes, report.directoryProblems, report.diskSpace
+        )
+        (takesDirectives, statuses, absences) = (
+            report.takesDirectives, report.statuses, report.absences
+        )
+        largestKey =
+            report.volumes.map(\.maxKey).filter { $0 < ServerReport.masterKeyLimit }.max() ?? 0
     }
 }
 

@@ -156,7 +156,8 @@ import Wire
         var beat = Heartbeat(server.report)
         (beat.volumes, beat.isStopping) = ([], event == "stopping")
         if event == "directory failed" { beat.server.disks = [""] }
-        try topology.take(beat, from: ServerLink(connection: event == "restarted" ? 1 : 0, calls: server))
+        try topology.take(
+            beat, from: ServerLink(connection: event == "restarted" ? 1 : 0, calls: server))
         let key = try #require(topology.serverKey(server.id))
         #expect(topology.absence(of: 3, on: key) == absence)
         #expect(topology.connectedServers.isEmpty == (event == "stopping"))

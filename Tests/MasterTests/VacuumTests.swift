@@ -75,7 +75,8 @@ extension MasterCore {
         async let first = core.vacuum(threshold: 0.3, volume: 1)
         await settled { servers[0].calls == ["compact 1"] }
         #expect(core.topology.volumes[1]?.reason == .vacuuming)
-        let hurried = try await #require(core.executor).vacuum([2], threshold: 0.3, queueTimeout: .zero)
+        let hurried = try await #require(core.executor).vacuum(
+            [2], threshold: 0.3, queueTimeout: .zero)
         #expect(hurried.compacted == 0 && hurried.busy == [2])
         async let second = core.vacuum(threshold: 0.3, volume: 2)
         gate.open()

@@ -151,7 +151,8 @@ extension MasterCore {
             let (attempt, term, news) = shared.withLock { shared in
                 // Neither keys of an earlier term are given out nor those a volume has shown since.
                 if let known = keys,
-                    known.term != shared.leader?.term || shared.leader?.keys.isUsable(known.window) != true
+                    known.term != shared.leader?.term
+                        || shared.leader?.keys.isUsable(known.window) != true
                 {
                     keys = nil
                 }

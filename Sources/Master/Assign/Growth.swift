@@ -128,7 +128,9 @@ extension MasterCore {
         _ plan: GrowthPlan, _ waiter: CheckedContinuation<GrowthOutcome, Never>,
         in shared: inout MasterShared
     ) -> Step {
-        guard let term = shared.leader?.term else { return .refuse(.notLeader(cause: whyNotLeader)) }
+        guard let term = shared.leader?.term else {
+            return .refuse(.notLeader(cause: whyNotLeader))
+        }
         if let growth = shared.leader?.growths[plan.layout] {
             if growth.isOverdue { return .refuse(.growing(plan.layout, why: nil)) }
             guard growth.waiters.count < MasterCore.growthWaiters else {
@@ -213,7 +215,9 @@ extension MasterCore {
     ) {
         let waiters = shared.withLock {
             shared -> [CheckedContinuation<GrowthOutcome, Never>] in
-            guard shared.leader?.term == term, let growth = shared.leader?.growths[layout] else { return [] }
+            guard shared.leader?.term == term, let growth = shared.leader?.growths[layout] else {
+                return []
+            }
             let waiters = growth.waiters
             shared.leader?.growths[layout]?.waiters = []
             change(&shared)

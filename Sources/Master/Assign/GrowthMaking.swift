@@ -116,7 +116,8 @@ extension MasterCore {
     ///
     /// Returns why not all of them.
     private func make(
-        _ planned: [PlannedVolume], _ plan: GrowthPlan, _ executor: Executor, within limit: Duration,
+        _ planned: [PlannedVolume], _ plan: GrowthPlan, _ executor: Executor,
+        within limit: Duration,
         made: (PlannedVolume) -> Void
     ) async -> String? {
         let ids: Range<VolumeID>
@@ -163,7 +164,8 @@ extension MasterCore {
     ///
     /// Returns why not.
     private func make(
-        _ id: VolumeID, _ volume: PlannedVolume, _ plan: GrowthPlan, _ executor: Executor, within limit: Duration
+        _ id: VolumeID, _ volume: PlannedVolume, _ plan: GrowthPlan, _ executor: Executor,
+        within limit: Duration
     ) async -> String? {
         let layout = plan.layout
         defer { release(volume, layout) }

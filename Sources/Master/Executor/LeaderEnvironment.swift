@@ -62,7 +62,8 @@ final class LeaderEnvironment: ClusterEnvironment {
             switch try await core.consensus.propose(.changeCatalog(changes)) {
             case .catalogChanged(let outcomes) where outcomes.count == changes.count:
                 result = .success(outcomes)
-            case let other: result = .failure(StepError(.failed, "unexpected Raft result: \(other)"))
+            case let other:
+                result = .failure(StepError(.failed, "unexpected Raft result: \(other)"))
             }
         } catch {
             result = .failure(StepError(.failed, "cannot commit to the catalog: \(error)"))
@@ -85,13 +86,17 @@ final class LeaderEnvironment: ClusterEnvironment {
     }
 
     /// The way to a server, once it has been told the catalog's authority; it would refuse directives before.
-    func link(to server: ServerFacts, within timeout: Duration) async throws(StepError) -> ServerLink
+    func link(to server: ServerFacts, within timeout: Duration) async throws(StepError)
+        -> ServerLink
     {
         let deadline = ContinuousClock.now + timeout
         while !Task.isCancelled {
             let (link, isTold, news) = try change { shared in
                 let node = shared.topology.servers[server.key]
-                return (node?.link, node?.sentAuthority == shared.topology.catalog.authority, shared.news)
+                return (
+                    node?.link, node?.sentAuthority == shared.topology.catalog.authority,
+                    shared.news
+                )
             }
             guard let link else { throw StepError(.unreachable, "it has disconnected") }
             if isTold { return link }

@@ -69,7 +69,9 @@ extension MasterCore {
         failures += await withTaskGroup(of: PeerError?.self) { group in
             var errors: [PeerError?] = []
             for (position, id) in ids.enumerated() {
-                if position >= MasterCore.deletionWindow { errors.append(await group.next() ?? nil) }
+                if position >= MasterCore.deletionWindow {
+                    errors.append(await group.next() ?? nil)
+                }
                 group.addTask { await executor.failure(of: .delete, for: id) }
             }
             for await error in group { errors.append(error) }
@@ -103,7 +105,8 @@ extension MasterCore {
             let topology = shared.topology
             // An earlier deletion has failed for these.
             ids.formUnion(deleted.filter { topology.replicaServers[$0] != nil })
-            let odd = Set(open.filter { $0 > accepted }.flatMap { topology.replicaServers[$0] ?? [] })
+            let odd = Set(
+                open.filter { $0 > accepted }.flatMap { topology.replicaServers[$0] ?? [] })
             let servers = topology.sortedServers.filter {
                 odd.contains($0.key) || $0.shards.collections.contains(where: name.isExactly)
             }

@@ -51,8 +51,11 @@ extension LeaderEnvironment {
             case .commitCompaction(let id): _ = try await peer.vacuumCommit(id)
             case .discardCompaction(let id):
                 // In a task of its own, since a job that was stopped has to clean up too.
-                try await Task { await PeerError.catching { () async throws(PeerError) in
-                    try await peer.vacuumCleanup(id) } }.value.get()
+                try await Task {
+                    await PeerError.catching { () async throws(PeerError) in
+                        try await peer.vacuumCleanup(id)
+                    }
+                }.value.get()
             }
         } catch {
             throw StepError(error)
@@ -82,8 +85,9 @@ extension LeaderEnvironment {
 
 extension PeerError {
     /// Runs a call, and returns what came of it.
-    static func catching(_ body: () async throws(PeerError) -> Void) async -> Result<Void, PeerError>
-    {
+    static func catching(_ body: () async throws(PeerError) -> Void) async -> Result<
+        Void, PeerError
+    > {
         do {
             return .success(try await body())
         } catch {

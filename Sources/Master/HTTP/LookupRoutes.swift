@@ -31,7 +31,9 @@ extension MasterCore {
                 : shared.places(of: volume, collection: collection)
             guard places.isEmpty else { return .found(places) }
             if let seconds = shared.retryAfter { return .warmingUp(seconds: seconds) }
-            return shared.topology.unavailability(of: volume, collection: collection).map { .unavailable($0) }
+            return shared.topology.unavailability(of: volume, collection: collection).map {
+                .unavailable($0)
+            }
                 ?? .missing
         }
     }

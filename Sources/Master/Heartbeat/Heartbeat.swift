@@ -181,10 +181,11 @@ extension Topology {
     func checkBounds(_ beat: Heartbeat) throws(HeartbeatRefusal) {
         let server = beat.server
         guard !server.id.isEmpty, !server.url.isEmpty else { throw .nameless }
-        let names = [
-            ("id", server.id), ("address", server.url), ("public address", server.publicURL),
-            ("data center", server.dataCenter), ("rack", server.rack),
-        ] + server.disks.prefix(Topology.directoryLimit).map { ("directory id", $0) }
+        let names =
+            [
+                ("id", server.id), ("address", server.url), ("public address", server.publicURL),
+                ("data center", server.dataCenter), ("rack", server.rack),
+            ] + server.disks.prefix(Topology.directoryLimit).map { ("directory id", $0) }
         for (field, text) in names where text.utf8.count > Topology.nameBytes {
             throw .tooLong(
                 field: field, server: String(server.url.prefix(64)), bytes: text.utf8.count)

@@ -74,7 +74,9 @@ extension MasterCore {
         }
         // Other masters gave it out. They gave out more, which clients have not used yet, or which reports do not
         // tell yet, as servers of the same cluster have not.
-        let isForeign = shared.withLock { reported >= $0.keyCeiling || $0.leader?.keys.holds(reported) == true }
+        let isForeign = shared.withLock {
+            reported >= $0.keyCeiling || $0.leader?.keys.holds(reported) == true
+        }
         if isForeign, reported > 0 {
             reported = min(reported + MasterCore.unknownKeys, MasterState.reportedKeyLimit - 1)
         }

@@ -19,7 +19,8 @@ extension MasterCore {
                 shared.news += 1
             }
         }
-        let drains = (isDrained ? Set(before).union(marks) : Set(before).subtracting(marks)).sorted()
+        let drains = (isDrained ? Set(before).union(marks) : Set(before).subtracting(marks))
+            .sorted()
         guard drains != before else { return }
         do throws(ProposalError) {
             _ = try await consensus.propose(.setHolders(VolumeHolders.drained, drains))

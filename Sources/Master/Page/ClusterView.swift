@@ -1,3 +1,4 @@
+import Allocation
 import Cluster
 import Model
 import Pages

@@ -121,7 +121,8 @@ extension Topology {
 }
 
 extension ServerNode {
-    fileprivate func listing(_ filter: VolumeFilter, in topology: Topology) -> MasterPb_DataNodeInfo {
+    fileprivate func listing(_ filter: VolumeFilter, in topology: Topology) -> MasterPb_DataNodeInfo
+    {
         var disks: [String: MasterPb_DiskInfo] = [:]
         let shards = shardsByDisk(filter)
         for type in Set(maxVolumes.keys).union(used.keys).union(shards.keys) {
@@ -166,8 +167,10 @@ extension ServerNode {
     func volumesByDisk(
         _ filter: VolumeFilter, in topology: Topology
     ) -> [(type: String, volumes: [VolumeInfo])] {
-        let taken = volumes.values.lazy.map(\.info).filter { filter.takes($0.id, of: $0.collection) }
-            .compactMap { topology.listed($0, on: key) }
+        let taken = volumes.values.lazy.map(\.info).filter {
+            filter.takes($0.id, of: $0.collection)
+        }
+        .compactMap { topology.listed($0, on: key) }
         let byType = Dictionary(grouping: Array(taken)) { LayoutKey.canonical($0.diskType) }
         return byType.sorted { $0.key < $1.key }
             .map { ($0.key, $0.value.sorted { $0.id < $1.id }) }

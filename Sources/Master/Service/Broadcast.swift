@@ -31,7 +31,9 @@ final class Broadcast: Sendable {
     /// much as they are many.
     func tellSoon() {
         let (count, isScheduled) = state.withLock { state in
-            defer { state.isTellingSoon = state.isTellingSoon || state.waiting.count > Broadcast.few }
+            defer {
+                state.isTellingSoon = state.isTellingSoon || state.waiting.count > Broadcast.few
+            }
             return (state.waiting.count, state.isTellingSoon)
         }
         guard count > Broadcast.few else { return tell() }

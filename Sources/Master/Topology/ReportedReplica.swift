@@ -102,7 +102,9 @@ extension ServerNode {
             }
         }
         for (id, absence) in beat.absences where volumes[id] == nil && absences[id] != absence {
-            guard absences[id] != nil || absences.count < Topology.serverVolumeLimit else { continue }
+            guard absences[id] != nil || absences.count < Topology.serverVolumeLimit else {
+                continue
+            }
             absences[id] = absence
             changes.significant.insert(id)
         }

@@ -24,7 +24,8 @@ extension Topology {
             exists = isAwaitingAdoption(id)
         }
         // Volume servers and SeaweedFS filers recognize "temporarily unavailable".
-        return exists ? "volume id \(id) is temporarily unavailable: no connected server serves it" : nil
+        return exists
+            ? "volume id \(id) is temporarily unavailable: no connected server serves it" : nil
     }
 
     /// Whether a volume that the catalog lacks is closed on a server, or on one that only an earlier leader has
@@ -144,7 +145,8 @@ extension Topology {
             precondition(layout.slots.count <= layout.volumes.count, "phantom writable volume")
         }
         precondition(
-            replicaCount == servers.values.reduce(0) { $0 + $1.volumes.count }, "replica count is off")
+            replicaCount == servers.values.reduce(0) { $0 + $1.volumes.count },
+            "replica count is off")
         for server in servers.values {
             server.checkInvariants()
             for id in server.volumes.keys {

@@ -87,7 +87,9 @@ struct Topology {
         let previous = serverKey(beat.server.id).flatMap { servers[$0]?.link.connection }
         let key = register(beat.server, link)
         guard let index = servers.index(forKey: key) else { return }
-        let (location, count) = (servers.values[index].location, servers.values[index].volumes.count)
+        let (location, count) = (
+            servers.values[index].location, servers.values[index].volumes.count
+        )
         let shards = Set(servers.values[index].shards.volumes.keys)
 
         let hasMoved = servers.values[index].update(beat)
