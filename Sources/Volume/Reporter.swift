@@ -2,6 +2,7 @@ import Log
 package import Model
 import Needles
 import Platform
+import ReplicaControl
 import Replication
 import Sockets
 import Synchronization
@@ -49,11 +50,14 @@ extension VolumeService {
     /// Starts the reports, and with every pulse the look for volumes whose time is over.
     func beginReports() {
         let period = Duration.seconds(max(1, configuration.pulseSeconds))
+        let isObserved =
+            master?.observeCatalogAuthority { [replicas] in replicas.follow(.init(authority: $0)) }
+            == true
         // held until the stop: with a weak reference to it, each request's use of the service is slower
         let reporter = Reporter(every: period) {
-            await self.deleteExpiredVolumes()
-            await self.report()
+            await self.report(followsReply: !isObserved)
         } check: {
+            await self.deleteExpiredVolumes()
             await self.checkMissingVolumes()
         }
         state.withLock { $0.reporter = reporter }
@@ -80,9 +84,11 @@ extension VolumeService {
         var slots = zip(types, store.maxVolumesByDirectory).map {
             DirectorySlots(diskType: $0, maxVolumes: $1)
         }
-        var volumes = StatusJSON.sorted(store.volumes)
+        let census = store.census
+        var volumes = census.open.map(\.info)
         // those whose time is over take up room until they are deleted, and a master does not see them
-        for volume in volumes where Expiry.isOver(volume, now: now) {
+        let expired = volumes.filter { Expiry.isOver($0, now: now) }
+        for volume in expired {
             let number = Int(volume.diskID)
             slots[number].maxVolumes = max(0, slots[number].maxVolumes - 1)
         }
@@ -97,11 +103,34 @@ extension VolumeService {
         report.directoryPaths = configuration.store.directories.map(\.path)
         report.closedDirectories = closed
         report.openingVolumes = opening
-        report.heldVolumes = store.volumes.filter { $0.hold != .none }.map(\.id)
+        report.heldVolumes = census.open.filter { $0.hold != .none }.map(\.id)
         report.diskSpace = diskSpace(statuses, closed: closed)
         report.isInMaintenance = serverState.value.maintenance
         report.stateVersion = serverState.value.version
+        addReplicas(to: &report, census, expired: expired.map(\.id) + deletedAsExpired(now: now))
         return report
+    }
+
+    /// Gives each volume that is or was here a status or an absence, never both.
+    private func addReplicas(
+        to report: inout ServerReport, _ census: VolumeCensus, expired: [VolumeID]
+    ) {
+        let statuses = replicas.statuses(of: census.open)
+        var absences: [VolumeID: Absence] = [:]
+        // One without a status has been closed since the census; the next report says why.
+        let closing = report.volumes.map(\.id).filter { statuses[$0] == nil }
+        for id in census.opening + closing { absences[id] = .opening }
+        for id in census.unmounted { absences[id] = .unmounted }
+        for id in census.failed { absences[id] = .failed }
+        for id in expired { absences[id] = .expired }
+        report.volumes.removeAll { statuses[$0.id] == nil }
+        for volume in report.volumes {
+            report.statuses[volume.id] = statuses[volume.id]
+            absences[volume.id] = nil
+        }
+        report.absences = absences
+        report.markedReadOnly = Set(census.open.lazy.filter(\.isMarkedReadOnly).map(\.id))
+        report.takesDirectives = true
     }
 
     /// The bytes of each disk type; a file system counts once, however many directories it has.
@@ -162,10 +191,11 @@ extension VolumeService {
         return info
     }
 
-    private func report() async {
+    private func report(followsReply: Bool) async {
         guard let master, !isStopping else { return }
         do {
             let reply = try await master.report(makeReport(), from: VolumePeer(service: self))
+            if followsReply { replicas.follow(.init(authority: reply.catalogAuthority)) }
             take(reply)
         } catch {
             state.withLock { $0.unheard = ($0.unheard?.since ?? .now, "\(error)") }
@@ -174,8 +204,6 @@ extension VolumeService {
     }
 
     private func take(_ reply: ReportReply) {
-        let authority = reply.catalogAuthority
-        replicas.follow(authority == 0 ? .withoutCatalog : .catalog(authority: authority))
         state.withLock { state in
             state.volumeSizeLimit = reply.volumeSizeLimit
             state.masters = reply.masters
@@ -193,60 +221,9 @@ extension VolumeService {
     }
 }
 
-/// When a volume with a time to live is over.
-///
-/// Times are unix seconds.
-enum Expiry {
-    /// The longest time between a volume's end and its deletion, seconds.
-    static let longestDelay: UInt64 = 600
-
-    /// Now, unix seconds.
-    static func now() -> UInt64 { WallClock.seconds }
-
-    /// Whether the last write is older than the volume's time to live.
-    ///
-    /// An empty volume is never over.
-    static func isOver(_ volume: VolumeInfo, now: UInt64) -> Bool {
-        guard let end = end(of: volume) else { return false }
-        return now > end
-    }
-
-    /// Whether it has been over for a tenth of its time to live, or ten minutes: nobody reads it
-    /// any more.
-    static func isDeletable(_ volume: VolumeInfo, now: UInt64) -> Bool {
-        guard let end = end(of: volume) else { return false }
-        return now > end + min(volume.ttl.seconds / 10, longestDelay)
-    }
-
-    private static func end(of volume: VolumeInfo) -> UInt64? {
-        let superBlockBytes: UInt64 = 8
-        guard !volume.ttl.isNone, volume.size > superBlockBytes, volume.modifiedAtSecond > 0 else {
-            return nil
-        }
-        return UInt64(volume.modifiedAtSecond) + volume.ttl.seconds
-    }
-}
-
-extension VolumeService {
-    /// Deletes the volumes whose time to live was over long enough ago.
-    func deleteExpiredVolumes() async {
-        let now = Expiry.now()
-        for volume in store.volumes.map(\.info) where Expiry.isDeletable(volume, now: now) {
-            logger.info(
-                """
-                volume \(volume.id): last written at \(volume.modifiedAtSecond), TTL \
-                \(volume.ttl) has expired: deleting it
-                """)
-            do {
-                let store = store
-                try await adminPool.run {
-                    // a file that came meanwhile was answered, and begins the time anew
-                    let isStopped = try store.volume(volume.id)?.stop(unlessWrittenSince: volume)
-                    if isStopped == true { try store.delete(volume.id) }
-                }
-            } catch {
-                logger.error("volume \(volume.id): cannot delete the expired volume: \(error)")
-            }
-        }
+extension ReplicaHost.Masters {
+    /// What the catalog authority of a heartbeat response means.
+    fileprivate init(authority: UInt64) {
+        self = authority == 0 ? .withoutCatalog : .catalog(authority: authority)
     }
 }

@@ -66,6 +66,8 @@ public final class VolumeService: Sendable {
         var isDraining = false
         /// The newest terms in which leaders moved volumes.
         var holdTerms: [VolumeID: (term: UInt64, since: ContinuousClock.Instant)] = [:]
+        /// When volumes were deleted because their TTL had run out, unix seconds.
+        var expired: [VolumeID: UInt64] = [:]
         var volumeSizeLimit: UInt64 = 0
         var masters: [String] = []
         /// Since when no master takes this server's reports, and why.

@@ -124,6 +124,16 @@ public final class IncomingVolume: Sendable {
     /// Blocks, for as long as reading the whole file takes. With `isHeld` changes are to wait from the begin; see
     /// ``Volume/holdChanges()``.
     public func finish(info: [UInt8]?, isHeld: Bool = false) throws(NeedleError) -> Volume {
+        try finish(info: info, hold: isHeld ? .waiting : .none) { _, _ in }
+    }
+
+    /// The same with any hold from the start.
+    ///
+    /// `approve` is given the replica that is about to be replaced, which takes no changes by then, and the
+    /// copy. If it throws, the replica stays.
+    package func finish(
+        info: [UInt8]?, hold: VolumeHold, approve: (Volume, Volume) throws(NeedleError) -> Void
+    ) throws(NeedleError) -> Volume {
         let environment = store.environment(directory)
         let damaged = try self.check(CopyOrigin())
         let check = try checked.withLock { (checked) throws(NeedleError) -> CopyCheck? in
@@ -140,7 +150,7 @@ public final class IncomingVolume: Sendable {
             }
             try environment.disk.replaceFile(
                 paths.info, in: paths.directory, with: info ?? VolumeInfoFile.initial)
-            if isHeld { try VolumeHold.mark(paths, on: environment.disk) }
+            if hold != .none, older == nil { try VolumeHold.mark(paths, on: environment.disk) }
             try environment.disk.rename(paths.incoming, to: paths.data)
             try paths.syncDirectories(environment.disk)
             try check?.installIndex()
@@ -149,7 +159,6 @@ public final class IncomingVolume: Sendable {
             paths: paths, environment: environment, diskID: UInt32(directory),
             diskType: store.configuration.directories[directory].diskType)
         try check?.report(in: volume)
-        if isHeld { volume.held.store(VolumeHold.waiting.rawValue, ordering: .releasing) }
         for damage in recovery.damages {
             store.logger.error("copied with existing damage: \(damage)")
         }
@@ -161,12 +170,22 @@ public final class IncomingVolume: Sendable {
                 replica of them was found; reading them is an error; keys: \(keys)
                 """)
         }
-        if let older {
-            let served = try store.exchange(older, for: volume, damaged: damaged)
-            isServed.store(true, ordering: .releasing)
-            leave(older)
-            return served
+        guard let older else { return serve(volume, hold: hold) }
+        let served = try store.exchange(older, for: volume, damaged: damaged) {
+            () throws(NeedleError) in
+            try approve(older, volume)
+            guard hold != .none else { return }
+            try disk { () throws(DiskError) in
+                try VolumeHold.mark(older.paths, on: environment.disk)
+            }
         }
+        isServed.store(true, ordering: .releasing)
+        leave(older)
+        return served
+    }
+
+    private func serve(_ volume: Volume, hold: VolumeHold) -> Volume {
+        volume.held.store(hold.rawValue, ordering: .releasing)
         let isClosed = store.table.state.withLock { state in
             state.slots[volume.id] = .open(volume)
             state.incoming.remove(volume.id)

@@ -6,6 +6,9 @@ extension VolumeStore {
     /// What the note beside a volume says whose files come one by one; another text is the original's.
     private static let receivingNote = Array(
         "its files come one by one, until it is mounted\n".utf8)
+    /// Why such a volume is not served.
+    static let receivingReason =
+        "its files are being received; mount it when the transfer is complete"
 
     /// Begins to write one of the three files that a volume consists of: `.dat`, `.idx` or `.vif`.
     ///
@@ -39,9 +42,7 @@ extension VolumeStore {
 
     private func expectFiles(of name: VolumeName, in directory: Int) {
         table.state.withLock { state in
-            state.slots[name.id] = .failed(
-                directory: directory, name,
-                "its files are being received; mount it when the transfer is complete")
+            state.slots[name.id] = .failed(directory: directory, name, VolumeStore.receivingReason)
         }
     }
 

@@ -38,7 +38,8 @@ extension VolumeStore {
     /// Blocks. The rename of the data file is the commit point: before it the older copy is there with all it
     /// had, after it the newer one. Both data files say everything by then, so either index may be lost.
     func exchange(
-        _ older: Volume, for newer: Volume, damaged: Set<NeedleKey>
+        _ older: Volume, for newer: Volume, damaged: Set<NeedleKey>,
+        approve: () throws(NeedleError) -> Void
     ) throws(NeedleError) -> Volume {
         let before = older.state.withLock { $0.restrictions }
         do throws(NeedleError) {
@@ -57,6 +58,7 @@ extension VolumeStore {
             }
             try newer.checkIncludes(older)
             try newer.checkIsNoWorse(than: older, damaged: damaged)
+            try approve()
         } catch {
             older.state.withLock { $0.restrictions[.removal] = before[.removal] }
             newer.close()

@@ -1,4 +1,5 @@
 public import Log
+import Model
 import Platform
 public import RPC
 public import Sockets
@@ -22,7 +23,9 @@ public enum VolumeRPC {
                     mark.volume, isReadOnly: mark.isReadOnly, at: service.url)
             }
         }
-        let rpc = VolumeRPCService(service: service, channels: channels, announce: announce)
+        let rpc = VolumeRPCService(
+            service: service, channels: channels, announce: announce,
+            wasInCluster: { master?.heartbeat.memory.topologyID.isEmpty == false })
         return try await start(rpc, host: host, port: port, loops: loops, logger: logger) {
             master?.heartbeat.masterHosts ?? []
         }

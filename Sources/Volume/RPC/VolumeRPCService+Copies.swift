@@ -3,6 +3,7 @@ import Model
 import Needles
 import Platform
 import RPC
+import Replication
 import Synchronization
 import Wire
 import WireMessages
@@ -48,8 +49,13 @@ extension VolumeRPCService {
         }
         switch request.ext {
         case ".dat":
-            service.copies.beginCopy(id, to: request.holder)
-            defer { service.copies.endCopy(id, to: request.holder) }
+            // Outside compatibility mode a new replica is reconciled, and needs no hints.
+            let needsHints =
+                service.replicas.masters == .unknown
+                || service.replicas.role(of: volume) == .compatibility
+            let receiver = needsHints ? request.holder : ""
+            service.copies.beginCopy(id, to: receiver)
+            defer { service.copies.endCopy(id, to: receiver) }
             let start = request.startOffset
             var pacer = Pacer(budget(from: start))
             try await response.write(head)
@@ -148,7 +154,7 @@ extension VolumeRPCService {
     /// Copies a volume from another server here and serves it.
     ///
     /// An older copy that is here serves until then and is replaced, unless it has files that the source
-    /// lacks. A copy that fails leaves nothing.
+    /// lacks. A copy that fails leaves nothing. With a catalog, a tool is answered once the copy is a member.
     func volumeCopy(
         request: VolumeServerPb_VolumeCopyRequest,
         response: RPCWriter<VolumeServerPb_VolumeCopyResponse>, context: ServerContext
@@ -156,29 +162,22 @@ extension VolumeRPCService {
         try checkMaintenance()
         let id = request.volumeID
         let (source, status) = try await fileStatus(of: id, at: request.sourceDataNode)
-        let here = service.store.volume(id)?.info.diskType
-        let diskType = request.diskType.isEmpty ? here ?? status.diskType : request.diskType
-        let url = service.url
-        let order = CopyOrder(request)
-        let incoming = try await run { store in
-            do {
-                if order.isMoving, store.volume(id) != nil { throw NeedleError.exists(id) }
-                return try store.receive(
-                    id, collection: status.collection, diskType: DiskTypeName.inner(diskType),
-                    length: status.datFileSize)
-            } catch NeedleError.exists {
-                throw RPCError(
-                    code: .unknown,
-                    message: "\(NeedleError.exists(id)): weed volume delete -node=\(url) \(id)"
-                )
-            }
-        }
+        let isByTool = !request.isMoving && !request.isJoining
+        let order = CopyOrder(
+            request, asksToJoin: isByTool ? try await hasCatalog("copy volume \(id)") : false)
+        let isReplacement = service.store.volume(id) != nil
+        let incoming = try await beginCopy(request, status, order)
         let (volume, length): (Volume, UInt64)
         do {
             (volume, length) = try await VolumeRPCService.keepingInTouch(response) {
                 .with { $0.processedBytes = Int64(order.copied.load(ordering: .relaxed)) }
             } while: {
-                try await fetch(incoming, status, from: source, order)
+                let fetched = try await fetch(incoming, status, from: source, order)
+                joined[id] = nil
+                if order.asksToJoin {
+                    try await join(fetched.volume, copiedFrom: source, isReplacement: isReplacement)
+                }
+                return fetched
             }
         } catch {
             // in a task of its own: this one may be cancelled, and then does not wait for threads
@@ -194,6 +193,28 @@ extension VolumeRPCService {
                 $0.processedBytes = Int64(clamping: length)
                 $0.compactionRevision = UInt32(info.compactRevision)
             })
+    }
+
+    /// Takes the volume's number and makes room for its files.
+    private func beginCopy(
+        _ request: VolumeServerPb_VolumeCopyRequest, _ status: FileStatus, _ order: CopyOrder
+    ) async throws -> IncomingVolume {
+        let (id, url) = (request.volumeID, service.url)
+        let here = service.store.volume(id)?.info.diskType
+        let diskType = request.diskType.isEmpty ? here ?? status.diskType : request.diskType
+        return try await run { store in
+            do {
+                if order.mayLag, store.volume(id) != nil { throw NeedleError.exists(id) }
+                return try store.receive(
+                    id, collection: status.collection, diskType: DiskTypeName.inner(diskType),
+                    length: status.datFileSize)
+            } catch NeedleError.exists {
+                throw RPCError(
+                    code: .unknown,
+                    message: "\(NeedleError.exists(id)): weed volume delete -node=\(url) \(id)"
+                )
+            }
+        }
     }
 
     func noServer(_ address: String) -> RPCError {
@@ -239,7 +260,10 @@ extension VolumeRPCService {
         let damaged = try await run { _ in try incoming.check(copied.origin) }
         try await heal(damaged, of: incoming, status, copiedFrom: source)
         let volume = try await run { _ in
-            try incoming.finish(info: info.isEmpty ? nil : info, isHeld: order.isMoving)
+            try incoming.finish(info: info.isEmpty ? nil : info, hold: order.hold) {
+                replica, copy throws(NeedleError) in
+                if order.asksToJoin { try approveReplacement(of: replica, by: copy) }
+            }
         }
         return (volume, copied.length)
     }

@@ -3,6 +3,7 @@ import Log
 import Model
 import Needles
 import RPC
+import Replication
 import WireMessages
 
 extension VolumeRPCService {
@@ -22,6 +23,7 @@ extension VolumeRPCService {
         guard let channels, let source = PeerAddress(request.sourceVolumeServer) else {
             throw noServer(request.sourceVolumeServer)
         }
+        if request.startOffset == 0, try await isInSync(volume, with: source) { return .init() }
         let wanted = VolumeServerPb_VolumeTailSenderRequest.with {
             $0.volumeID = id
             $0.sinceNs = request.sinceNs
@@ -150,7 +152,17 @@ private struct Follower {
     mutating func flush() async -> RPCError? {
         let records = waiting
         (waiting, waitingBytes) = ([], 0)
+        guard !records.isEmpty else { return nil }
         count += records.count
+        let admission = service.service.replicas.admitWithoutEpoch(volume)
+        defer { admission?.end() }
+        // The copy of a move is no member yet.
+        guard admission != nil || volume.hold == .waiting else {
+            return RPCError(
+                code: .failedPrecondition,
+                message: "the replica of volume \(volume.id) on \(service.service.url) is no "
+                    + "member and takes no changes: see weed cluster status")
+        }
         do {
             try await volume.apply(records)
             return nil

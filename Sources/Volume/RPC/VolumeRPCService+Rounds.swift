@@ -9,14 +9,23 @@ import WireMessages
 final class CopyOrder: Sendable {
     /// Bytes that may travel in a second; 0 is no limit.
     let bytesPerSecond: Int64
-    /// It takes the place of the source; see `VolumeCopyRequest`.
+    /// A leader wants the copy, and brings it up to date afterwards; see `VolumeCopyRequest`.
+    let mayLag: Bool
+    /// That leader has no catalog, and does so by tailing.
     let isMoving: Bool
+    /// A tool wants the copy, and a leader with a catalog has to make it a member.
+    let asksToJoin: Bool
+    /// How the copy opens; sealed, it is inactive until the leader has reconciled it.
+    let hold: VolumeHold
     /// Bytes that have come.
     let copied = Atomic(0)
 
-    init(_ request: VolumeServerPb_VolumeCopyRequest) {
+    init(_ request: VolumeServerPb_VolumeCopyRequest, asksToJoin: Bool) {
         bytesPerSecond = request.ioBytePerSecond
         isMoving = request.isMoving
+        mayLag = request.isMoving || request.isJoining
+        self.asksToJoin = asksToJoin
+        hold = request.isJoining || asksToJoin ? .sealed : request.isMoving ? .waiting : .none
     }
 }
 
@@ -145,9 +154,10 @@ private struct DataCopy {
             copied = end
             now = try await status(after: first, copied: copied)
             let left = now.datFileSize - copied
+            // A joining copy stops no earlier than it must: in compatibility mode nothing reconciles it.
             let isEnough =
-                order.isMoving
-                && (left <= VolumeRPCService.laterBytes || round == VolumeRPCService.copyRounds)
+                order.isMoving && left <= VolumeRPCService.laterBytes
+                || order.mayLag && round == VolumeRPCService.copyRounds
             if left == 0 || isEnough { return (copied, now) }
         }
         throw refusal(

@@ -2,6 +2,7 @@ import Log
 import Model
 import Needles
 import RPC
+import Replication
 import Wire
 import WireMessages
 
@@ -93,9 +94,10 @@ extension VolumeRPCService {
         do {
             let text = request.replication
             let replication = try text.isEmpty ? nil : ReplicaPlacement(parsing: text)
-            try await run { store in
+            try await run { [replicas = service.replicas] store in
                 guard let volume = store.volume(id) else { throw VolumeRPCService.notOnDisk(id) }
                 try volume.configure(replication)
+                replicas.configured(volume)
             }
             // the cached replicas may include one that was just deleted
             service.copies.holders.forget(id)

@@ -18,14 +18,19 @@ struct VolumeRPCService: RPCService {
     let channels: PeerChannels?
     /// Tells the master that a volume was marked, before and after it was.
     let announce: Announcement?
+    /// Whether this server has ever reported to masters of this project, also before its start.
+    let wasInCluster: @Sendable () -> Bool
+    let joined = JoinedReplicas()
 
     /// Tells a master that the copy here of a volume is to be taken out of writing, or back.
     typealias Announcement = @Sendable (VolumeMark) async throws -> Void
 
     /// The methods of a running server.
     init(
-        service: VolumeService, channels: PeerChannels? = nil, announce: Announcement? = nil
+        service: VolumeService, channels: PeerChannels? = nil, announce: Announcement? = nil,
+        wasInCluster: @escaping @Sendable () -> Bool = { false }
     ) {
+        self.wasInCluster = wasInCluster
         self.service = service
         self.channels = channels
         self.announce = announce
@@ -69,6 +74,7 @@ struct VolumeRPCService: RPCService {
         routes.unary(Pb.volumeTailReceiver, volumeTailReceiver)
         routes.unary(Pb.volumeHold, volumeHold)
         routes.unary(VolumeServerPb_ReplicaReads.readReplica, readReplica)
+        routes.serverStreaming(Pb.direct, direct)
     }
 
     /// Runs `work` on a thread that may wait for the disk, and names errors as the original does.
@@ -138,12 +144,29 @@ extension VolumeRPCService {
         return .init()
     }
 
-    /// Deletes a volume and its files.
+    /// Deletes a volume and its files; with a catalog, a tool's request goes through the leader.
     func volumeDelete(
         request: VolumeServerPb_VolumeDeleteRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeDeleteResponse {
         let id = request.volumeID
         let mustBeEmpty = request.onlyEmpty || request.onlyGarbage
+        let isHere =
+            switch service.store.lookup(id) {
+            case .open: true
+            case .failed: !mustBeEmpty
+            default: false
+            }
+        if isHere, !request.isFromLeader, try await hasCatalog("delete volume \(id)") {
+            try await remove(id, onlyEmpty: mustBeEmpty)
+        } else {
+            try await deleteHere(id, onlyEmpty: mustBeEmpty)
+        }
+        joined[id] = nil
+        return .init()
+    }
+
+    /// Deletes the replica on this server without asking anybody.
+    func deleteHere(_ id: VolumeID, onlyEmpty mustBeEmpty: Bool) async throws {
         let isMoving = service.store.volume(id)?.hold == .sealed
         // before it is gone: what waits for it is passed on at once
         if isMoving { service.copies.holders.forget(id, hasLeft: true) }
@@ -164,7 +187,6 @@ extension VolumeRPCService {
             try store.delete(id, onlyEmpty: mustBeEmpty)
         }
         if !isMoving { service.copies.holders.forget(id) }
-        return .init()
     }
 
     /// Deletes every volume of a collection; of an unknown one, none.

@@ -1,0 +1,152 @@
+import Log
+import Model
+import Needles
+import RPC
+import Replication
+import Synchronization
+import Wire
+import WireMessages
+
+/// With a catalog only the leader adds and removes members, so what a tool asks of this server goes to it.
+extension VolumeRPCService {
+    /// How long a request to the leader is repeated while it fails, for example during an election.
+    static let leaderTimeout = Duration.seconds(10)
+    private static let leaderPause = Duration.milliseconds(250)
+
+    /// Whether the masters keep a catalog; throws if they may, and none has responded since the start.
+    func hasCatalog(_ action: String) async throws -> Bool {
+        // A server that never belonged to a cluster of this project is in no catalog.
+        if service.replicas.masters == .unknown, !wasInCluster() { return false }
+        switch await service.knownMasters() {
+        case .catalog: return true
+        case .withoutCatalog: return false
+        case .unknown:
+            throw RPCError(
+                code: .unavailable,
+                message: "cannot \(action): no master has responded to \(service.url) since its "
+                    + "start; try again when the cluster has a leader")
+        }
+    }
+
+    /// Has the leader make a fresh copy a member.
+    ///
+    /// A copy that it refuses is deleted, unless it replaced another.
+    func join(_ volume: Volume, copiedFrom source: PeerAddress, isReplacement: Bool) async throws {
+        let id = volume.id
+        do throws(PeerError) {
+            try await ask(.join, id)
+            joined[id] = source
+        } catch {
+            var outcome =
+                "the copy is kept, and takes no changes until the leader decides on it: "
+                + "see weed cluster status"
+            if error.kind == .refused || error.kind == .notFound, !isReplacement,
+                (try? await remove(id, onlyEmpty: false)) != nil
+            {
+                outcome = "the copy was deleted"
+            }
+            throw RPCError(
+                code: error.rpcErrorCode,
+                message: "volume \(id) was copied to \(service.url), but the leader did not add "
+                    + "the replica: \(error); \(outcome)")
+        }
+    }
+
+    /// Has the leader remove a replica, and deletes it if the leader has not.
+    func remove(_ id: VolumeID, onlyEmpty: Bool) async throws {
+        let volume = service.store.volume(id)
+        if onlyEmpty, let files = volume?.info.files, files > 0 {
+            throw VolumeRPCService.status(.notEmpty(id, files: files))
+        }
+        if !onlyEmpty { await service.state.withLock { $0.replayer }?.payLast(id) }
+        do throws(PeerError) {
+            try await ask(.remove, id, onlyEmpty: onlyEmpty)
+        } catch  where error.kind == .notFound {
+            // It is not in the catalog.
+        } catch {
+            let advice =
+                error.kind == .unreachable ? "; try again when the cluster has a leader" : ""
+            throw RPCError(
+                code: error.rpcErrorCode,
+                message: "delete volume \(id): the leader did not remove the replica on "
+                    + "\(service.url): \(error)\(advice)")
+        }
+        // A repair may have put a new replica in its place already.
+        switch service.store.lookup(id) {
+        case .open(let present) where present === volume: break
+        case .failed: break
+        default: return
+        }
+        try await deleteHere(id, onlyEmpty: onlyEmpty)
+    }
+
+    private func ask(
+        _ kind: ReplicaChange.Kind, _ id: VolumeID, onlyEmpty: Bool = false
+    ) async throws(PeerError) {
+        guard let master = service.master, let directory = service.store.directoryID(of: id) else {
+            throw PeerError(.notFound, "\(NeedleError.noVolume(id))")
+        }
+        let change = ReplicaChange(
+            kind, volume: id, url: service.url, directoryID: directory, onlyEmpty: onlyEmpty)
+        var deadline: ContinuousClock.Instant?
+        while true {
+            do throws(PeerError) {
+                return try await master.requestReplicaChange(change)
+            } catch {
+                let end = deadline ?? .now + VolumeRPCService.leaderTimeout
+                deadline = end
+                guard error.kind == .unreachable || error.kind == .failed, .now < end,
+                    (try? await Task.sleep(for: VolumeRPCService.leaderPause)) != nil
+                else { throw error }
+            }
+        }
+    }
+
+    /// Throws unless `copy` may take the place of `replica`: a member is replaced only by equal content.
+    func approveReplacement(of replica: Volume, by copy: Volume) throws(NeedleError) {
+        let role = service.replicas.role(of: replica)
+        guard role != .compatibility, role != .outsider, !replica.isIncomplete else { return }
+        try replica.prepareFingerprints()
+        try copy.prepareFingerprints()
+        guard let own = replica.digest, let copied = copy.digest, own == copied else {
+            throw .invalid(
+                "volume \(replica.id) already exists and is left unchanged, because it is a member "
+                    + "and the copy has other content: delete it here first to replace it")
+        }
+    }
+
+    /// Whether a replica is known to have every change that the one at `source` has acknowledged.
+    ///
+    /// Writing the source's records again would put old versions over newer ones.
+    func isInSync(_ volume: Volume, with source: PeerAddress) async throws -> Bool {
+        guard case .catalog = service.replicas.masters else { return false }
+        let deadline = ContinuousClock.now + ReplicaHost.changeTimeout
+        while true {
+            switch service.replicas.role(of: volume) {
+            case .compatibility, .outsider: return false
+            case .member(let peers):
+                return peers.contains(source.http) || joined[volume.id] == source
+            case .undecided:
+                if joined[volume.id] == source { return true }
+                guard ContinuousClock.now < deadline else {
+                    throw RPCError(
+                        code: .unavailable,
+                        message: "volume \(volume.id) is waiting for the masters to reconcile its "
+                            + "replicas: try again")
+                }
+                try await Task.sleep(for: .milliseconds(10))
+            }
+        }
+    }
+}
+
+/// Where the replicas came from that tools copied here and the leader made members.
+final class JoinedReplicas: Sendable {
+    private let sources = Mutex<[VolumeID: PeerAddress]>([:])
+
+    /// `nil` for a replica that got here in another way.
+    subscript(id: VolumeID) -> PeerAddress? {
+        get { sources.withLock { $0[id] } }
+        set { sources.withLock { $0[id] = newValue } }
+    }
+}
