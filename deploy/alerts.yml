@@ -14,6 +14,18 @@ groups:
         annotations:
           summary: There is no leader, so uploads fail
           action: "Start the missing masters. `weed cluster status` names them."
+      - alert: WeedVolumesUnavailable
+        expr: weed_volumes_unavailable > 0
+        for: 2m
+        annotations:
+          summary: "{{ $value }} volumes have no current replica, so their files cannot be read"
+          action: "Start their servers. `weed cluster status` names them."
+      - alert: WeedUnhealthy
+        expr: weed_cluster_healthy == 0
+        for: 30m
+        annotations:
+          summary: The cluster has had a problem for 30 minutes
+          action: "`weed cluster status` gives the problem and its remedy."
       - alert: WeedCopiesMissing
         expr: weed_files_have_all_copies == 0
         for: 20m

@@ -46,15 +46,17 @@ extension BlackBox {
             }
         }
 
-        @Test("lowering by two keeps the intact replica, whatever its address", arguments: [0, 2])
+        @Test(
+            "lowering by two loses no file to damage, whichever replica stays", arguments: [0, 2])
         func damaged(intact: Int) throws {
             let setup = try Setup(replicas: 3)
             for server in 0..<3 where server != intact { try setup.damage(server) }
-            let refused = try setup.delete(intact)
-            #expect(refused.code == 1 && refused.errors.contains(setup.fid), "\(refused)")
             let lowered = try setup.cluster.run("volume replication 000 \(setup.id)")
             #expect(lowered.code == 0, "\(lowered)")
-            #expect((0..<3).filter(setup.has) == [intact])
+            let kept = (0..<3).filter(setup.has)
+            try #require(kept.count == 1)
+            let url = "http://\(try setup.cluster.server(kept[0]))/\(setup.fid)"
+            #expect(try Child.curl([url]) == "unmistakable")
         }
 
         @Test("a damaged replica can be deleted beside an intact one")
@@ -108,7 +110,7 @@ extension BlackBox {
             #expect(try setup.delete(1, "-yes").errors.contains("it is the last replica"))
             kill(1)
             try setup.cluster.waitUntil("absent", "volume list -o json \(setup.id)") {
-                $0.output == "[]\n"
+                $0.output.contains("unavailable")
             }
             try setup.cluster.start()
             for method in ["GET", "DELETE"] {

@@ -125,8 +125,7 @@ extension BlackBox {
             let id = volume(try cluster.upload("one copy", "-collection=pics"))
             let more = try cluster.run("volume replication 001 -collection=pics")
             #expect(more.code == 0, "\(more)")
-            #expect(more.output.contains("volume \(id): replication 001, 1 replica to be created"))
-            #expect(try list(cluster, "-state=missing").contains { "\($0.volume)" == id })
+            #expect(more.output.contains("volume \(id): replication 001, added on "), "\(more)")
             try cluster.waitUntil("copied", "volume list -state=missing -o json") {
                 $0.output == "[]\n"
             }
@@ -178,6 +177,10 @@ extension BlackBox {
                 "\"1\" is not a replication setting: use three digits, such as 001"
             ),
             ("volume replication 001", "specify either volumes or -collection"),
+            ("volume repair", "specify volumes or -all"),
+            ("volume merge -all 3", "specify volumes or -all"),
+            ("volume forget", "specify either volumes or -node"),
+            ("volume jobs -stop=1 3", "specify either volumes or -stop"),
             ("volume grow -count=0", "-count must be from 1 to 10000"),
             ("volume vacuum -garbage=2", "-garbage must be from 0 to 1"),
             ("volume lst", "Unexpected argument 'lst'"),

@@ -1,0 +1,176 @@
+import Allocation
+import Cluster
+import Model
+import ReplicaControl
+import Testing
+
+/// A catalog with volume 1 on the servers `a` and `b`, and a third server `c`.
+private struct FixedMap: ClusterMap {
+    var catalog = Catalog()
+    var marks = VolumeHolders()
+    let acceptedVolumeID: VolumeID = 100
+    let volumeSizeLimit: UInt64 = 1 << 20
+    var connectedServers = [0, 1, 2].map { FixedMap.server($0) }
+    var open: [ObservedReplica] = []
+    var absences: [ServerKey: Absence] = [:]
+    var conditions = Conditions(now: .seconds(100), wallSeconds: 1_000_000)
+    private let scheduler = Scheduler(
+        SchedulerSettings(repairDelay: nil, balanceInterval: nil, vacuumInterval: nil))
+
+    static let names = ["a", "b", "c"]
+
+    static func server(_ key: ServerKey, isSilent: Bool = false) -> ServerFacts {
+        ServerFacts(
+            key: key, id: names[key], address: PeerAddress(host: names[key], port: 1, grpcPort: 2),
+            location: Location(dataCenter: "dc", rack: "r"), directories: [(names[key], "/data")],
+            takesDirectives: true, isSilent: isSilent)
+    }
+
+    init(replication: String = "001", ttl: String = "") throws {
+        catalog.enable(authority: 1)
+        let info = VolumeInfo(
+            id: 1, replication: try ReplicaPlacement(parsing: replication),
+            ttl: try TimeToLive(parsing: ttl), fileCount: 1, modifiedAtSecond: 1_000_000)
+        var (row, status) = (
+            VolumeRow(info, stage: .established, mode: .epochs), ReplicaStatus(openID: 1)
+        )
+        (status.phase, status.isWitness, status.hasFingerprints) = (.active, true, true)
+        for server in connectedServers {
+            catalog.apply(.putDirectory(server.directories[0]))
+            guard server.key < 2 else { continue }
+            row[server.directories[0].id] = .member
+            open.append(
+                ObservedReplica(
+                    server: server, directory: server.directories[0].id, info: info, status: status)
+            )
+        }
+        catalog.apply(.put(row))
+    }
+
+    func server(_ key: ServerKey) -> ServerFacts? { connectedServers.first { $0.key == key } }
+    func server(holding directory: PlaceID) -> ServerFacts? {
+        connectedServers.first { $0.directories[0].id == directory }
+    }
+    func capacity(of server: ServerKey, diskType: String) -> Capacity { Capacity() }
+    func replicas(of id: VolumeID) -> [ObservedReplica] { open }
+    func volumes(on server: ServerKey) -> [VolumeID] {
+        open.filter { $0.server.key == server }.map(\.info.id)
+    }
+    func absence(of id: VolumeID, on server: ServerKey) -> Absence? { absences[server] }
+
+    var health: Health { Health(self, scheduler, conditions) }
+    var issues: Set<VolumeIssue.Kind> { Set(health.findings.keys) }
+    var drains: [DrainHealth] { DrainHealth.all(self, scheduler, conditions) }
+
+    mutating func edit(_ body: (inout VolumeRow) -> Void) throws {
+        var row = try #require(catalog[1])
+        body(&row)
+        catalog.apply(.put(row))
+    }
+
+    mutating func disconnect(_ key: ServerKey) {
+        connectedServers.removeAll { $0.key == key }
+        open.removeAll { $0.server.key == key }
+    }
+
+    /// Gives `c` a replica too.
+    mutating func add(_ role: CatalogReplica.Role?) throws {
+        var replica = open[0]
+        (replica.server, replica.directory) = (FixedMap.server(2), PlaceID("c"))
+        open.append(replica)
+        try edit { $0[PlaceID("c")] = role }
+    }
+
+    mutating func drain(_ name: String) {
+        marks.set(DrainMark.server(id: name, directories: [name]), of: VolumeHolders.drained)
+    }
+}
+
+@Suite("Health is the difference between catalog and observation") struct HealthTests {
+    @Test func aLostVolumeStaysAFault() throws {
+        var map = try FixedMap()
+        #expect(map.health.isHealthy && map.issues.isEmpty)
+        map.disconnect(0)
+        #expect(map.issues == [.underReplicated])
+        map.disconnect(1)
+        #expect(map.issues == [.lost] && !map.health.isHealthy)
+        #expect(map.health.absentServers.map(\.members) == [1, 1])
+        try map.edit { $0.stage = .deleted }
+        #expect(map.health.isHealthy && map.health.absentServers.map(\.url) == ["a:1", "b:1"])
+    }
+
+    @Test func whatIsUnknownIsNotHealthy() throws {
+        let changes: [(VolumeIssue.Kind, (inout ObservedReplica) -> Void)] = [
+            (.inactive, { $0.status?.phase = .suspended }), (.inactive, { $0.status?.epoch = 7 }),
+            (.silent, { $0.server = FixedMap.server(0, isSilent: true) }),
+            (.hints, { $0.status?.hints = 1 }), (.damaged, { $0.status?.damagedFiles = 1 }),
+            (.incomplete, { $0.status?.isIncomplete = true }),
+            (.unreplicatedChanges, { $0.status?.hasUnreplicatedChanges = true }),
+            (.readOnly, { $0.info.readOnlyReason = "fsync failed" }),
+        ]
+        for (kind, change) in changes {
+            var map = try FixedMap()
+            change(&map.open[0])
+            #expect(map.issues == [kind] && !map.health.isHealthy, "\(kind)")
+        }
+        var map = try FixedMap()
+        map.conditions.isWarmingUp = true
+        #expect(!map.health.isHealthy)
+        #expect(try FixedMap(replication: "010").issues == [.misplaced])
+    }
+
+    @Test func aMarkAndCompatibilityModeAreNoFaults() throws {
+        var map = try FixedMap()
+        map.open[0].info.readOnlyReason = "marked read only by an operator"
+        try map.edit { $0.mode = .compatibility }
+        (map.open[0].status, map.open[1].status) = (nil, nil)
+        #expect(map.issues == [.marked, .compatibility] && map.health.isHealthy)
+        #expect(map.health.compatibility == [.legacyServer: 1])
+        try map.edit { $0.hasDiverged = true }
+        #expect(!map.health.isHealthy)
+    }
+
+    @Test func onlyTheCatalogMakesAReplicaKnownStale() throws {
+        for role in [CatalogReplica.Role.retired, .redundant, .excluded, .member, nil] {
+            var map = try FixedMap()
+            try map.add(role)
+            #expect(
+                map.issues == [
+                    role == nil ? .uncompared : role == .member ? .overReplicated : .stale
+                ])
+            map.open[2].status?.hasUnreplicatedChanges = true
+            #expect(!map.health.isHealthy)
+        }
+    }
+
+    @Test func oneExpiredReplicaDoesNotExpireTheVolume() throws {
+        var map = try FixedMap(ttl: "1h")
+        map.open.removeFirst()
+        map.absences[0] = .expired
+        #expect(map.issues == [.underReplicated])
+        map.conditions.wallSeconds += 3600
+        #expect(map.issues == [.expired] && map.health.isHealthy)
+    }
+
+    @Test func safeToRemove() throws {
+        for role in [CatalogReplica.Role.member, .joining, .excluded, .redundant, nil, .retired] {
+            var map = try FixedMap()
+            map.drain("c")
+            #expect(map.drains.map(\.isSafeToRemove) == [true])
+            try map.add(role)
+            #expect(map.drains.map(\.isSafeToRemove) == [role == .retired])
+            map.disconnect(0)
+            #expect(map.drains.map(\.isSafeToRemove) == [false])
+        }
+    }
+
+    @Test func aMemberThatIsNotOpenBlocksADrain() throws {
+        var map = try FixedMap()
+        map.drain("a")
+        map.open.removeFirst()
+        map.absences[0] = .unmounted
+        #expect(map.drains.first?.stuck == [1: "it is unmounted"])
+        map.disconnect(0)
+        #expect(map.drains.map(\.url) == ["a:1"] && map.drains.first?.isSafeToRemove == false)
+    }
+}
