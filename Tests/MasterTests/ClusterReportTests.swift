@@ -5,6 +5,25 @@ import Wire
 @testable import Master
 
 @Suite struct ClusterReportTests {
+    @Test func invalidJobsAreRefused() async throws {
+        try await withMaster { master in
+            let requests = [
+                ("GET", "/vol/job", 405), ("POST", "/vol/jobs", 405), ("POST", "/vol/job", 400),
+                ("POST", "/vol/job?volumeId=1&kind=melt", 400), ("GET", "/vol/jobs?id=x", 400),
+                ("POST", "/vol/job?volumeId=1&kind=replication&replication=9x", 400),
+                ("POST", "/vol/job?volumeId=1&kind=remove&node=a:1", 400),
+                ("POST", "/vol/job?volumeId=1&kind=repair", 406),
+                ("POST", "/vol/job/stop?id=1", 406),
+                ("POST", "/vol/server/forget?node=a:1", 406),
+                ("GET", "/vol/replicas?issue=odd", 400),
+                ("GET", "/vol/replicas?issue=lost", 200), ("GET", "/vol/jobs", 200),
+            ]
+            for (method, path, status) in requests {
+                #expect(try await http(master.port, method, path).status == status, "\(path)")
+            }
+        }
+    }
+
     @Test func report() async throws {
         try await withMaster { master in
             let port = master.port

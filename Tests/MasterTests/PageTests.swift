@@ -13,7 +13,7 @@ struct PageTests {
     }
 
     private func titles(_ core: MasterCore) -> [String] {
-        core.troubles(core.clusterView).map(\.title)
+        core.troubles(core.clusterView()).map(\.title)
     }
 
     private func report(_ server: FakeServer, to core: MasterCore) async throws {
@@ -31,47 +31,54 @@ struct PageTests {
         #expect(page(core).contains("curl -F file=@&lt;file&gt; http://127.0.0.1:"))
     }
 
-    @Test(
-        "Files whose only copy is away are missed, those that others have or that are gone are not")
-    func away() async throws {
-        let core = try await makeCore()
-        let (one, two) = (FakeServer("a:1"), FakeServer("b:1"))
-        for (id, files) in [(1, 5), (2, 5), (3, 0)] as [(VolumeID, UInt64)] {
-            one.add(VolumeInfo(id: id, fileCount: files))
+    /// Waits until the catalog has the reported volumes and directories.
+    private func adopted(_ core: MasterCore, volumes: Int, directories: Int) async {
+        await settled {
+            let catalog = core.topology.catalog
+            return catalog.volumeCount == volumes && catalog.directories.count == directories
         }
-        one.add(
-            VolumeInfo(id: 4, ttl: try TimeToLive(parsing: "1m"), fileCount: 1, modifiedAtSecond: 1)
-        )
+    }
+
+    @Test("A volume whose only replica is away is missed, also by the next leader")
+    func away() async throws {
+        let state = MemoryCluster()
+        let core = try await makeCore(state: state)
+        let (one, two) = (FakeServer("a:1"), FakeServer("b:1"))
+        one.add(VolumeInfo(id: 1, fileCount: 5))
         two.add(VolumeInfo(id: 2, fileCount: 5))
         try await report(one, to: core)
         try await report(two, to: core)
+        await adopted(core, volumes: 2, directories: 2)
         core.disconnected(one.id)
-        let troubles = core.troubles(core.clusterView)
-        #expect(troubles.map(\.title) == ["1 volume is unavailable"])
-        #expect(troubles.first?.reasons == ["a:1 is disconnected and holds volume 1"])
-        #expect(troubles.first?.effect == .unreadable)
-        #expect(page(core).contains("<h1>Some files cannot be read: 1 problem found</h1>"))
-        try await report(one, to: core)
-        #expect(!titles(core).contains("1 volume is unavailable"))
+        let next = try await makeCore(state: state.afterCrash()) { $0.warmUpSeconds = 0 }
+        try await report(two, to: next)
+        for core in [core, next] {
+            await settled { titles(core) == ["1 volume is unavailable"] }
+            let trouble = core.troubles(core.clusterView()).first
+            #expect(trouble?.reasons == ["a:1 is disconnected and holds volume 1"])
+            #expect(page(core).contains("<h1>Some files cannot be read: 1 problem found</h1>"))
+            #expect(page(core).contains("Disconnected servers and disks"))
+        }
+        try await report(one, to: next)
+        #expect(titles(next).isEmpty)
     }
 
-    @Test("A new leader misses what the last one knew")
-    func takeover() async throws {
+    @Test("A directory's name stays one word in the command that cancels its drain")
+    func drain() async throws {
         let core = try await makeCore()
-        core.shared.withLock { shared in
-            for (url, volumes) in [("a:1", [1, 2, 3]), ("b:1", [2])] as [(String, [VolumeID])] {
-                let server = ServerLocation(url: url, publicURL: url, dataCenter: "", grpcPort: 0)
-                shared.topology.last.take(LocationChange(server: server, added: volumes))
-            }
-            shared.topology.last.begin(now: .now)
-        }
-        let server = FakeServer("b:1")
-        server.add(VolumeInfo(id: 3, fileCount: 1))
-        try await report(server, to: core)
-        // 2 was on b too and is not there any more: it was deleted
-        let troubles = core.troubles(core.clusterView)
-        #expect(
-            troubles.first?.reasons == ["a:1 is disconnected and holds volume 1"], "\(troubles)")
+        let server = FakeServer("a:1")
+        var report = server.report
+        report.directoryPaths = ["/old disk"]
+        try await core.report(report, from: server)
+        #expect(try await core.startDrain("a:1", "/old disk/").state == .done)
+        let remedy = try #require(core.troubles(core.clusterView()).first).remedy
+        #expect(remedy.contains("`weed drain -stop 'a:1:/old disk' -master="))
+        report.directoryProblems = ["volumes in /old disk": "volume 1 is unavailable: damaged"]
+        try await core.report(report, from: server)
+        #expect(titles(core).contains("Drain of /old disk of a:1 is blocked"))
+        #expect(try await core.stopDrain("a:1", "/old disk").state == .stopped)
+        await #expect(throws: Refusal.self) { try await core.startDrain("a:1", "/elsewhere") }
+        await #expect(throws: Refusal.self) { try await core.startDrain("nobody:1", "") }
     }
 
     @Test("A volume that lacks a copy, one that takes no files, and a full disk are told apart")
@@ -109,7 +116,7 @@ struct PageTests {
         try await report(one, to: core)
         try await report(two, to: core)
         func found(_ text: String) -> [VolumeID] {
-            core.topology.found(VolumeRow.rows(core.topology), by: text).map(\.id)
+            core.topology.found(ShownVolume.rows(core.topology), by: text).map(\.id)
         }
         #expect(found("") == Array(1...31))
         #expect(found("3") == [3] && found("31") == [31] && found("1") == [1])

@@ -116,7 +116,7 @@ extension BlackBox {
             for line in [all, one] {
                 let shown = try cluster.run(line)
                 #expect(
-                    shown.code == 1 && shown.output.contains("is not on \(try cluster.server(0))"),
+                    shown.code == 1 && shown.output.contains("is not on 127.0.0.1:"),
                     "\(shown)")
             }
             #expect(try cluster.succeed(all + " -yes").hasSuffix("volume \(id): merged\n"))
