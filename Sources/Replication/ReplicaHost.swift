@@ -79,6 +79,17 @@ package final class ReplicaHost: Sendable {
         return statuses
     }
 
+    /// `VolumeConfigure` is about to change a replica's setting.
+    ///
+    /// Blocks. A member that is set to one copy is marked first, or it would take changes by itself after a restart.
+    package func prepare(_ volume: Volume, for replication: ReplicaPlacement?) throws(NeedleError) {
+        let isOneOfSeveral = replica(volume)?.state.withLock {
+            !$0.isUnmanaged && $0.status.phase != .single && $0.status.phase != .compatibility
+        }
+        // Without a setting that of the data file counts, which may be one copy.
+        if isOneOfSeveral == true, replication?.copies ?? 1 == 1 { try volume.mark() }
+    }
+
     /// `VolumeConfigure` has changed a replica's setting; the leader makes it the volume's.
     package func configured(_ volume: Volume) {
         let replication = volume.replication

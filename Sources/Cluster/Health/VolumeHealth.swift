@@ -114,7 +114,7 @@ package struct VolumeHealth: Sendable {
         guard let cause = compatibilityCause, !set.members.isEmpty else { return }
         if set.row.hasDiverged {
             add(.diverged)
-        } else if cause == .comparison, set.members.count > 1 {
+        } else if cause == .comparison || cause == .fingerprints, set.members.count > 1 {
             add(.unverified)
         }
         add(.compatibility)

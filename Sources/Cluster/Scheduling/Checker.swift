@@ -53,6 +53,8 @@ struct Checker<Map: ClusterMap> {
         note.failing.removeAll { [set] id in
             set.members.first { $0.directory == id }.map(set.isActive) ?? true
         }
+        // Nothing could replace them, and it may have been their source that failed.
+        if set.responsive.allSatisfy({ note.failing.contains($0.directory) }) { note.failing = [] }
         let isDegraded = set.isLive && (!set.isWhole || !note.failing.isEmpty)
         note.degradedSince = isDegraded ? note.degradedSince ?? now : nil
         note.uniqueFiles = note.uniqueFiles.filter { id, _ in

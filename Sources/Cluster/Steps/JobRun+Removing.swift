@@ -83,6 +83,8 @@ extension JobRun {
         for result in results { try result.get() }
         for replica in leaving where !set.isKnownSubset(replica) {
             let count = try await uniqueFiles(of: replica, beside: staying, set)
+            // Changes since the last comparison may have made another command the right one.
+            remember { $0.uniqueFiles[replica.directory] = count }
             guard count > 0 else { continue }
             throw StepError(
                 .refused,

@@ -81,8 +81,9 @@ struct Reconfiguration: Sendable {
         }
         let (source, isMerged) = try await chooseContent(answered, fenced, in: epoch)
         let reconciled = try await reconcile(fenced, to: source, isMerged: isMerged, in: epoch)
-        let mode = try await commit(reconciled, in: epoch)
-        try await activate(reconciled, leaving: answered, mode, in: epoch)
+        let absorbed = await absorb(fenced, into: source, in: epoch)
+        let mode = try await commit(reconciled, excluding: absorbed, in: epoch)
+        try await activate(reconciled, leaving: answered + absorbed, mode, in: epoch)
     }
 
     /// Whether an epoch of these members alone could go on.
@@ -297,10 +298,27 @@ struct Reconfiguration: Sendable {
         report(try await job.direct(replica, .reconcile(mirror), epoch: epoch), of: target)
     }
 
+    /// Gives a replica that was merged in the result too, and saves its versions that lost.
+    ///
+    /// They would otherwise count as files that only it has, however often it is merged.
+    private func absorb(_ fenced: [Fenced], into source: Fenced, in epoch: Epoch) async -> [Fenced]
+    {
+        guard let outsider = fenced.first(where: { $0.replica.server.key == change.mergeSource })
+        else { return [] }
+        let mirror = Reconciliation(
+            .mirror, sources: [source.replica.peer(fence: epoch)].compactMap(\.self),
+            savesDisplaced: true)
+        guard let reply = try? await job.direct(outsider.replica, .reconcile(mirror), epoch: epoch)
+        else { return [] }
+        report(reply, of: outsider)
+        return [outsider]
+    }
+
     // MARK: 4. Commit
 
-    private func commit(_ members: [Fenced], in epoch: Epoch) async throws(StepError) -> VolumeMode
-    {
+    private func commit(
+        _ members: [Fenced], excluding absorbed: [Fenced], in epoch: Epoch
+    ) async throws(StepError) -> VolumeMode {
         let mode: VolumeMode = members.count == 1 && quorum == 1 ? .single : .epochs
         let directories = members.map(\.directory)
         try await job.update { row throws(StepError) in
@@ -312,6 +330,7 @@ struct Reconfiguration: Sendable {
                 row[member] = .excluded
             }
             for directory in directories { row[directory] = .member }
+            for outsider in absorbed { row[outsider.directory] = .excluded }
             if change.replication != nil { row.replication = replication }
             row.isResizing =
                 (row.isResizing || change.replication != nil)
