@@ -97,6 +97,9 @@ let package = Package(
         .target(
             name: "RaftSupport", dependencies: ["Raft"], path: "Tests/RaftSupport",
             swiftSettings: strict),
+        .target(
+            name: "DiskSupport", dependencies: ["Platform"], path: "Tests/DiskSupport",
+            swiftSettings: strict),
         tests("BytesTests", ["Bytes", "TestSupport"]),
         tests("LogTests", ["Log"]),
         tests("MetricsTests", ["Metrics"]),
@@ -151,9 +154,15 @@ let package = Package(
             name: "SimulationTests",
             dependencies: [
                 "Needles", "Platform", "Model", "Raft", "RaftSupport", "Allocation", "TestSupport",
-                "Bytes", "Log",
+                "Bytes", "Log", "DiskSupport",
             ],
             path: "Tests/Simulation", swiftSettings: strict),
+        tests(
+            "ClusterSimulationTests",
+            [
+                "Cluster", "Replication", "ReplicaControl", "Allocation", "Needles", "Model",
+                "Platform", "Bytes", "Log", "DiskSupport", "TestSupport",
+            ]),
         .testTarget(
             name: "WeedTests",
             dependencies: [

@@ -1,6 +1,7 @@
 import Bytes
 import Model
 
+@testable import DiskSupport
 @testable import Needles
 
 extension World {

@@ -2,6 +2,7 @@ import Synchronization
 import Model
 import Platform
 
+@testable import DiskSupport
 @testable import Needles
 
 /// What a clean stop leaves for the original: it must fit the data for as long as it is there.
@@ -36,29 +37,5 @@ extension World {
             throw Violation("the index of the original has \(found), ours \(live)")
         }
         coverage.legacyIndexes += 1
-    }
-}
-
-extension SimulatedDisk {
-    /// Gives a directory another name, as if it had always had it.
-    func call(_ directory: String, _ name: String) {
-        func moved(_ path: String) -> String {
-            path.hasPrefix(directory + "/") ? name + path.dropFirst(directory.count) : path
-        }
-        func moved(_ names: [String: Inode]) -> [String: Inode] {
-            Dictionary(uniqueKeysWithValues: names.map { (moved($0), $1) })
-        }
-        state.withLock { state in
-            state.names = moved(state.names)
-            state.durableNames = moved(state.durableNames)
-            state.changes = state.changes.map { change in
-                switch change {
-                case .link(let path, let inode): .link(moved(path), inode)
-                case .unlink(let path): .unlink(moved(path))
-                case .rename(let path, let new, let inode):
-                    .rename(from: moved(path), to: moved(new), inode)
-                }
-            }
-        }
     }
 }

@@ -4,6 +4,7 @@ import Model
 import Platform
 import Synchronization
 
+@testable import DiskSupport
 @testable import Needles
 
 extension World {

@@ -5,6 +5,7 @@ import Model
 import Platform
 import Synchronization
 
+@testable import DiskSupport
 @testable import Needles
 
 /// A planted bug that the invariants must notice.
@@ -176,7 +177,11 @@ final class World {
         trace = trace &* 31 &+ disk.trace
         open?.state.withLock { $0.generation }.index.close()
         open = nil
-        disk = disk.afterPowerCut(&generator, counting: &coverage)
+        var losses = SimulatedDisk.Losses()
+        disk = disk.afterPowerCut(&generator, counting: &losses)
+        coverage.lostDirectoryChanges += losses.directoryChanges
+        coverage.tornFiles += losses.tornFiles
+        coverage.lostFiles += losses.files
         let old = indexDirectory
         indexNumber += 1
         for name in (try? PosixDisk().list(shadow)) ?? []

@@ -96,7 +96,7 @@ final class Inode: Sendable {
     /// What the disk holds after a cut; `chance` in percent that a sector, a length or a cut was
     /// written.
     func afterPowerCut(
-        _ generator: inout SeededGenerator, _ chance: Int, _ coverage: inout Coverage
+        _ generator: inout SeededGenerator, _ chance: Int, _ losses: inout SimulatedDisk.Losses
     ) -> [UInt8] {
         let state = state.withLock { $0 }
         guard !state.changes.isEmpty else { return state.durable }
@@ -131,8 +131,8 @@ final class Inode: Sendable {
             }
             lengths.append(length)
         }
-        if kept > 0, lost > 0 { coverage.tornFiles += 1 }
-        if kept == 0, lost > 0 { coverage.lostFiles += 1 }
+        if kept > 0, lost > 0 { losses.tornFiles += 1 }
+        if kept == 0, lost > 0 { losses.files += 1 }
         let index =
             Int.random(in: 0..<100, using: &generator) < chance
             ? lengths.count - 1 : Int.random(in: 0..<lengths.count, using: &generator)
@@ -175,9 +175,10 @@ final class SimulatedFile: DiskFile {
     func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {
         let copy = unsafe bytes.withUnsafeBytes { unsafe Array($0) }
         let strikes = try disk.begin("pwrite", path, offset, copy.count)
+        let grows = Int(offset) + copy.count > inode.length
         let fault = disk.state.withLock { state in
             defer { state.failNextWrite = nil }
-            return state.failNextWrite
+            return state.isFull && grows ? ENOSPC : state.failNextWrite
         }
         if let fault, !strikes {
             inode.write(Array(copy[..<(copy.count / 2)]), at: offset)

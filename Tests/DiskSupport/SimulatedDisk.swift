@@ -23,6 +23,13 @@ final class SimulatedDisk: Disk {
         case rename(from: String, to: String, Inode)
     }
 
+    /// What power cuts have lost.
+    struct Losses {
+        var directoryChanges = 0
+        var tornFiles = 0
+        var files = 0
+    }
+
     struct State {
         var names: [String: Inode] = [:]
         var durableNames: [String: Inode] = [:]
@@ -34,6 +41,8 @@ final class SimulatedDisk: Disk {
         var lastOperation = ""
         var failNextWrite: CInt?
         var failNextSync: CInt?
+        /// No file can grow.
+        var isFull = false
     }
 
     /// Operations that claim success and do nothing: a planted bug.
@@ -191,14 +200,14 @@ final class SimulatedDisk: Disk {
     /// The disk after the power came back: what had been synced, and by chance some of what had
     /// not.
     func afterPowerCut(
-        _ generator: inout SeededGenerator, counting coverage: inout Coverage
+        _ generator: inout SeededGenerator, counting losses: inout Losses
     ) -> SimulatedDisk {
         let (durable, changes) = state.withLock { ($0.durableNames, $0.changes) }
         var names = durable
         let chance = SimulatedDisk.chance(&generator)
         for change in changes {
             guard Int.random(in: 0..<100, using: &generator) < chance else {
-                coverage.lostDirectoryChanges += 1
+                losses.directoryChanges += 1
                 continue
             }
             switch change {
@@ -212,7 +221,7 @@ final class SimulatedDisk: Disk {
         let disk = SimulatedDisk()
         for name in names.keys.sorted() {
             guard let inode = names[name] else { continue }
-            let image = inode.afterPowerCut(&generator, SimulatedDisk.chance(&generator), &coverage)
+            let image = inode.afterPowerCut(&generator, SimulatedDisk.chance(&generator), &losses)
             let copy = Inode(durable: image)
             disk.state.withLock { state in
                 state.names[name] = copy
@@ -225,5 +234,29 @@ final class SimulatedDisk: Disk {
     /// In percent: often everything or nothing survives, else some.
     private static func chance(_ generator: inout SeededGenerator) -> Int {
         [0, 20, 50, 50, 80, 95, 100].randomElement(using: &generator) ?? 50
+    }
+}
+
+extension SimulatedDisk {
+    /// Gives a directory another name, as if it had always had it.
+    func call(_ directory: String, _ name: String) {
+        func moved(_ path: String) -> String {
+            path.hasPrefix(directory + "/") ? name + path.dropFirst(directory.count) : path
+        }
+        func moved(_ names: [String: Inode]) -> [String: Inode] {
+            Dictionary(uniqueKeysWithValues: names.map { (moved($0), $1) })
+        }
+        state.withLock { state in
+            state.names = moved(state.names)
+            state.durableNames = moved(state.durableNames)
+            state.changes = state.changes.map { change in
+                switch change {
+                case .link(let path, let inode): .link(moved(path), inode)
+                case .unlink(let path): .unlink(moved(path))
+                case .rename(let path, let new, let inode):
+                    .rename(from: moved(path), to: moved(new), inode)
+                }
+            }
+        }
     }
 }

@@ -1,0 +1,85 @@
+import Glibc
+import Synchronization
+import TestSupport
+import Testing
+
+/// The catalog, the scheduler and replication over real volumes, under faults.
+///
+/// `tools/simulate --cluster` chooses other seeds, or runs for a time.
+@Suite(.serialized) struct ClusterSimulationTests {
+    struct Outcome: Sendable {
+        var failures: [(seed: UInt64, violation: Violation)] = []
+        var coverage = Coverage()
+        /// The sum of the runs' traces.
+        var trace: UInt64 = 0
+        var lastSeed: UInt64 = 0
+    }
+
+    static func number(_ name: String) -> UInt64? {
+        unsafe getenv(name).flatMap { unsafe UInt64(String(cString: $0)) }
+    }
+
+    /// Runs seeds in order, each on one of some threads, until `failureLimit` have failed.
+    static func run(
+        _ seeds: Range<UInt64>, plant: Plant? = nil, failureLimit: Int = 1,
+        until deadline: ContinuousClock.Instant? = nil
+    ) -> Outcome {
+        let state = Mutex((next: seeds.lowerBound, outcome: Outcome()))
+        let work: @Sendable () -> Void = {
+            while deadline.map({ .now < $0 }) ?? true {
+                let seed = state.withLock { state -> UInt64? in
+                    guard state.next < seeds.upperBound, state.outcome.failures.count < failureLimit
+                    else { return nil }
+                    state.outcome.lastSeed = state.next
+                    state.next += 1
+                    return state.next - 1
+                }
+                guard let seed else { return }
+                let world = World(seed: seed, plant: plant)
+                try? world.run()
+                if plant == nil, let violation = world.violation {
+                    print("seed \(seed): \(violation)")
+                    fflush(nil)
+                }
+                state.withLock { state in
+                    if let violation = world.violation {
+                        state.outcome.failures.append((seed, violation))
+                    }
+                    state.outcome.coverage.add(world.coverage)
+                    state.outcome.trace &+= world.timeline.trace
+                }
+            }
+        }
+        let threads = (0..<(number("CLUSTER_THREADS") ?? 2)).map { _ in BackgroundThread(work) }
+        for thread in threads { thread.join() }
+        return state.withLock { $0.outcome }
+    }
+
+    @Test func seedsHold() {
+        let first = Self.number("CLUSTER_SEED") ?? 1
+        let deadline = Self.number("CLUSTER_SECONDS").map { ContinuousClock.now + .seconds($0) }
+        let count = Self.number("CLUSTER_COUNT") ?? (deadline == nil ? 200 : 1 << 32)
+        let outcome = Self.run(
+            first..<first + count, failureLimit: Int(Self.number("CLUSTER_FAILURES") ?? 1),
+            until: deadline)
+        print("seeds \(first) to \(outcome.lastSeed): \(outcome.coverage)")
+        print("trace \(String(outcome.trace, radix: 16))")
+        #expect(outcome.failures.map(\.seed) == [])
+    }
+
+    @Test func theSameSeedGivesTheSameRun() {
+        for seed in UInt64(1)...4 {
+            #expect(
+                Self.run(seed..<seed + 1).trace == Self.run(seed..<seed + 1).trace, "seed \(seed)")
+        }
+    }
+
+    @Test(arguments: Plant.allCases)
+    func plantedBugsAreCaught(_ plant: Plant) throws {
+        let failures = Self.run(1..<201, plant: plant).failures
+        let (seed, violation) = try #require(
+            failures.min { $0.seed < $1.seed }, "it was not caught")
+        print("planted bug \(plant): seed \(seed): \(violation)")
+        #expect(plant.invariants.contains(violation.invariant))
+    }
+}

@@ -1,0 +1,46 @@
+@testable import Cluster
+
+/// How often each situation came up, and which disturbances met which steps of jobs.
+struct Coverage: Sendable, CustomStringConvertible {
+    static let steps = [
+        "record", "create", "copy", "catchUp", "reconfigure", "notify", "prepare", "heal",
+        "compare",
+        "verify", "remove", "compact", "configure", "resume", "pause",
+    ]
+
+    private(set) var counts: [String: Int] = [:]
+    /// By disturbance, then by step.
+    private(set) var meetings: [Disturbance: [String: Int]] = [:]
+
+    mutating func count(_ name: String, _ amount: Int = 1) { counts[name, default: 0] += amount }
+
+    mutating func count(_ disturbance: Disturbance, during step: String) {
+        meetings[disturbance, default: [:]][step, default: 0] += 1
+    }
+
+    mutating func add(_ other: Coverage) {
+        counts.merge(other.counts, uniquingKeysWith: +)
+        meetings.merge(other.meetings) { $0.merging($1, uniquingKeysWith: +) }
+    }
+
+    /// The pairs of a fault and a step that never met.
+    var unmet: [String] {
+        Disturbance.faults.flatMap { fault in
+            Coverage.steps.filter { meetings[fault]?[$0] == nil }.map { "\(fault) during \($0)" }
+        }
+    }
+
+    var description: String {
+        func padded(_ text: String, _ width: Int) -> String {
+            text + String(repeating: " ", count: max(1, width - text.count))
+        }
+        let rows = Disturbance.allCases.map { disturbance in
+            padded("\(disturbance)", 20)
+                + Coverage.steps.map { padded("\(meetings[disturbance]?[$0] ?? 0)", $0.count + 2) }
+                .joined()
+        }
+        let totals = counts.sorted { $0.key < $1.key }.map { "\($0) \($1)" }.joined(separator: ", ")
+        let head = padded("", 20) + Coverage.steps.joined(separator: "  ")
+        return ([totals, head] + rows).joined(separator: "\n")
+    }
+}

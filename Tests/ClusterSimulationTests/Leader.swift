@@ -1,0 +1,334 @@
+import Allocation
+import Model
+import Platform
+import ReplicaControl
+
+@testable import Cluster
+
+/// What one heartbeat says.
+struct Report: Equatable {
+    struct Entry: Equatable {
+        var info: VolumeInfo
+        var status: ReplicaStatus
+        var isHeld: Bool
+    }
+
+    var replicas: [VolumeID: Entry] = [:]
+    var absences: [VolumeID: Absence] = [:]
+    var isFull = false
+}
+
+/// The stream of heartbeats from one server to one leader.
+final class Connection: @unchecked Sendable {
+    // Only the world's thread uses it.
+    let leader: Leader
+    unowned let machine: Machine
+    let key: ServerKey
+    private let directoryName: String
+    private(set) var facts: ServerFacts
+    var report = Report()
+    /// Replicas that appeared after the first heartbeat.
+    var new: Set<VolumeID> = []
+    var lastHeard: Ticks?
+    var isClosed = false
+    private var lastDelivery: Ticks = 0
+
+    init(_ leader: Leader, _ machine: Machine, key: ServerKey) {
+        self.leader = leader
+        self.machine = machine
+        self.key = key
+        directoryName = machine.directoryName
+        facts = Connection.facts(machine, key, directoryName, isSilent: false)
+    }
+
+    var isUsable: Bool { !isClosed && !leader.hasEnded }
+
+    func setSilent(_ isSilent: Bool) {
+        facts = Connection.facts(machine, key, directoryName, isSilent: isSilent)
+    }
+
+    private static func facts(
+        _ machine: Machine, _ key: ServerKey, _ name: String, isSilent: Bool
+    ) -> ServerFacts {
+        ServerFacts(
+            key: key, id: name, address: machine.address, location: machine.location,
+            directories: [(name, Machine.dataDirectory)], takesDirectives: true, isSilent: isSilent)
+    }
+
+    /// Messages may be late, but keep their order.
+    func deliver(_ action: @escaping Action) {
+        let world = machine.world
+        let delay = world.latency(from: machine.number, to: leader.node) ?? 200 * millisecond
+        lastDelivery = max(lastDelivery, world.now + delay)
+        world.timeline.after(lastDelivery - world.now, action)
+    }
+}
+
+/// One term of a master: the real scheduler and executor over what heartbeats have said.
+///
+/// Once it is deposed its commits have no effect, but it sends directives until it notices.
+final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
+    // Only the world's thread uses it.
+    unowned let world: World
+    let node: Int
+    let term: Int
+    var scheduler: Scheduler
+    var catalog: Catalog
+    var marks: VolumeHolders
+    var lockHolder: String?
+    private(set) var hasEnded = false
+    /// By address.
+    private(set) var connections: [Connection] = []
+    /// When it last asked for each volume's members to be read.
+    private var verifications: [VolumeID: Ticks] = [:]
+    private let began: Ticks
+    private var news: UInt64 = 0
+    private var waiters: [Answer<Void>] = []
+    private var task: Task<Void, Never>?
+
+    init(_ world: World, term: Int) {
+        self.world = world
+        self.term = term
+        node = Network.firstMaster + term % 3
+        began = world.now
+        scheduler = Scheduler(world.settings)
+        (catalog, marks) = (world.register.catalog, world.register.holders)
+        scheduler.markDirty(catalog.rows().map(\.id))
+        task = world.timeline.spawn { await Executor(self).run() }
+        tick()
+    }
+
+    var conditions: Conditions {
+        let now = world.now
+        var conditions = Conditions(
+            now: .microseconds(now - began), wallSeconds: UInt64((World.origin + now) / second))
+        conditions.isWarmingUp = now - began < 3 * second
+        (conditions.lockHolder, conditions.news) = (lockHolder, news)
+        return conditions
+    }
+
+    func end() {
+        guard !hasEnded else { return }
+        (hasEnded, connections) = (true, [])
+        task?.cancel()
+        task = nil
+        wake()
+    }
+
+    // MARK: Heartbeats
+
+    private func tick() {
+        guard !hasEnded else { return }
+        for connection in connections {
+            let silence = world.now - (connection.lastHeard ?? 0)
+            if silence > 25 * second {
+                disconnect(connection)
+            } else if silence > 15 * second, !connection.facts.isSilent {
+                connection.setSilent(true)
+                markDirty(connection)
+            }
+        }
+        world.timeline.after(second) { self.tick() }
+    }
+
+    /// Returns whether the connection is open.
+    func receive(_ report: Report, over connection: Connection) -> Bool {
+        guard connection.isUsable else { return false }
+        let (before, isFirst) = (connection.report, connection.lastHeard == nil)
+        if isFirst {
+            let earlier = connections.first { $0.machine === connection.machine }
+            if let earlier, earlier.key > connection.key { return false }
+            earlier.map(disconnect)
+            connections.append(connection)
+            connections.sort { $0.machine.number < $1.machine.number }
+        }
+        (connection.report, connection.lastHeard) = (report, world.now)
+        if isFirst || connection.facts.isSilent {
+            connection.setSilent(false)
+            markDirty(connection)
+            return true
+        }
+        let changed = world.oracle.ids.filter {
+            before.replicas[$0] != report.replicas[$0] || before.absences[$0] != report.absences[$0]
+        }
+        for id in changed where before.replicas[id] == nil && before.absences[id] == nil {
+            connection.new.insert(id)
+        }
+        guard !changed.isEmpty else { return true }
+        scheduler.markDirty(changed)
+        wake()
+        return true
+    }
+
+    func disconnect(_ connection: Connection) {
+        guard connection.isUsable else { return }
+        connection.isClosed = true
+        connections.removeAll { $0 === connection }
+        markDirty(connection)
+    }
+
+    private func markDirty(_ connection: Connection) {
+        let report = connection.report
+        scheduler.markDirty(Set(report.replicas.keys).union(report.absences.keys).sorted())
+        wake()
+    }
+
+    // MARK: ClusterMap
+
+    var acceptedVolumeID: VolumeID { 1000 }
+    var volumeSizeLimit: UInt64 { 4096 }
+    var connectedServers: [ServerFacts] { connections.map(\.facts).sorted { $0.key < $1.key } }
+
+    private func connection(_ key: ServerKey) -> Connection? { connections.first { $0.key == key } }
+
+    func server(_ key: ServerKey) -> ServerFacts? { connection(key)?.facts }
+
+    func server(holding directory: PlaceID) -> ServerFacts? {
+        connections.first { $0.facts.directories[0].id == directory }?.facts
+    }
+
+    func capacity(of server: ServerKey, diskType: String) -> Capacity {
+        var capacity = Capacity()
+        guard let connection = connection(server) else { return capacity }
+        let report = connection.report
+        capacity.isClosed = isDrained(connection.facts)
+        capacity.maxVolumes = 16
+        capacity.freeVolumes = report.isFull || capacity.isClosed ? 0 : 16 - report.replicas.count
+        capacity.usedBytes = report.replicas.values.reduce(0) { $0 + $1.info.size }
+        capacity.freeBytes = report.isFull ? 0 : (1 << 24) - capacity.usedBytes
+        return capacity
+    }
+
+    func replicas(of id: VolumeID) -> [ObservedReplica] {
+        connections.compactMap { connection in
+            guard let entry = connection.report.replicas[id] else { return nil }
+            var replica = ObservedReplica(
+                server: connection.facts, directory: connection.facts.directories[0].id,
+                info: entry.info, status: entry.status)
+            (replica.isHeld, replica.isNew) = (entry.isHeld, connection.new.contains(id))
+            return replica
+        }
+    }
+
+    func volumes(on server: ServerKey) -> [VolumeID] {
+        connection(server)?.report.replicas.keys.sorted() ?? []
+    }
+
+    func absence(of id: VolumeID, on server: ServerKey) -> Absence? {
+        connection(server)?.report.absences[id]
+    }
+
+    // MARK: ClusterEnvironment
+
+    private func requireTerm() throws(StepError) {
+        if hasEnded { throw StepError(.cancelled, "this master leads no more") }
+    }
+
+    func withState<R: Sendable>(
+        _ body: (inout Scheduler, any ClusterMap, Conditions) -> R
+    ) throws(StepError) -> R {
+        try requireTerm()
+        defer { _ = scheduler.takeRestrictionChanges() }
+        return body(&scheduler, self, conditions)
+    }
+
+    func waitForNews(after news: UInt64, within limit: Duration) async {
+        guard news == self.news, !hasEnded else { return }
+        try? await world.timeline.suspend(timeout: limit.ticks) { waiters.append($0) }
+    }
+
+    func wake() {
+        news += 1
+        for waiter in waiters { waiter(.success(())) }
+        waiters = []
+    }
+
+    func commit(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome {
+        try requireTerm()
+        if let id = change.volume { world.disturbJob(of: id, on: nil) }
+        return try await world.timeline.suspend { (answer: @escaping Answer<CatalogOutcome>) in
+            world.timeline.after(world.commitTime) { [self] in
+                guard let outcome = world.commit(change, by: self) else {
+                    world.timeline.after(world.pick(1...3000) * millisecond) {
+                        answer(.failure(StepError(.cancelled, "this master leads no more")))
+                    }
+                    return
+                }
+                scheduler.markDirty([change.volume].compactMap(\.self))
+                wake()
+                world.timeline.after(world.pick(0...500)) { answer(.success(outcome)) }
+            }
+        }
+    }
+
+    func perform(
+        _ directive: Directive, on server: ServerFacts, timeout: Duration
+    ) async throws(StepError) -> DirectiveReply {
+        try requireTerm()
+        let (machine, id) = (world.machine(at: server.url), directive.volume)
+        if case .heal(_, readsAll: true) = directive.action { verifications[id] = world.now }
+        let permit = directive.action == .remove ? permit(id) : nil
+        world.disturbJob(of: id, on: machine)
+        let task = Box<Task<Void, Never>?>(nil)
+        // A server may notice that the caller has gone.
+        defer { if world.chance(50) { task.value?.cancel() } }
+        return try await world.timeline.suspend(timeout: timeout.ticks) {
+            (answer: @escaping Answer<DirectiveReply>) in
+            world.request(
+                from: node, to: machine,
+                { server, reply in
+                    machine.directives = machine.directives.suffix(11) + [(directive, permit)]
+                    task.value = server.perform(directive, permit, reply)
+                }, answer)
+        }
+    }
+
+    func call(
+        _ call: ServerCall, on server: ServerFacts, progress: @escaping @Sendable (UInt64) -> Void
+    ) async throws(StepError) -> CallResult {
+        try requireTerm()
+        let (machine, permit) = (world.machine(at: server.url), permit(call.volume))
+        world.disturbJob(of: call.volume, on: machine)
+        return try await world.timeline.suspend(timeout: 60 * second) {
+            (answer: @escaping Answer<CallResult>) in
+            world.request(
+                from: node, to: machine, mayRepeat: false, { $0.handle(call, permit, $1) }, answer)
+        }
+    }
+
+    func log(_ level: ClusterLogLevel, _ message: String) {
+        world.tell("leader \(term): \(message)")
+    }
+
+    /// What this leader has to show for deleting a replica of a volume now.
+    private func permit(_ id: VolumeID) -> Permit {
+        var isForced = catalog[id]?.stage == .deleted || !catalog.isEnabled
+        if case .remove(_, let rule, let isTool) = scheduler.running[id]?.request {
+            isForced = isForced || rule == .force || isTool && catalog[id]?.members.count ?? 0 <= 1
+        }
+        return Permit(
+            isForced: isForced, verifiedAt: verifications[id], authority: catalog.authority)
+    }
+}
+
+extension CatalogChange {
+    var volume: VolumeID? {
+        switch self {
+        case .put(let row): row.id
+        case .drop(let id, _): id
+        case .putDirectory, .dropDirectory: nil
+        }
+    }
+}
+
+extension ServerCall {
+    var volume: VolumeID {
+        switch self {
+        case .create(let info, _, _): info.id
+        case .copy(let id, _, _), .delete(let id, _), .configure(let id, _), .resume(let id),
+            .countUniqueFiles(let id, _, _), .measureGarbage(let id), .compact(let id),
+            .commitCompaction(let id), .discardCompaction(let id):
+            id
+        }
+    }
+}

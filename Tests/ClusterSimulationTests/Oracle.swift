@@ -1,0 +1,226 @@
+import Allocation
+import Bytes
+import Model
+import ReplicaControl
+import Synchronization
+
+@testable import Needles
+
+/// What a replica has under a key.
+enum Content: Equatable {
+    case absent
+    /// The file of the change with this number.
+    case file(Int)
+    case damaged
+}
+
+/// The contents of an open replica, and by what a change of them would show.
+struct Reading {
+    var contents: [Content]
+    var generation: UInt64
+    var end: UInt64
+
+    func isCurrent(_ volume: Volume) -> Bool {
+        volume.state.withLock { $0.generation.number == generation && $0.end == end }
+    }
+}
+
+/// What a leader had to show when it asked for a replica to be deleted.
+struct Permit {
+    /// An operator forced it, or deleted the volume.
+    var isForced: Bool
+    /// When it last asked for the members to be read.
+    var verifiedAt: Ticks?
+    var authority: UInt64
+}
+
+/// A write or delete that a client has asked for.
+final class Operation: @unchecked Sendable {
+    // Only the world's thread uses it.
+    let number: Int
+    let volume: VolumeID
+    let key: Int
+    let isDelete: Bool
+    let began: Ticks
+    /// When its coordinator answered or died.
+    ///
+    /// Nothing that begins later may be replaced by it.
+    var ended = Ticks.max
+    /// Whether any replica has made it.
+    var hasEffect = false
+    var coordinator: ObjectIdentifier?
+
+    init(number: Int, volume: VolumeID, key: Int, isDelete: Bool, began: Ticks) {
+        self.number = number
+        self.volume = volume
+        self.key = key
+        self.isDelete = isDelete
+        self.began = began
+    }
+
+    var content: NeedleContent {
+        let text = "\(number):" + String(repeating: "x", count: number % 7 == 0 ? 600 : number % 40)
+        var content = NeedleContent(body: .bytes(ByteBuffer(string: text)))
+        content.lastModified = UInt64((World.origin + began) / second)
+        return content
+    }
+}
+
+/// What has been promised about one volume, and which faults excuse what.
+final class History {
+    struct Key {
+        /// When the last acknowledged change began: whatever had ended by then is superseded.
+        var floor: Ticks = 0
+        /// Changes that began until then promise nothing.
+        var excusedAt: Ticks = 0
+        /// The changes that are not superseded.
+        var current: [Operation] = []
+        /// When a record of it was last damaged.
+        var damagedAt: Ticks?
+    }
+
+    static let keyCount = 5
+
+    let ttl: Ticks
+    var keys = [Key](repeating: Key(), count: History.keyCount)
+    /// The committed row.
+    var row: VolumeRow?
+    /// Clients know of it.
+    var isPublished = false
+    /// It is outside the protocol's guarantees: in compatibility mode, or after more faults than it tolerates.
+    var isUnprotected = true
+    /// Replicas that may lack acknowledged changes by a fault, until they are reconciled.
+    var rolledBack: Set<PlaceID> = []
+    var lastRollback: Ticks = -1
+    /// Changes and their messages that are under way.
+    var pending = 0
+
+    init(ttl: Ticks) { self.ttl = ttl }
+
+    func excuse(_ key: Int, at now: Ticks) { (keys[key].floor, keys[key].excusedAt) = (0, now) }
+
+    func excuseAll(at now: Ticks) { for key in keys.indices { excuse(key, at: now) } }
+}
+
+/// Everything that clients have asked for and were told.
+final class Oracle {
+    static let cookie: UInt32 = 0xc0ffee
+    /// How far a clock may be off.
+    static let clockError = 10 * second
+
+    private(set) var ids: [VolumeID] = []
+    private(set) var volumes: [VolumeID: History] = [:]
+    private(set) var operations: [Operation] = []
+    private var running: [Operation] = []
+    var haveClocksStepped = false
+    var now: () -> Ticks = { 0 }
+
+    func addVolume(ttl: TimeToLive) -> VolumeID {
+        let id = VolumeID(ids.count + 1)
+        ids.append(id)
+        volumes[id] = History(ttl: Ticks(ttl.seconds) * second)
+        return id
+    }
+
+    func begin(_ id: VolumeID, key: Int, isDelete: Bool, on server: Server) -> Operation {
+        let operation = Operation(
+            number: operations.count, volume: id, key: key, isDelete: isDelete, began: now())
+        operation.coordinator = ObjectIdentifier(server)
+        operations.append(operation)
+        running.append(operation)
+        volumes[id]?.keys[key].current.append(operation)
+        volumes[id]?.pending += 1
+        return operation
+    }
+
+    func end(_ operation: Operation) {
+        guard operation.ended == .max else { return }
+        operation.ended = now()
+        running.removeAll { $0 === operation }
+        volumes[operation.volume]?.pending -= 1
+    }
+
+    func endChanges(of server: Server) {
+        for operation in running where operation.coordinator == ObjectIdentifier(server) {
+            end(operation)
+        }
+    }
+
+    /// Returns whether the acknowledgement promises anything.
+    func acknowledge(_ operation: Operation) -> Bool {
+        guard let history = volumes[operation.volume], !history.isUnprotected,
+            operation.began > history.keys[operation.key].excusedAt
+        else { return false }
+        let floor = max(history.keys[operation.key].floor, operation.began)
+        history.keys[operation.key].floor = floor
+        history.keys[operation.key].current.removeAll { $0.ended < floor }
+        return true
+    }
+
+    /// Whether a file may have expired by some server's clock.
+    func mayHaveExpired(_ operation: Operation, in history: History) -> Bool {
+        let slack = 2 * second + (haveClocksStepped ? 2 * Oracle.clockError : 0)
+        return history.ttl > 0 && now() + slack >= operation.began + history.ttl
+    }
+
+    /// Takes a file that may have expired for none.
+    func visible(_ content: Content, in history: History) -> Content {
+        guard case .file(let number) = content, mayHaveExpired(operations[number], in: history)
+        else { return content }
+        return .absent
+    }
+
+    /// Whether a replica that has every acknowledged change may have this.
+    func allows(_ content: Content, key: Int, in history: History) -> Bool {
+        let floor = history.keys[key].floor
+        switch visible(content, in: history) {
+        case .damaged: return history.keys[key].damagedAt != nil || floor == 0
+        case .file(let number): return operations[number].ended >= floor
+        case .absent:
+            return floor == 0
+                || history.keys[key].current.contains {
+                    $0.hasEffect && ($0.isDelete || mayHaveExpired($0, in: history))
+                }
+        }
+    }
+}
+
+extension Content {
+    init(_ needle: StoredNeedle?) {
+        guard let needle else {
+            self = .absent
+            return
+        }
+        guard case .bytes(let bytes) = needle.body,
+            let number = Int(String(buffer: bytes).prefix { $0 != ":" })
+        else {
+            self = .file(-1)
+            return
+        }
+        self = .file(number)
+    }
+}
+
+extension Server {
+    /// What an open replica has under each key, read so that the engine notices no damage.
+    func contents(_ id: VolumeID) -> [Content]? {
+        guard isAlive, let volume = volumes[id] else { return nil }
+        if let known = readings[id], known.isCurrent(volume) { return known.contents }
+        let contents = (0..<History.keyCount).map { key -> Content in
+            do {
+                guard let (generation, entry) = try volume.locate(NeedleKey(key + 1)),
+                    !entry.isDeleted
+                else { return .absent }
+                let needle = try generation.data.read(NeedleKey(key + 1), entry)
+                guard needle.cookie == Oracle.cookie else { return .damaged }
+                return world.checked(Content(needle), key: key, of: id)
+            } catch {
+                return .damaged
+            }
+        }
+        readings[id] = volume.state.withLock {
+            Reading(contents: contents, generation: $0.generation.number, end: $0.end)
+        }
+        return contents
+    }
+}

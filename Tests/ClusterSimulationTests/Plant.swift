@@ -1,0 +1,213 @@
+import Allocation
+import Model
+import Platform
+import ReplicaControl
+import Synchronization
+
+@testable import Cluster
+@testable import Needles
+@testable import Replication
+
+/// A planted bug, named after the rule that it breaks.
+///
+/// It rewrites messages, replies, rows or statuses between the production modules, which know nothing of it.
+enum Plant: String, CaseIterable, Sendable {
+    /// A fenced replica goes on taking changes.
+    case stopAtFence
+    /// A change of an earlier epoch is taken.
+    case epochCheck
+    /// Changes of a key are made in the order in which they arrive.
+    case orderPerKey
+    /// A member that did not answer counts as having the change.
+    case allAnswers
+    /// A deposed leader's commit replaces a newer row.
+    case conditionalCommit
+    /// A directive for an earlier life of a replica is carried out.
+    case openID
+    /// A replica that differs is not reconciled.
+    case reconciling
+    /// A member mirrors the replica that is joining.
+    case membersAsSource
+    /// A restarted replica goes on in its epoch.
+    case openInactive
+    /// Any replica counts as a witness.
+    case witness
+    /// Without a witness one member's content is taken.
+    case merge
+    /// One member goes on alone.
+    case twoMembers
+    /// A single replica forgets at a restart that it was fenced.
+    case singleMark
+    /// Invariant 1: syncs do nothing.
+    case durability
+    /// Invariant 2: a copy that is behind is committed as a member.
+    case membership
+    /// Invariant 3: the members are not read before a deletion.
+    case verification
+    /// Invariant 4: a damaged record is reported as absent.
+    case damage
+    /// Invariant 5: heartbeats hide changes that other members lack.
+    case health
+    /// Invariant 6: copies always fail.
+    case convergence
+
+    /// What brings the rule into play.
+    var disturbances: [Disturbance] {
+        switch self {
+        case .stopAtFence, .epochCheck: [.move, .move, .delay, .repetition, .slowDisk]
+        case .orderPerKey: [.delay, .repetition]
+        case .allAnswers, .twoMembers: [.crash, .loss]
+        case .conditionalCommit: [.election, .move, .restart, .setReplication]
+        case .openID, .openInactive, .witness, .reconciling: [.restore, .restart]
+        case .membersAsSource, .membership: [.move]
+        case .merge: [.restore, .outage]
+        case .singleMark: [.move]
+        case .durability: [.powerCut]
+        case .verification: [.move, .move, .damage]
+        case .damage: [.damage, .damage, .restore]
+        case .health: [.changeWithoutEpoch]
+        case .convergence: [.wipe]
+        }
+    }
+
+    var placements: [UInt8] {
+        switch self {
+        case .singleMark, .verification: [0]
+        default: [1, 1, 2]
+        }
+    }
+
+    /// The invariants that may notice it.
+    var invariants: [Int] {
+        switch self {
+        case .durability: [1]
+        case .membership: [2]
+        case .verification: [3]
+        case .damage: [4]
+        case .health: [5]
+        case .convergence: [6]
+        default: [1, 2]
+        }
+    }
+}
+
+extension World {
+    func planted(_ status: ReplicaStatus) -> ReplicaStatus {
+        var status = status
+        if plant == .witness { status.isWitness = true }
+        if plant == .health { status.hasUnreplicatedChanges = false }
+        return status
+    }
+
+    func planted(_ reply: PeerReply) -> PeerReply {
+        if plant == .allAnswers, case .failed = reply { .applied } else { reply }
+    }
+
+    func planted(_ stamp: ChangeStamp, of operation: Operation, at server: Server) -> ChangeStamp {
+        guard plant == .epochCheck || plant == .orderPerKey,
+            let replica = server.volumes[operation.volume].flatMap(server.host.replica)
+        else { return stamp }
+        var stamp = stamp
+        if plant == .epochCheck {
+            stamp.epoch = replica.state.withLock { $0.stampEpoch }
+        } else {
+            stamp.version = server.host.versions.withLock { $0.next(wallClock: server.wallClock) }
+        }
+        return stamp
+    }
+
+    func planted(_ read: PeerRead, at server: Server) -> PeerRead {
+        var read = read
+        if plant == .openID { read.openID = server.status(read.volume)?.openID ?? 0 }
+        return read
+    }
+
+    func planted(_ reply: PeerReadReply) -> PeerReadReply {
+        guard plant == .damage else { return reply }
+        var reply = reply
+        for index in reply.pieces.indices where reply.pieces[index].condition == .damaged {
+            reply.pieces[index].condition = .absent
+        }
+        return reply
+    }
+
+    func planted(_ directive: Directive, at server: Server) -> Directive {
+        var directive = directive
+        if plant == .openID { directive.openID = server.status(directive.volume)?.openID ?? 0 }
+        if plant == .verification, case .heal(let peers, _) = directive.action {
+            directive.action = .heal(from: peers, readsAll: false)
+        }
+        return directive
+    }
+
+    /// A reply in place of carrying a directive out.
+    func plantedReply(to directive: Directive, at server: Server) -> DirectiveReply? {
+        guard plant != nil, case .reconcile(let plan) = directive.action,
+            let status = server.status(directive.volume)
+        else { return nil }
+        if plant == .membersAsSource, let source = plan.sources.first, source.fence != nil {
+            let outsider = ReplicaPeer(
+                address: server.machine.address, openID: status.openID, fence: source.fence)
+            let reverse = Directive(
+                volume: directive.volume, openID: source.openID, epoch: directive.epoch,
+                action: .reconcile(Reconciliation(.mirror, sources: [outsider])))
+            let host = machine(at: source.address.http).server?.host
+            timeline.spawn { _ = try? await host?.perform(reverse) }
+            timeline.after(20 * millisecond) { self.touch(directive.volume) }
+        }
+        let isSkipped = plant == .reconciling || plant == .merge && plan.rule == .merge
+        return isSkipped ? DirectiveReply(status: status) : nil
+    }
+
+    /// What Raft makes of a proposal; nothing if its leader was deposed.
+    func planted(_ change: CatalogChange, by proposer: Leader) -> CatalogChange? {
+        guard plant != nil, case .put(var row) = change else {
+            return proposer === leader ? change : nil
+        }
+        guard proposer === leader else {
+            guard plant == .conditionalCommit else { return nil }
+            timeline.after(pick(1...8) * second) { [self, row] in
+                var row = row
+                row.revision = register.catalog[row.id]?.revision ?? 0
+                propose(.changeCatalog([.put(row)]))
+                leader?.catalog = register.catalog
+                noteCommit(of: row.id)
+            }
+            return nil
+        }
+        if plant == .membership, row.stage == .established {
+            let current = row.members.first.flatMap(machine(with:))?.server?.contents(row.id)
+            for machine in machines where row[machine.directory] == .joining {
+                guard let own = machine.server?.contents(row.id), own != current else { continue }
+                row[machine.directory] = .member
+            }
+        }
+        if plant == .singleMark {
+            // The mark matters only if the source of a move restarts out of the masters' reach.
+            for machine in machines where row[machine.directory] == .excluded {
+                network.block(from: machine.number, to: proposer.node, until: now + 3 * second)
+                machine.crash()
+                machine.start(after: millisecond)
+            }
+        }
+        return .put(row)
+    }
+
+    func plantAtOpening(_ id: VolumeID, on server: Server) {
+        guard plant == .openInactive || plant == .twoMembers else { return }
+        let last = server.machine.directives.map(\.directive).last {
+            if case .activate = $0.action { $0.volume == id } else { false }
+        }
+        guard let last, case .activate(var activation) = last.action,
+            let openID = server.status(id)?.openID
+        else { return }
+        if plant == .twoMembers { activation.peers = [] }
+        timeline.spawn { [activation, host = server.host] in
+            for action in [Directive.Action.fence(resetsChanges: false), .activate(activation)] {
+                _ = try? await host.perform(
+                    Directive(volume: id, openID: openID, epoch: last.epoch, action: action))
+            }
+            self.touch(id)
+        }
+    }
+}

@@ -1,0 +1,207 @@
+import Allocation
+import Bytes
+import Model
+import Platform
+import ReplicaControl
+import Synchronization
+
+@testable import Cluster
+@testable import DiskSupport
+@testable import Needles
+@testable import Replication
+
+/// The files of a replica on their way to another server.
+struct VolumeImage: Sendable {
+    var data: [UInt8]
+    var index: [UInt8] = []
+    var info: [UInt8]?
+    var origin = CopyOrigin()
+
+    init(_ volume: Volume) throws(NeedleError) {
+        let snapshot = volume.snapshot
+        data = try snapshot.read(at: 0, count: Int(snapshot.length))
+        var rows = try volume.legacyIndex()
+        while let piece = try rows.next() { index += piece }
+        info = try volume.infoFile()
+        (origin.indexedLength, origin.gaps) = (snapshot.length, volume.inheritedGaps)
+    }
+}
+
+/// What the leader asks of a server.
+extension Server {
+    /// Returns the task, which a caller that has given up may cancel.
+    @discardableResult
+    func perform(
+        _ sent: Directive, _ permit: Permit?, _ answer: @escaping Answer<DirectiveReply>
+    ) -> Task<Void, Never> {
+        let (directive, host) = (world.planted(sent, at: self), host)
+        if let permit { permits[directive.volume] = permit }
+        return world.timeline.spawn { [self] in
+            if let reply = world.plantedReply(to: directive, at: self) {
+                return answer(.success(reply))
+            }
+            let (text, id) = (World.isTelling ? "\(name): \(directive.text)" : "", directive.volume)
+            world.noteArrival(of: directive, at: self)
+            do throws(StepError) {
+                var reply = try await host.perform(directive)
+                reply.status = world.planted(reply.status)
+                world.tell("\(text): done, \(reply.files) files, \(reply.status.text)")
+                answer(.success(reply))
+            } catch {
+                world.tell("\(text): \(error)")
+                answer(.failure(error))
+            }
+            world.touch(id)
+        }
+    }
+
+    func handle(_ call: ServerCall, _ permit: Permit?, _ answer: @escaping Answer<CallResult>) {
+        if case .copy(let id, let source, let isJoining) = call {
+            return copy(id, from: world.machine(at: source.http), isHeld: isJoining, answer)
+        }
+        after(diskTime, orElse: { answer(.failure(StepError(.cancelled, "killed"))) }) { [self] in
+            let result = Result { try carryOut(call, permit) }.mapError { StepError($0) }
+            world.tell("\(name): \(call): \(result)")
+            answer(result)
+        }
+    }
+
+    private func carryOut(_ call: ServerCall, _ permit: Permit?) throws -> CallResult {
+        func volume(_ id: VolumeID) throws -> Volume {
+            guard let volume = volumes[id] else { throw NeedleError.noVolume(id) }
+            world.touch(id)
+            return volume
+        }
+        switch call {
+        case .create(let info, _, _):
+            guard absences[info.id] == nil else { throw NeedleError.exists(info.id) }
+            serve(
+                try Volume.create(
+                    paths: machine.paths(info.id), environment: engine, diskID: 0, diskType: "",
+                    replication: info.replication, ttl: info.ttl, preallocate: 0))
+        case .delete(let id, let onlyEmpty):
+            if absences[id] == .opening { throw NeedleError.invalid("volume \(id) is loading") }
+            if absences[id] != .failed { _ = try volume(id) }
+            if onlyEmpty {
+                try volumes[id]?.stopIfEmpty()
+            } else {
+                world.checkDeletion(of: id, on: self, permit)
+            }
+            try remove(id)
+        case .configure(let id, let replication): try volume(id).configure(replication)
+        case .resume(let id): try volume(id).resume()
+        case .countUniqueFiles(let id, _, let others):
+            return CallResult(files: try countUniqueFiles(id, others))
+        case .measureGarbage(let id): return CallResult(garbage: try volume(id).info.garbageRatio)
+        case .compact(let id):
+            try volume(id).discardCompaction()
+            try volume(id).compact()
+        case .commitCompaction(let id):
+            try volume(id).commitCompaction()
+            world.coverage.count("compactions")
+        case .discardCompaction(let id): try volume(id).discardCompaction()
+        case .copy: break
+        }
+        return CallResult()
+    }
+
+    private func countUniqueFiles(_ id: VolumeID, _ others: [PeerAddress]) throws -> UInt64 {
+        let all = ([self] + others.map { world.machine(at: $0.http).server }).map {
+            $0?.contents(id)
+        }
+        guard let own = all[0], !all.contains(nil) else {
+            throw StepError(.failed, "a replica of volume \(id) does not answer")
+        }
+        return UInt64(
+            own.indices.count { key in
+                own[key] != .absent && !all.dropFirst().contains { $0?[key] == own[key] }
+            })
+    }
+
+    // MARK: Copies
+
+    func copy(
+        _ id: VolumeID, from source: Machine, isHeld: Bool, _ answer: @escaping Answer<CallResult>
+    ) {
+        guard volumes[id] == nil, absences[id] == nil || absences[id] == .expired,
+            world.plant != .convergence
+        else { return answer(.failure(StepError(NeedleError.exists(id)))) }
+        absences[id] = .opening
+        statusChanged()
+        world.request(
+            from: machine.number, to: source, mayRepeat: false,
+            { (server, reply: @escaping Answer<VolumeImage>) in
+                let image = Result {
+                    guard let volume = server.volumes[id] else { throw NeedleError.noVolume(id) }
+                    return try VolumeImage(volume)
+                }
+                reply(image.mapError { StepError(.failed, "\($0)") })
+            }
+        ) { [self] image in
+            let delay = world.pick(1...(world.chance(30) ? 2500 : 50)) * millisecond
+            after(delay, orElse: { answer(.failure(StepError(.cancelled, "killed"))) }) { [self] in
+                do {
+                    serve(try install(try image.get(), as: id, isHeld: isHeld))
+                    world.tell("\(name) has copied volume \(id) from \(source.address.host)")
+                    answer(.success(CallResult()))
+                } catch {
+                    try? machine.paths(id).removeFiles(machine.disk)
+                    absences[id] = nil
+                    statusChanged()
+                    answer(.failure(StepError(error)))
+                }
+            }
+        }
+    }
+
+    /// The steps of ``IncomingVolume``, which itself needs a store with threads and the real clock.
+    private func install(_ image: VolumeImage, as id: VolumeID, isHeld: Bool) throws -> Volume {
+        let (paths, disk) = (machine.paths(id), machine.disk)
+        try paths.removeFiles(disk)
+        let file = try disk.open(paths.incoming, .createOrTruncate)
+        let rows = try disk.openNameless(in: paths.directory)
+        try unsafe file.write(image.data.span.bytes, at: 0)
+        try unsafe rows.write(image.index.span.bytes, at: 0)
+        var check = try CopyCheck(
+            file, rows: rows, paths: paths, origin: image.origin, now: wallClock)
+        try check?.complete()
+        try file.sync()
+        try disk.replaceFile(
+            paths.info, in: paths.directory, with: image.info ?? VolumeInfoFile.initial)
+        if isHeld { try VolumeHold.mark(paths, on: disk) }
+        // What a crash leaves from here on has no index, like a disk that has lost it.
+        world.noteCopy(of: id, on: machine)
+        try disk.rename(paths.incoming, to: paths.data)
+        try paths.syncDirectories(disk)
+        try check?.installIndex()
+        let volume = try Volume.open(paths: paths, environment: engine, diskID: 0, diskType: "").0
+        try check?.report(in: volume)
+        return volume
+    }
+}
+
+extension Directive {
+    var text: String {
+        let what =
+            switch action {
+            case .reconcile(let plan):
+                "\(plan.rule) \(plan.sources.map { $0.address.host + ($0.fence == nil ? "" : "!") })"
+            case .heal(let peers, let readsAll): "heal \(peers.map(\.address.host)) \(readsAll)"
+            case .compare(let peers): "compare \(peers.map(\.address.host))"
+            case .activate(let activation): "activate \(activation.mode) \(activation.peers)"
+            case .standBy(let notice):
+                "stand by \(notice.isMember) \(notice.witnesses) \(notice.reason)"
+            default: "\(action)"
+            }
+        return "volume \(volume) epoch \(epoch) \(what)"
+    }
+}
+
+extension ReplicaStatus {
+    var text: String {
+        "\(phase) in \(epoch)" + (isWitness ? " witness" : "") + (isIncomplete ? " incomplete" : "")
+            + (hasUnreplicatedChanges ? " unreplicated" : "")
+            + (hasFingerprints ? "" : " unprepared")
+            + (damagedFiles > 0 ? " damaged" : "") + (standby == 0 ? "" : " standby")
+    }
+}

@@ -1,0 +1,290 @@
+import Allocation
+import Log
+import Model
+import Platform
+import ReplicaControl
+import Synchronization
+
+@testable import Cluster
+@testable import DiskSupport
+@testable import Needles
+@testable import Replication
+
+/// One life of a volume server: the real ``ReplicaHost`` over real volumes.
+///
+/// After its death its tasks run to their end, but reach neither the disk nor the network.
+final class Server: ReplicaEnvironment, @unchecked Sendable {
+    // Only the world's thread uses it.
+    private static let inline = WorkerPool(name: "inline", count: 0)
+
+    unowned let machine: Machine
+    unowned let world: World
+    var isAlive = true
+    var frozenUntil: Ticks = 0
+    var slowUntil: Ticks = 0
+    var volumes: [VolumeID: Volume] = [:]
+    var absences: [VolumeID: Absence] = [:]
+    /// What allowed the deletion that a directive is about to make.
+    var permits: [VolumeID: Permit] = [:]
+    /// What the oracle last read of each volume.
+    var readings: [VolumeID: Reading] = [:]
+    let space = SpaceGate()
+    var connection: Connection?
+    var isHeartbeatDue = false
+    private var isHeartbeatScheduled = false
+    private var lastHeartbeat: Ticks = 0
+    private var replicaHost: ReplicaHost?
+
+    init(_ machine: Machine) {
+        self.machine = machine
+        world = machine.world
+    }
+
+    var name: String { machine.address.host }
+    var openVolumes: [Volume] { volumes.values.sorted { $0.id < $1.id } }
+
+    var host: ReplicaHost {
+        if let replicaHost { return replicaHost }
+        let host = ReplicaHost(
+            self, masters: .unknown, rememberedVersions: world.rememberedVersions)
+        if isAlive { replicaHost = host }
+        return host
+    }
+
+    var engine: VolumeEnvironment {
+        VolumeEnvironment(
+            disk: machine.disk, sync: world.syncMode, committers: Server.inline,
+            maintainers: Server.inline,
+            logger: World.isTelling ? Logger(level: .notice) { print("    \($0)") } : .silent,
+            compactionBytesPerSecond: 0, runway: Runway.Policy(bytes: 1 << 10, groupsBefore: 8),
+            space: space, onChange: { [weak self] in self?.statusChanged() },
+            now: { [machine] in machine.wallClock })
+    }
+
+    func start() {
+        for name in (try? machine.disk.list(Machine.dataDirectory)) ?? [] {
+            if name.hasSuffix(VolumePaths.incomingSuffix) {
+                try? machine.disk.remove("\(Machine.dataDirectory)/\(name)")
+            }
+            guard name.hasSuffix(".dat"), let id = VolumeID(name.dropLast(4)) else { continue }
+            absences[id] = .opening
+            after(world.pick(0...(world.chance(10) ? 2000 : 20)) * millisecond) { self.open(id) }
+        }
+        tick()
+    }
+
+    private func open(_ id: VolumeID) {
+        if world.plant == .singleMark { try? machine.disk.remove(machine.paths(id).held) }
+        do throws(NeedleError) {
+            let paths = machine.paths(id)
+            serve(try Volume.open(paths: paths, environment: engine, diskID: 0, diskType: "").0)
+        } catch {
+            world.tell("\(name) cannot open volume \(id): \(error)")
+            absences[id] = .failed
+            return statusChanged()
+        }
+        world.plantAtOpening(id, on: self)
+        guard world.isFaulty, world.chance(25) else { return }
+        // What was meant for an earlier life arrives now.
+        var delay = 0
+        for (directive, permit) in machine.directives where directive.volume == id {
+            delay += world.pick(1...6) * millisecond
+            after(delay) { self.perform(directive, permit) { _ in } }
+        }
+    }
+
+    func serve(_ volume: Volume) {
+        (volumes[volume.id], absences[volume.id], readings[volume.id]) = (volume, nil, nil)
+        world.touch(volume.id)
+        statusChanged()
+    }
+
+    func end(closesConnections: Bool) {
+        world.tell("\(name) ends")
+        isAlive = false
+        closeIndexes()
+        (volumes, replicaHost) = ([:], nil)
+        if closesConnections, let connection,
+            world.isOpen(from: machine.number, to: connection.leader.node)
+        {
+            connection.deliver { connection.leader.disconnect(connection) }
+        }
+        connection = nil
+        world.oracle.endChanges(of: self)
+    }
+
+    func closeIndexes() {
+        for volume in volumes.values {
+            volume.compaction.withLock { $0?.target.index.close() }
+            volume.release()
+        }
+    }
+
+    /// Runs `action` once the process is not frozen; `orElse` if it has died by then.
+    func after(_ delay: Ticks, orElse: Action? = nil, _ action: @escaping Action) {
+        world.timeline.after(delay) { [self] in
+            guard isAlive else { return orElse?() ?? () }
+            guard frozenUntil > world.now else { return action() }
+            after(min(frozenUntil - world.now, second), orElse: orElse, action)
+        }
+    }
+
+    /// How long the next disk operation takes.
+    var diskTime: Ticks {
+        world.now < slowUntil ? world.pick(1...2500) * millisecond : world.pick(50...1500)
+    }
+
+    /// What the replica of a volume says of itself.
+    func status(_ id: VolumeID) -> ReplicaStatus? {
+        volumes[id].flatMap(host.replica).map(host.status)
+    }
+
+    // MARK: Heartbeats
+
+    private func tick() {
+        for volume in openVolumes where isOver(volume, by: 6) && absences[volume.id] == nil {
+            world.tell("\(name) deletes expired volume \(volume.id)")
+            world.coverage.count("expired replicas")
+            try? remove(volume.id)
+            absences[volume.id] = .expired
+        }
+        if world.chance(10) { for volume in openVolumes { volume.checkpointIfStale() } }
+        if isHeartbeatDue || connection?.isUsable != true || world.now >= lastHeartbeat + 5 * second
+        {
+            statusChanged()
+        }
+        after(second) { self.tick() }
+    }
+
+    func isOver(_ volume: Volume, by seconds: UInt64 = 0) -> Bool {
+        guard world.oracle.volumes[volume.id]?.ttl != 0, case let info = volume.info else {
+            return false
+        }
+        return !info.ttl.isNone && info.size > 8 && info.modifiedAtSecond > 0
+            && wallClock / 1_000_000_000 > UInt64(info.modifiedAtSecond) + info.ttl.seconds
+                + seconds
+    }
+
+    /// What a heartbeat would say now.
+    var report: Report {
+        var report = Report(absences: absences, isFull: space.reason != nil)
+        let open = openVolumes
+        let statuses = host.statuses(of: open)
+        for volume in open {
+            guard let status = statuses[volume.id] else { continue }
+            guard !isOver(volume) else {
+                report.absences[volume.id] = .expired
+                continue
+            }
+            report.replicas[volume.id] = Report.Entry(
+                info: volume.info, status: world.planted(status), isHeld: volume.hold != .none)
+        }
+        return report
+    }
+
+    func statusChanged() {
+        guard isAlive, !isHeartbeatScheduled else { return }
+        isHeartbeatScheduled = true
+        after(world.pick(100...1500)) { self.sendHeartbeat() }
+    }
+
+    private func sendHeartbeat() {
+        (isHeartbeatScheduled, isHeartbeatDue) = (false, true)
+        if connection?.isUsable != true {
+            guard let leader = world.leader, world.isOpen(from: machine.number, to: leader.node),
+                world.isOpen(from: leader.node, to: machine.number)
+            else { return }
+            connection = Connection(leader, machine, key: world.nextNumber())
+        }
+        guard let connection, world.isOpen(from: machine.number, to: connection.leader.node) else {
+            return
+        }
+        (isHeartbeatDue, lastHeartbeat) = (false, world.now)
+        let (report, leader) = (report, connection.leader)
+        connection.deliver { [self] in
+            guard leader.receive(report, over: connection),
+                world.isOpen(from: leader.node, to: machine.number)
+            else { return }
+            let authority = leader.catalog.authority
+            after(world.pick(100...1000)) { [self] in
+                guard self.connection === connection else { return }
+                host.follow(authority == 0 ? .withoutCatalog : .catalog(authority: authority))
+            }
+        }
+    }
+
+    // MARK: ReplicaEnvironment
+
+    func volume(_ id: VolumeID) -> Volume? { volumes[id] }
+
+    func delete(_ id: VolumeID) throws {
+        world.checkDeletion(of: id, on: self, permits[id])
+        try remove(id)
+    }
+
+    func remove(_ id: VolumeID) throws(NeedleError) {
+        let volume = volumes.removeValue(forKey: id)
+        volume?.discardCompaction()
+        volume?.close()
+        absences[id] = .failed
+        defer {
+            world.touch(id)
+            statusChanged()
+        }
+        try machine.paths(id).removeFiles(machine.disk)
+        absences[id] = nil
+    }
+
+    func hints(of id: VolumeID) -> Int { 0 }
+
+    func dropHints(of id: VolumeID) {}
+
+    func run<R: Sendable>(
+        isLong: Bool, _ work: @escaping @Sendable () throws -> R
+    ) async throws(StepError) -> R {
+        try await world.timeline.suspend(isCancellable: false) { (answer: @escaping Answer<R>) in
+            let delay =
+                diskTime + (isLong && world.chance(10) ? world.pick(1...800) * millisecond : 0)
+            after(delay, orElse: { answer(.failure(StepError(.cancelled, "killed"))) }) { [self] in
+                answer(Result { try work() }.mapError { StepError($0) })
+                for volume in volumes.values where readings[volume.id]?.isCurrent(volume) != true {
+                    world.touch(volume.id)
+                }
+            }
+        }
+    }
+
+    func after(_ delay: Duration, _ work: @escaping @Sendable () -> Void) {
+        after(delay.ticks, orElse: work, work)
+    }
+
+    func read(_ read: PeerRead, from address: PeerAddress) async throws(StepError) -> PeerReadReply
+    {
+        guard isAlive else { throw StepError(.cancelled, "killed") }
+        let peer = world.machine(at: address.http)
+        let reply = try await world.timeline.suspend(timeout: 30 * second) {
+            (answer: @escaping Answer<PeerReadReply>) in
+            world.request(
+                from: machine.number, to: peer,
+                { [world] server, reply in
+                    let (host, read) = (server.host, world.planted(read, at: server))
+                    world.timeline.spawn {
+                        do throws(StepError) {
+                            reply(.success(try await host.read(read)))
+                        } catch {
+                            reply(.failure(error))
+                        }
+                    }
+                }
+            ) { [self] result in
+                after(0, orElse: { answer(result) }) { answer(result) }
+            }
+        }
+        return world.planted(reply)
+    }
+
+    var now: Duration { .microseconds(world.now) }
+    var wallClock: UInt64 { machine.wallClock }
+
+    func random() -> UInt64 { world.generator.next() }
+}

@@ -1,0 +1,253 @@
+import Allocation
+import Model
+import Platform
+import ReplicaControl
+import Synchronization
+
+@testable import Cluster
+@testable import Needles
+@testable import Replication
+
+/// A client's operation at its coordinator.
+struct ClientChange: Change {
+    let operation: Operation
+    let server: Server
+    let volume: Volume
+    /// What it expects to replace.
+    let expected: Content?
+    /// Whether it was sent to another member.
+    let wasSent = Box(false)
+
+    var key: NeedleKey { NeedleKey(operation.key + 1) }
+    var isConditional: Bool { expected != nil }
+
+    func apply(
+        isRepeated: Bool, _ completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
+    ) {
+        let own = Content.file(operation.number)
+        let condition = expected.map { expected -> NeedleCondition in
+            { Content($0) == expected || isRepeated && Content($0) == own }
+        }
+        server.apply(operation, to: volume, condition: condition, completion)
+    }
+
+    func send(
+        to peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+    ) {
+        let (world, isAnswered) = (server.world, Box(false))
+        wasSent.value = true
+        let answer: Answer<PeerReply> = { [server] result in
+            guard !isAnswered.value else { return }
+            isAnswered.value = true
+            let reply = world.planted((try? result.get()) ?? .failed("no answer"))
+            server.after(.zero) { completion(reply) }
+        }
+        guard server.isAlive else { return answer(.success(.failed("killed"))) }
+        let timer = Box(world.timeline.after(3 * second) { answer(.success(.failed("timeout"))) })
+        world.request(
+            from: server.machine.number, to: world.machine(at: peer),
+            { [operation] member, reply in
+                member.receive(operation, world.planted(stamp, of: operation, at: member), reply)
+            }
+        ) { result in
+            timer.value.action = nil
+            answer(result)
+        }
+    }
+}
+
+extension Server {
+    /// Makes a change in one replica, when the disk gets to it.
+    func apply(
+        _ operation: Operation, to volume: Volume, condition: NeedleCondition? = nil,
+        _ completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
+    ) {
+        let (id, key) = (volume.id, NeedleKey(operation.key + 1))
+        world.oracle.volumes[id]?.pending += 1
+        let finish = { @Sendable [self] (result: Result<Void, NeedleError>) in
+            world.oracle.volumes[id]?.pending -= 1
+            completion(result)
+        }
+        after(diskTime, orElse: { finish(.failure(.closed(id))) }) { [self] in
+            // The engine's pools run inline, so it has answered when the call returns.
+            let result = Box(Result<Void, NeedleError>.failure(.closed(id)))
+            if operation.isDelete {
+                volume.delete(key, cookie: Oracle.cookie, condition: condition) {
+                    result.value = $0.map { _ in }
+                    if case .failure(.notFound) = $0 { result.value = .success(()) }
+                }
+            } else {
+                volume.write(key, cookie: Oracle.cookie, operation.content, condition: condition) {
+                    result.value = $0.map { _ in }
+                }
+            }
+            switch result.value {
+            case .failure(let error) where error.isRefusal: break
+            default: operation.hasEffect = true
+            }
+            world.tell("\(name): \(operation.text): \(result.value)")
+            world.touch(id)
+            finish(result.value)
+        }
+    }
+
+    func receive(_ operation: Operation, _ stamp: ChangeStamp, _ reply: @escaping Answer<PeerReply>)
+    {
+        guard let volume = volumes[operation.volume] else { return reply(.success(.wrongEpoch)) }
+        if world.plant == .stopAtFence, status(volume.id)?.phase == .fenced {
+            return apply(operation, to: volume) { _ in reply(.success(.applied)) }
+        }
+        host.receive(NeedleKey(operation.key + 1), stamp, in: volume) { done in
+            self.apply(operation, to: volume, done)
+        } _: { (result: ReceivedChange<Void>) in
+            switch result {
+            case .applied: reply(.success(.applied))
+            case .outrun(let version): reply(.success(.outrun(version)))
+            case .wrongEpoch, .failed(.closed), .failed(.moving): reply(.success(.wrongEpoch))
+            case .failed(let error):
+                reply(.success(error.isRefusal ? .refused("\(error)") : .failed("\(error)")))
+            }
+        }
+    }
+
+    /// Makes a change that came with `type=replicate`, which may replace any other.
+    func receiveWithoutEpoch(_ operation: Operation, _ reply: @escaping Answer<Void>) {
+        guard let volume = volumes[operation.volume], let admission = host.admitWithoutEpoch(volume)
+        else { return reply(.failure(StepError(.refused, "no member"))) }
+        apply(operation, to: volume) { [world] result in
+            world.oracle.volumes[operation.volume]?.excuse(operation.key, at: world.now)
+            admission.end()
+            reply(result.mapError { StepError($0) })
+        }
+    }
+}
+
+extension Operation {
+    var text: String {
+        "\(isDelete ? "delete" : "put") \(number) of key \(key) in volume \(volume)"
+    }
+}
+
+/// Clients, which also go to servers that lookups no longer name.
+extension World {
+    func sendRequestsRepeatedly() {
+        guard isFaulty else { return }
+        if let id = pick(from: oracle.ids) { sendRequests(to: id) }
+        timeline.after(pick(1...500) * millisecond) { self.sendRequestsRepeatedly() }
+    }
+
+    /// A few requests at about the same time, often for one key.
+    func sendRequests(to id: VolumeID) {
+        if let leader, let set = ReplicaSet(id, in: leader), set.isAssignable,
+            leader.scheduler.running[id]?.kind != .create
+        {
+            oracle.volumes[id]?.isPublished = true
+        }
+        guard oracle.volumes[id]?.isPublished == true else { return }
+        let key = pick(0...History.keyCount - 1)
+        for _ in 0..<(chance(30) ? pick(2...3) : 1) {
+            guard let server = pick(from: servers(with: id)) else { return }
+            let isRead = chance(25)
+            server.after(pick(0...3000)) { [self] in
+                if isRead { read(key, of: id, on: server) } else { change(key, of: id, on: server) }
+            }
+        }
+    }
+
+    func servers(with id: VolumeID) -> [Server] {
+        machines.compactMap(\.server).filter { $0.isAlive && $0.volumes[id] != nil }
+    }
+
+    func change(
+        _ key: Int, of id: VolumeID, on server: Server,
+        _ completion: (@Sendable (Bool) -> Void)? = nil
+    ) {
+        guard let volume = server.volumes[id], !server.isOver(volume) else { return }
+        let operation = oracle.begin(id, key: key, isDelete: chance(25), on: server)
+        let change = ClientChange(
+            operation: operation, server: server, volume: volume,
+            expected: completion == nil && chance(15) ? server.contents(id)?[key] : nil)
+        tell("\(server.name) coordinates \(operation.text)")
+        server.host.submit(change, to: volume) { [self] outcome in
+            guard server.isAlive else { return }
+            tell("\(server.name): \(operation.text) ends: \(outcome)".prefix(200).description)
+            if case .compatibility(let admission) = outcome { return fanOut(change, admission) }
+            oracle.end(operation)
+            guard case .acknowledged = outcome else {
+                coverage.count("failed changes")
+                completion?(false)
+                return
+            }
+            acknowledge(change)
+            completion?(true)
+        }
+    }
+
+    private func acknowledge(_ change: ClientChange) {
+        let (id, server) = (change.volume.id, change.server)
+        review(id)
+        guard !isOnItsOwn(server, id) else {
+            oracle.volumes[id]?.excuse(change.operation.key, at: now)
+            return coverage.count("unprotected changes")
+        }
+        let isProtected = oracle.acknowledge(change.operation)
+        coverage.count(isProtected ? "protected changes" : "unprotected changes")
+        if isProtected, !change.wasSent.value, server.status(id)?.phase == .active {
+            fail(1, "volume \(id) takes changes in an epoch with one member")
+        }
+        touch(id)
+    }
+
+    /// Stands in for the HTTP path of compatibility mode; it records no hints.
+    private func fanOut(_ change: ClientChange, _ admission: Admission) {
+        let (operation, server) = (change.operation, change.server)
+        let lookup = leader.flatMap { ReplicaSet(operation.volume, in: $0) }?.lookup ?? []
+        let peers = lookup.map { machine(at: $0.server.url) }.filter { $0 !== server.machine }
+        let left = Box(peers.count + 1 < change.volume.replication.copies ? 0 : peers.count + 1)
+        let count = { @Sendable [self] in
+            left.value -= 1
+            guard left.value <= 0 else { return }
+            oracle.volumes[operation.volume]?.excuse(operation.key, at: now)
+            oracle.end(operation)
+            admission.end()
+        }
+        guard left.value > 0 else { return count() }
+        coverage.count("changes in compatibility mode")
+        server.apply(operation, to: change.volume) { [self] _ in
+            oracle.volumes[operation.volume]?.excuse(operation.key, at: now)
+            count()
+        }
+        for peer in peers {
+            request(
+                from: server.machine.number, to: peer, mayRepeat: false,
+                { $0.receiveWithoutEpoch(operation, $1) }
+            ) { (_: Result<Void, StepError>) in count() }
+        }
+    }
+
+    func read(_ key: Int, of id: VolumeID, on server: Server, isProxied: Bool = false) {
+        guard let volume = server.volumes[id] else { return }
+        server.host.awaitReadRule(of: volume) { [self] rule in
+            server.after(0) { [self] in
+                guard server.volumes[id] === volume else { return }
+                if case .witnesses(let urls, _) = rule {
+                    guard !isProxied,
+                        let witness = pick(from: urls).flatMap({ machine(at: $0).server })
+                    else { return }
+                    coverage.count("proxied reads")
+                    return witness.after(millisecond) {
+                        self.read(key, of: id, on: witness, isProxied: true)
+                    }
+                }
+                var content = Content.damaged
+                do {
+                    content = Content(try volume.read(NeedleKey(key + 1), cookie: Oracle.cookie))
+                } catch {
+                    coverage.count("reads of damaged files")
+                }
+                content = checked(content, key: key, of: id)
+                if rule == .local { checkRead(content, key: key, of: id, on: server) }
+            }
+        }
+    }
+}

@@ -1,0 +1,232 @@
+import Allocation
+import Model
+import Platform
+import ReplicaControl
+import Synchronization
+
+@testable import Cluster
+@testable import DiskSupport
+@testable import Needles
+
+/// A fault, or a command of an operator or a tool.
+enum Disturbance: CaseIterable, Sendable {
+    case loss, delay, repetition, partition, oneWayPartition, freeze, slowDisk
+    case restart, crash, powerCut, outage, election, mastersDown, recovery
+    case wipe, restore, damage, damageWithoutIndex, fullDisk, clockStep, changeWithoutEpoch
+
+    case create, move, repair, setReplication, configure, toolCopy, handCopy, remove, forceRemove
+    case delete, merge, accept, forget, vacuum, drain, balance, stop, lock
+
+    static let faults = Array(allCases.prefix { $0 != .create })
+
+    var weight: Int {
+        switch self {
+        case .move: 8
+        case .crash, .restore, .setReplication, .election, .damage: 4
+        case .recovery, .delete, .forceRemove, .forget, .accept, .handCopy, .changeWithoutEpoch: 1
+        default: 2
+        }
+    }
+}
+
+extension World {
+    /// Each run leaves many kinds out, so that those which remain meet often.
+    func chooseDisturbances() {
+        let share = [25, 50, 80][pick(0...2)]
+        let chosen = Disturbance.allCases.filter { chance(share) || $0 == .move }
+        disturbances =
+            plant?.disturbances ?? chosen.flatMap { Array(repeating: $0, count: $0.weight) }
+    }
+
+    func disturbRepeatedly() {
+        guard isFaulty else { return }
+        if let machine = pick(from: machines), machine.backup == nil || chance(25),
+            machine.server?.isAlive == true, disturbances.contains(.restore)
+        {
+            machine.takeBackup()
+        }
+        if let disturbance = pick(from: disturbances), let id = pick(from: oracle.ids) {
+            disturb(disturbance, id, on: nil)
+        }
+        timeline.after(pick(50...1800) * millisecond) { self.disturbRepeatedly() }
+    }
+
+    /// Most steps take milliseconds, so faults and requests are also aimed at their messages.
+    func disturbJob(of id: VolumeID, on machine: Machine?) {
+        guard isFaulty else { return }
+        let (isRequest, isFault) = (chance(10), chance(12))
+        guard isRequest || isFault else { return }
+        timeline.after(pick(0...2500)) { [self] in
+            guard isFaulty else { return }
+            if isRequest { sendRequests(to: id) }
+            guard isFault, let disturbance = pick(from: disturbances) else { return }
+            let isCommon = ["reconfigure", "notify", "record"].contains(steps(of: id).first)
+            guard !isCommon || now > lastDisturbance + 300 * millisecond && chance(35) else {
+                return
+            }
+            disturb(disturbance, id, on: chance(60) ? machine : nil)
+        }
+    }
+
+    private func steps(of id: VolumeID) -> [String] {
+        guard let scheduler = leader?.scheduler else { return [] }
+        return [scheduler.running[id], scheduler.controlling[id]].compactMap { $0?.step?.name }
+    }
+
+    private func disturb(_ disturbance: Disturbance, _ id: VolumeID, on aim: Machine?) {
+        let holders = machines.filter { $0.has(id) }
+        guard let machine = aim ?? pick(from: holders.isEmpty || chance(15) ? machines : holders)
+        else { return }
+        let steps = steps(of: id)
+        tell("* \(disturbance), volume \(id), \(machine.address.host), during \(steps)")
+        let hasHappened =
+            Disturbance.faults.contains(disturbance)
+            ? inject(disturbance, id, machine) : command(disturbance, id, machine)
+        guard hasHappened else { return tell("* not possible") }
+        lastDisturbance = now
+        for step in steps { coverage.count(disturbance, during: step) }
+    }
+
+    /// How long a fault lasts: mostly a moment, sometimes beyond every timeout.
+    var faultDuration: Ticks {
+        pick(1...[100, 1500, 1500, 6000, 30_000][pick(0...4)]) * millisecond
+    }
+
+    private func inject(_ fault: Disturbance, _ id: VolumeID, _ machine: Machine) -> Bool {
+        let duration = faultDuration
+        switch fault {
+        case .loss: network.lossUntil = now + min(duration, 5 * second)
+        case .delay: network.delayUntil = now + min(duration, 5 * second)
+        case .repetition: network.repetitionUntil = now + duration
+        case .partition, .oneWayPartition:
+            partition(machine, isOneWay: fault == .oneWayPartition, until: now + duration)
+        case .freeze: machine.server?.frozenUntil = now + duration
+        case .slowDisk: machine.server?.slowUntil = now + duration
+        case .election:
+            elect(after: pick(1...400) * millisecond, lingering: chance(30) ? 0 : faultDuration)
+        case .mastersDown: elect(after: duration)
+        case .recovery: recoverMasters()
+        case .clockStep:
+            oracle.haveClocksStepped = true
+            machine.clockOffset = pick(-Oracle.clockError...Oracle.clockError)
+        case .changeWithoutEpoch:
+            guard let server = machine.server, server.isAlive, server.volumes[id] != nil,
+                oracle.volumes[id]?.isPublished == true
+            else { return false }
+            let key = pick(0...History.keyCount - 1)
+            let operation = oracle.begin(id, key: key, isDelete: chance(25), on: server)
+            server.receiveWithoutEpoch(operation) { [self] _ in oracle.end(operation) }
+        case .outage:
+            for holder in machines where holder.has(id) && holder.server?.isAlive == true {
+                holder.crash()
+                holder.start(after: faultDuration)
+            }
+        default: return injectOnDisk(fault, id, machine, duration)
+        }
+        return true
+    }
+
+    private func partition(_ machine: Machine, isOneWay: Bool, until: Ticks) {
+        let others = (0..<Network.nodes).filter { $0 != machine.number }
+        let cut: [Int] =
+            switch pick(0...3) {
+            case 0: others
+            case 1: others.filter { $0 >= Network.firstMaster }
+            case 2: others.filter { $0 < Network.firstMaster }
+            default: others.filter { _ in chance(40) }
+            }
+        let isOutbound = chance(50)
+        for other in cut {
+            if !isOneWay || isOutbound {
+                network.block(from: machine.number, to: other, until: until)
+            }
+            if !isOneWay || !isOutbound {
+                network.block(from: other, to: machine.number, until: until)
+            }
+        }
+    }
+
+    private func injectOnDisk(
+        _ fault: Disturbance, _ id: VolumeID, _ machine: Machine, _ duration: Ticks
+    ) -> Bool {
+        guard let server = machine.server, server.isAlive else { return false }
+        switch fault {
+        case .crash, .powerCut:
+            guard fault == .crash || syncMode == .always || isTolerable(machine) else {
+                return false
+            }
+            machine.die {
+                if fault == .crash { machine.crash() } else { machine.cutPower() }
+                machine.start(after: duration)
+            }
+            return true
+        case .fullDisk:
+            let disk = machine.disk
+            if chance(50) { _ = server.space.close("the disk is full") }
+            if server.space.reason == nil || chance(30) { disk.state.withLock { $0.isFull = true } }
+            server.statusChanged()
+            timeline.after(duration) { self.makeRoom(on: machine) }
+            return true
+        case .damage: return damage(id, on: server, isAnywhere: false)
+        case .restart: machine.stop()
+        case .wipe:
+            guard isTolerable(machine) else { return false }
+            machine.wipe()
+        case .restore:
+            guard let backup = machine.backup, backup.diskNumber == machine.diskNumber,
+                isTolerable(machine)
+            else { return false }
+            machine.restore(backup)
+        default:
+            guard isTolerable(machine, only: id), damage(id, on: server, isAnywhere: true) else {
+                return false
+            }
+            machine.crash()
+            for number in machine.paths(id).indexGenerations() {
+                machine.paths(id).removeIndex(number)
+            }
+            noteRollback(of: machine, only: id)
+        }
+        machine.start(after: duration)
+        return true
+    }
+
+    func makeRoom(on machine: Machine) {
+        machine.disk.state.withLock { $0.isFull = false }
+        _ = machine.server?.space.look(at: "", total: 1, free: 1, floor: .bytes(0))
+        machine.server?.statusChanged()
+    }
+
+    /// A second loss ends a volume's guarantees, so it is left out of most runs.
+    private func isTolerable(_ machine: Machine, only: VolumeID? = nil) -> Bool {
+        let isSecond = oracle.ids.contains { id in
+            guard only ?? id == id, let row = oracle.volumes[id]?.row, row.mode == .epochs,
+                row[machine.directory] == .member
+            else { return false }
+            return soundMembers(of: id).count < row.members.count
+        }
+        return !isSecond || plant == nil && chance(10)
+    }
+
+    /// Changes a byte of a key's newest record: in its data, or anywhere.
+    private func damage(_ id: VolumeID, on server: Server, isAnywhere: Bool) -> Bool {
+        guard let volume = server.volumes[id], let contents = server.contents(id),
+            let key = pick(
+                from: contents.indices.filter {
+                    contents[$0] != .damaged && (isAnywhere || contents[$0] != .absent)
+                }),
+            (try? volume.checkpoint()) != nil, server.isAlive,
+            let (generation, entry) = try? volume.locate(NeedleKey(key + 1)),
+            let file = generation.data.file as? SimulatedFile
+        else { return false }
+        let place = isAnywhere ? pick(0...RecordHeader.length + 5) : RecordHeader.length + 4
+        file.inode.rot(at: Int(entry.offset) + place)
+        tell("byte \(place) of key \(key), \(contents[key]), is damaged")
+        server.readings[id] = nil
+        oracle.volumes[id]?.keys[key].damagedAt = now
+        if chance(50), !isAnywhere {
+            server.after(pick(1...1000) * millisecond) { self.read(key, of: id, on: server) }
+        }
+        return true
+    }
+}

@@ -1,0 +1,247 @@
+import Allocation
+import Model
+import Platform
+import ReplicaControl
+import Synchronization
+
+@testable import Cluster
+@testable import Needles
+
+/// Invariants 1 to 5, and what each fault or command excuses.
+extension World {
+    func touch(_ id: VolumeID) { if !touched.contains(id) { touched.append(id) } }
+
+    func touchAll() { for id in oracle.ids { review(id) } }
+
+    func checkTouched() {
+        guard !touched.isEmpty else { return }
+        for id in touched.sorted() {
+            review(id)
+            checkMembers(of: id, invariant: 1)
+        }
+        touched = []
+    }
+
+    /// No replica ever returns what was not written under that key.
+    func checked(_ content: Content, key: Int, of id: VolumeID) -> Content {
+        guard case .file(let number) = content else { return content }
+        let operation = oracle.operations.indices.contains(number) ? oracle.operations[number] : nil
+        guard operation?.volume != id || operation?.key != key else { return content }
+        fail(4, "key \(key) of volume \(id) has bytes that were never written there")
+        return .damaged
+    }
+
+    // MARK: What excuses
+
+    /// The disk of a machine has gone back in time, wholly or in part.
+    func noteRollback(of machine: Machine, only: VolumeID? = nil) {
+        for id in oracle.ids where only ?? id == id {
+            guard let history = oracle.volumes[id],
+                machine.has(id) || history.row?[machine.directory] != nil
+            else { continue }
+            history.rolledBack.insert(machine.directory)
+            history.lastRollback = now
+        }
+        touchAll()
+    }
+
+    /// A copy is as good as its source was, and promises nothing until it is reconciled.
+    func noteCopy(of id: VolumeID, on machine: Machine) {
+        let role = oracle.volumes[id]?.row?[machine.directory]
+        if role != .joining { noteRollback(of: machine, only: id) }
+    }
+
+    func noteCommit(of id: VolumeID) {
+        guard let history = oracle.volumes[id] else { return }
+        let before = history.row?.members ?? []
+        history.row = register.catalog[id]
+        review(id)
+        checkMembers(of: id, invariant: history.row?.members == before ? 1 : 2)
+    }
+
+    /// The members that have neither been rolled back nor lost their files.
+    func soundMembers(of id: VolumeID) -> [Machine] {
+        guard let history = oracle.volumes[id] else { return [] }
+        return (history.row?.members ?? []).filter { !history.rolledBack.contains($0) }
+            .compactMap(machine(with:)).filter { $0.has(id) }
+    }
+
+    /// Decides whether the volume is within the protocol's limits.
+    func review(_ id: VolumeID) {
+        guard let history = oracle.volumes[id] else { return }
+        var isUnprotected = true
+        if let row = history.row, row.stage == .established, row.mode != .compatibility {
+            let suspects = row.members.filter(history.rolledBack.contains).compactMap(
+                machine(with:))
+            isUnprotected = soundMembers(of: id).isEmpty || suspects.count { $0.has(id) } > 1
+            for machine in suspects {
+                guard let status = machine.server?.status(id) else { continue }
+                let isReconciled =
+                    row.mode == .single
+                    || status.epoch == row.memberEpoch && [.fenced, .active].contains(status.phase)
+                if isReconciled { history.rolledBack.remove(machine.directory) }
+            }
+        }
+        if isUnprotected || history.isUnprotected { history.excuseAll(at: now) }
+        history.isUnprotected = isUnprotected
+    }
+
+    /// A merge is only as good as clocks and tombstones, and takes an outsider's files as they are.
+    func noteArrival(of directive: Directive, at server: Server) {
+        let id = directive.volume
+        guard case .reconcile(let plan) = directive.action, plan.rule == .merge,
+            let history = oracle.volumes[id], let row = history.row,
+            server.status(id)?.epoch == directive.epoch
+        else { return }
+        coverage.count("merges")
+        let merged = [server.machine] + plan.sources.map { machine(at: $0.address.http) }
+        if merged.contains(where: { row[$0.directory] != .member }) {
+            return history.excuseAll(at: now)
+        }
+        guard merged.contains(where: { history.rolledBack.contains($0.directory) }) else { return }
+        let sound = soundMembers(of: id).compactMap { $0.server?.volumes[id] }
+        for key in history.keys.indices {
+            let isKnown = sound.contains { (try? $0.isKnown(NeedleKey(key + 1))) == true }
+            if oracle.haveClocksStepped || !isKnown { history.excuse(key, at: now) }
+        }
+    }
+
+    /// Whether a replica takes changes by itself although the masters have gone on without it, which no
+    /// protocol can prevent: it was abandoned, copied by hand, or restored from a time when it was alone.
+    func isOnItsOwn(_ server: Server, _ id: VolumeID) -> Bool {
+        guard let history = oracle.volumes[id] else { return true }
+        let directory = server.machine.directory
+        return history.row?[directory] == nil
+            || history.rolledBack.contains(directory) && server.status(id)?.phase == .single
+    }
+
+    // MARK: 1 and 2: every member has every acknowledged change
+
+    func checkMembers(of id: VolumeID, invariant: Int) {
+        guard let history = oracle.volumes[id], !history.isUnprotected else { return }
+        for directory in history.row?.members ?? [] {
+            guard let server = machine(with: directory)?.server, let contents = server.contents(id),
+                !history.rolledBack.contains(directory) || server.status(id)?.phase == .active
+            else { continue }
+            for (key, content) in contents.enumerated()
+            where !oracle.allows(content, key: key, in: history) {
+                fail(
+                    history.keys[key].damagedAt == nil ? invariant : 4,
+                    "member \(server.name) of volume \(id) has \(content) under key \(key), "
+                        + "instead of one of \(history.keys[key].current.map(\.number))")
+            }
+        }
+    }
+
+    /// A replica that answers as current has every acknowledged change, unless it has not heard of its exclusion.
+    func checkRead(_ content: Content, key: Int, of id: VolumeID, on server: Server) {
+        guard let history = oracle.volumes[id], history.keys[key].floor > 0,
+            history.row?[server.machine.directory] == .member, !isOnItsOwn(server, id)
+        else { return }
+        coverage.count("checked reads")
+        guard !oracle.allows(content, key: key, in: history) else { return }
+        fail(
+            history.keys[key].damagedAt == nil ? 1 : 4,
+            "\(server.name) answers a read of key \(key) of volume \(id) with \(content)")
+    }
+
+    // MARK: 3: deletions
+
+    func checkDeletion(of id: VolumeID, on server: Server, _ permit: Permit?) {
+        guard let history = oracle.volumes[id], let row = history.row else { return }
+        let (name, directory) = (server.name, server.machine.directory)
+        guard let permit else { return fail(3, "\(name) deletes volume \(id) unasked") }
+        coverage.count(permit.isForced ? "forced deletions" : "verified deletions")
+        // Recovered masters cannot call back what their predecessors have sent.
+        guard !permit.isForced, row.stage != .deleted,
+            permit.authority == register.catalog.authority
+        else { return }
+        guard row[directory] != .member, let verifiedAt = permit.verifiedAt else {
+            return fail(3, "\(name) deletes volume \(id), which is a member or was not verified")
+        }
+        let staying = row.members.map { machine(with: $0)?.server?.contents(id) }
+        guard history.lastRollback < verifiedAt, !staying.contains(nil),
+            let contents = server.contents(id)
+        else { return }
+        for (key, content) in contents.enumerated() {
+            guard case .file(let number) = oracle.visible(content, in: history),
+                history.keys[key].damagedAt ?? 0 < verifiedAt
+            else { continue }
+            let others = staying.compactMap { $0?[key] }
+            // Only a later change explains why an unlisted replica's file is on no member.
+            let isUnique =
+                row[directory] == nil && !others.contains(content)
+                && !history.keys[key].current.contains { $0.ended >= verifiedAt }
+                && history.keys[key].excusedAt < verifiedAt
+            let isLastIntact =
+                others.allSatisfy { $0 == .damaged }
+                && !history.keys[key].current.contains { $0.hasEffect && $0.number != number }
+                && history.keys[key].floor > 0 && oracle.allows(content, key: key, in: history)
+            guard isUnique || isLastIntact else { continue }
+            fail(3, "\(name) deletes volume \(id) with the last copy of file \(number), key \(key)")
+        }
+    }
+
+    // MARK: 5: health
+
+    func checkRepeatedly() {
+        guard !isOver else { return }
+        for id in oracle.ids { checkHealth(of: id) }
+        timeline.after(pick(200...1500) * millisecond) { self.checkRepeatedly() }
+    }
+
+    /// Whether the leader has heard everything about a volume, and no change of it is under way.
+    private func isQuiet(_ id: VolumeID, _ leader: Leader) -> Bool {
+        oracle.volumes[id]?.pending == 0
+            && leader.connections.allSatisfy { connection in
+                guard let server = connection.machine.server, server.connection === connection,
+                    server.isAlive
+                else { return false }
+                let said = connection.report.replicas[id]?.status
+                return said == server.status(id).map(planted)
+            }
+    }
+
+    func checkHealth(of id: VolumeID) {
+        guard let leader, leader.catalog.isEnabled, let history = oracle.volumes[id],
+            history.isPublished, let set = ReplicaSet(id, in: leader), set.isLive,
+            isQuiet(id, leader), isHealthy(set, leader)
+        else { return }
+        coverage.count("healthy verdicts")
+        let members = set.row.members.compactMap { machine(with: $0)?.server?.contents(id) }
+        guard members.count >= set.wanted else {
+            return fail(5, "volume \(id) is healthy with \(members.count) replicas")
+        }
+        for key in history.keys.indices {
+            // Damage that nobody has read yet cannot be known.
+            let intact = members.map { oracle.visible($0[key], in: history) }.filter {
+                $0 != .damaged
+            }
+            guard intact.contains(where: { $0 != intact[0] }) else { continue }
+            fail(5, "volume \(id) is healthy, but its members have \(intact) under key \(key)")
+        }
+    }
+
+    func isHealthy(_ set: ReplicaSet, _ leader: Leader) -> Bool {
+        let health = VolumeHealth(set, leader, leader.scheduler, leader.conditions)
+        return health.isHealthy && !health.has(.expired)
+    }
+
+    func describe(_ id: VolumeID) -> String {
+        var lines = [register.catalog[id]?.text(self) ?? "volume \(id) has no row"]
+        for machine in machines {
+            guard let server = machine.server, machine.has(id) else { continue }
+            let contents = (server.contents(id) ?? []).map { "\($0)" }.joined(separator: " ")
+            let reason = server.volumes[id]?.info.readOnlyReason ?? ""
+            lines.append(
+                "\(server.name): \(server.status(id)?.text ?? "not open"); \(contents) \(reason)")
+        }
+        if let job = leader?.scheduler.running[id] {
+            lines.append("job: \(job.kind) \(job.step?.name ?? "")")
+        }
+        if let note = leader?.scheduler.notes[id] {
+            lines.append("\(note.obstacle) \(note.errors.map { "\($0): \($1)" }.sorted())")
+        }
+        return lines.joined(separator: "\n    ")
+    }
+}

@@ -1,0 +1,72 @@
+import Platform
+import ReplicaControl
+
+/// What is wrong with the network, each until some time.
+struct Network {
+    /// Servers have the first numbers, masters the rest.
+    static let nodes = 10
+    static let firstMaster = 7
+
+    var lossUntil: Ticks = 0
+    var delayUntil: Ticks = 0
+    var repetitionUntil: Ticks = 0
+    private var blockedUntil = [Ticks](repeating: 0, count: nodes * nodes)
+
+    mutating func block(from: Int, to: Int, until: Ticks) {
+        blockedUntil[from * Network.nodes + to] = until
+    }
+
+    func isOpen(from: Int, to: Int, at now: Ticks) -> Bool {
+        from == to || blockedUntil[from * Network.nodes + to] <= now
+    }
+}
+
+extension World {
+    typealias Handler<R> = @Sendable (Server, @escaping Answer<R>) -> Void
+
+    func isOpen(from: Int, to: Int) -> Bool { network.isOpen(from: from, to: to, at: now) }
+
+    /// How long a message travels; `nil` if it is lost.
+    func latency(from: Int, to: Int) -> Ticks? {
+        guard isOpen(from: from, to: to), now >= network.lossUntil || !chance(15) else {
+            return nil
+        }
+        guard now < network.delayUntil, chance(25) else { return pick(100...2000) }
+        return pick(1...[20, 300, 3000, 12_000][pick(0...3)]) * millisecond
+    }
+
+    /// Sends a request to whichever process runs on a machine when it arrives.
+    ///
+    /// The first answer counts. A lost message ends as a broken connection does, after some seconds.
+    func request<R: Sendable>(
+        from: Int, to machine: Machine, mayRepeat: Bool = true, _ handler: @escaping Handler<R>,
+        _ answer: @escaping Answer<R>
+    ) {
+        let fail = { @Sendable [self] (delay: Ticks) -> Void in
+            timeline.after(delay) { answer(.failure(StepError(.unreachable, "no connection"))) }
+        }
+        let arrive = { @Sendable [self] (isRepeated: Bool) -> Void in
+            guard let server = machine.server else {
+                if !isRepeated { fail(machine.hasPower ? millisecond : pick(1...5) * second) }
+                return
+            }
+            server.after(0, orElse: { if !isRepeated { fail(self.pick(1...2000) * millisecond) } })
+            {
+                handler(server) { [self] result in
+                    guard !isRepeated else { return }
+                    guard server.isAlive, let delay = latency(from: machine.number, to: from) else {
+                        return fail(
+                            server.isAlive ? pick(1...10) * second : pick(1...500) * millisecond)
+                    }
+                    timeline.after(delay) { answer(result) }
+                }
+            }
+        }
+        guard let delay = latency(from: from, to: machine.number) else {
+            return fail(pick(1...10) * second)
+        }
+        timeline.after(delay) { arrive(false) }
+        guard mayRepeat, now < network.repetitionUntil, chance(40) else { return }
+        timeline.after(pick(1...[10, 500, 8000][pick(0...2)]) * millisecond) { arrive(true) }
+    }
+}

@@ -1,0 +1,136 @@
+import Allocation
+import Model
+import Platform
+import ReplicaControl
+
+@testable import Cluster
+@testable import Needles
+@testable import Replication
+
+/// What operators and tools do, at any moment.
+extension World {
+    /// 000, 001, 010, 002 and 011.
+    private var anyPlacement: ReplicaPlacement {
+        ReplicaPlacement(stored: pick(from: plant?.placements ?? [0, 0, 1, 1, 10, 2, 2, 11]) ?? 0)
+    }
+
+    @discardableResult
+    func createVolume() -> Bool {
+        guard let leader, oracle.ids.count < 5 else { return false }
+        let replication = anyPlacement
+        var pool = leader.connectedServers.filter { !leader.isDrained($0) }
+        pool.shuffle(using: &generator)
+        var chosen: [ServerFacts] = []
+        for server in pool where chosen.count < replication.copies {
+            let places = chosen.map(\.location) + [server.location]
+            let rest = pool.filter { other in
+                other !== server && !chosen.contains { $0 === other }
+            }
+            if replication.fit(places) == places.count,
+                replication.canComplete(places, from: rest.map(\.location))
+            {
+                chosen.append(server)
+            }
+        }
+        guard chosen.count == replication.copies else { return false }
+        let ttl = plant == nil && chance(12) ? TimeToLive(minutes: 1) : .none
+        let id = oracle.addVolume(ttl: ttl)
+        let info = VolumeInfo(
+            id: id, collection: "", replication: replication, ttl: ttl, diskType: "")
+        return submit(
+            .create(info, on: chosen.map(\.key), preallocate: 0, timeout: .seconds(5)), id)
+    }
+
+    @discardableResult
+    func submit(_ request: JobRequest, _ id: VolumeID) -> Bool {
+        guard let leader else { return false }
+        do {
+            _ = try Executor(leader).submit(request, for: id)
+            tell("the operator asks for \("\(request)".prefix(60)) of volume \(id)")
+            coverage.count("requests")
+            return true
+        } catch {
+            tell("\("\(request)".prefix(60)) of volume \(id) is refused: \(error)")
+            return false
+        }
+    }
+
+    func command(_ command: Disturbance, _ id: VolumeID, _ machine: Machine) -> Bool {
+        guard let leader else { return false }
+        let key = leader.connections.first { $0.machine === machine }?.key
+        switch command {
+        case .create: return createVolume()
+        case .move:
+            let target = chance(50) ? nil : pick(from: leader.connections)?.key
+            return submit(.move(from: key, to: target), id)
+        case .repair: return submit(.repair, id)
+        case .setReplication: return submit(.setReplication(anyPlacement), id)
+        case .remove, .forceRemove:
+            guard let key else { return false }
+            let rule: RemovalRule =
+                command == .forceRemove ? .force : chance(15) ? .ifEmpty : .proof
+            return submit(.remove(key, rule, isTool: chance(20)), id)
+        case .delete: return submit(.delete, id)
+        case .merge: return submit(.merge(including: chance(50) ? nil : key), id)
+        case .accept: return submit(.accept(chance(50) ? nil : key), id)
+        case .forget: return submit(.forget, id)
+        case .vacuum:
+            timeline.spawn {
+                _ = await Executor(leader).vacuum([id], threshold: 0, queueTimeout: .seconds(5))
+            }
+        case .drain: drain(leader.drains.isEmpty ? machine : nil)
+        case .balance:
+            leader.scheduler.requestBalance()
+            leader.wake()
+        case .stop:
+            guard let job = leader.scheduler.jobs.first(where: { $0.volume == id }) else {
+                return false
+            }
+            return (try? Executor(leader).stop(job.id)) != nil
+        case .lock:
+            leader.lockHolder = "a tool"
+            timeline.after(faultDuration) { leader.lockHolder = nil }
+        default: return useTool(command, id, machine)
+        }
+        return true
+    }
+
+    /// Drains one machine, or none.
+    func drain(_ machine: Machine?) {
+        let marks = machine.map {
+            DrainMark.server(id: $0.directoryName, directories: [$0.directoryName])
+        }
+        propose(.setHolders(VolumeHolders.drained, (marks ?? []).sorted()))
+        leader?.marks = register.holders
+        leader?.wake()
+    }
+
+    /// What is asked of volume servers directly.
+    private func useTool(_ command: Disturbance, _ id: VolumeID, _ machine: Machine) -> Bool {
+        guard machine.has(id), oracle.volumes[id]?.isPublished == true else { return false }
+        guard command != .configure else {
+            let replication = anyPlacement
+            for server in servers(with: id) {
+                server.after(pick(1...20) * millisecond) {
+                    guard let volume = server.volumes[id],
+                        (try? server.host.prepare(volume, for: replication)) != nil,
+                        (try? volume.configure(replication)) != nil
+                    else { return }
+                    server.host.configured(volume)
+                }
+            }
+            return true
+        }
+        guard let target = pick(from: machines.filter { !$0.has(id) })?.server, target.isAlive
+        else {
+            return false
+        }
+        target.copy(id, from: machine, isHeld: command == .toolCopy) { [self] result in
+            guard command == .toolCopy, case .success = result else { return }
+            target.after(10 * millisecond) { [self] in
+                if let key = target.connection?.key { submit(.join(key), id) }
+            }
+        }
+        return true
+    }
+}

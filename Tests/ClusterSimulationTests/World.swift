@@ -1,0 +1,247 @@
+import Allocation
+import Glibc
+import Model
+import Platform
+import ReplicaControl
+
+@testable import Cluster
+@testable import Needles
+
+/// A broken invariant, by its number in `docs/design/replication.md`.
+struct Violation: Error, CustomStringConvertible {
+    var invariant: Int
+    var text: String
+
+    var description: String { "invariant \(invariant): \(text)" }
+}
+
+/// One run: masters, volume servers, clients, an operator and faults, all from one seed.
+final class World: @unchecked Sendable {
+    // Only the thread that calls `run` uses it.
+    /// Unix microseconds at the start.
+    static let origin: Ticks = 1_780_000_000 * second
+    static let isTelling = unsafe getenv("SIMULATION_TELL") != nil
+    /// Faults go on for this long, and until there have been this many events.
+    static let faultTime = 40 * second
+    static let leastEvents = 2000
+
+    let seed: UInt64
+    let plant: Plant?
+    let root: String
+    let timeline = Timeline()
+    let oracle = Oracle()
+    var generator: SeededGenerator
+    var network = Network()
+    var coverage = Coverage()
+    private(set) var machines: [Machine] = []
+
+    private(set) var syncMode = SyncMode.always
+    private(set) var rememberedVersions = 1 << 16
+    private(set) var settings = SchedulerSettings(
+        repairDelay: nil, balanceInterval: nil, vacuumInterval: nil)
+    /// The disturbances of this run, each as often as it is likely.
+    var disturbances: [Disturbance] = []
+    var lastDisturbance: Ticks = 0
+    private(set) var isFaulty = true
+    private(set) var isOver = false
+    var violation: Violation?
+
+    /// What Raft has committed.
+    var register = MasterState()
+    /// An earlier state, as a master that fell behind has it.
+    var earlierRegister = MasterState()
+    private(set) var leader: Leader?
+    private var leaders: [Leader] = []
+    private var election: Timeline.Event?
+    private var lastNumber = 0
+    /// Volumes to check after this event.
+    var touched: [VolumeID] = []
+
+    init(seed: UInt64, plant: Plant? = nil) {
+        self.seed = seed
+        self.plant = plant
+        generator = SeededGenerator(seed: seed)
+        let base = unsafe access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp"
+        root = "\(base)/cluster-simulation-\(getpid())-\(UInt64.random(in: .min ... .max))"
+    }
+
+    var now: Ticks { timeline.now }
+
+    func chance(_ percent: Int) -> Bool { generator.next() % 100 < percent }
+
+    func pick(_ range: ClosedRange<Int>) -> Int {
+        range.lowerBound + Int(generator.next() % UInt64(range.upperBound - range.lowerBound + 1))
+    }
+
+    func pick<T>(from all: [T]) -> T? { all.isEmpty ? nil : all[pick(0...all.count - 1)] }
+
+    func nextNumber() -> Int {
+        lastNumber += 1
+        return lastNumber
+    }
+
+    func machine(at url: String) -> Machine { machines[Int(url.utf8.dropFirst().first ?? 48) - 48] }
+
+    func machine(with directory: PlaceID) -> Machine? {
+        machines.first { $0.directory == directory }
+    }
+
+    func tell(_ text: @autoclosure () -> String) {
+        if World.isTelling, !isOver { print("\(Double(now) / 1e6) \(text())") }
+    }
+
+    func fail(_ invariant: Int, _ text: @autoclosure () -> String) {
+        guard violation == nil, !isOver else { return }
+        violation = Violation(invariant: invariant, text: "at \(Double(now) / 1e6) s, \(text())")
+    }
+
+    // MARK: The run
+
+    func run() throws(Violation) {
+        precondition(unsafe mkdir(root, 0o755) == 0, "cannot create \(root): errno \(errno)")
+        defer { tearDown() }
+        setUp()
+        try run { now >= World.faultTime && timeline.events >= World.leastEvents }
+        isFaulty = false
+        try settle()
+    }
+
+    func run(until isDone: () -> Bool) throws(Violation) {
+        while !isDone(), timeline.step() {
+            if timeline.hasSpun { fail(6, "a task spins") }
+            checkTouched()
+            if let violation { throw violation }
+        }
+    }
+
+    func run(for duration: Ticks) throws(Violation) {
+        let end = now + duration
+        timeline.after(duration) {}
+        try run { now >= end }
+    }
+
+    private func setUp() {
+        oracle.now = { [timeline] in timeline.now }
+        if plant == nil, chance(15) { syncMode = .none }
+        if chance(40) { rememberedVersions = pick(1...3) }
+        settings.repairDelay = chance(15) ? nil : .seconds(pick(2...20))
+        settings.balanceInterval = chance(15) ? .seconds(15) : nil
+        settings.vacuumInterval = chance(25) ? .seconds(12) : nil
+        machines = (0..<pick(6...7)).map { Machine(self, number: $0) }
+        for machine in machines { machine.start() }
+        if plant != nil || chance(85) {
+            propose(.enableCatalog(authority: generator.next() | 1))
+        } else {
+            timeline.after(pick(3...25) * second) { self.enableCatalog() }
+        }
+        elect(after: 0)
+        for _ in 0..<3 { timeline.after(400 * millisecond) { self.createVolume() } }
+        chooseDisturbances()
+        timeline.after(second) {
+            self.disturbRepeatedly()
+            self.sendRequestsRepeatedly()
+            self.checkRepeatedly()
+        }
+    }
+
+    /// Lets every task end, or it would keep its memory.
+    private func tearDown() {
+        if violation != nil, World.isTelling { for id in oracle.ids { print(describe(id)) } }
+        (isOver, isFaulty) = (true, false)
+        coverage.count("seeds")
+        coverage.count("events", timeline.events)
+        election?.action = nil
+        for leader in leaders { leader.end() }
+        for machine in machines { machine.crash() }
+        while timeline.step() {}
+        (leader, leaders) = (nil, [])
+        World.removeTree(root)
+    }
+
+    // MARK: Raft, as one register
+
+    /// Applies a command as every master would, from its bytes in the log.
+    @discardableResult
+    func propose(_ command: MasterCommand) -> MasterResult? {
+        guard let decoded = try? MasterCommand(decoding: command.encoded), decoded == command else {
+            fail(2, "a command does not survive its encoding: \(command)")
+            return nil
+        }
+        return register.apply(decoded)
+    }
+
+    var commitTime: Ticks {
+        now < network.delayUntil && chance(20) ? pick(1...1500) * millisecond : pick(300...3000)
+    }
+
+    /// `nil` if the leader does not learn the outcome.
+    func commit(_ proposed: CatalogChange, by leader: Leader) -> CatalogOutcome? {
+        guard !leader.hasEnded else { return nil }
+        guard leader.catalog.isEnabled else { return leader.catalog.apply(proposed) }
+        guard let change = planted(proposed, by: leader),
+            case .catalogChanged(let outcomes) = propose(.changeCatalog([change]))
+        else { return nil }
+        if let id = change.volume {
+            tell(
+                "leader \(leader.term) commits: \(outcomes[0]), \(register.catalog[id]?.text(self) ?? "no \(id)")"
+            )
+            noteCommit(of: id)
+        }
+        if chance(5) { earlierRegister = register }
+        leader.catalog = register.catalog
+        return outcomes[0]
+    }
+
+    /// Deposes the leader, which notices that after `lingering`, and has another one begin after `delay`.
+    func elect(after delay: Ticks, lingering: Ticks = 0) {
+        if let old = leader {
+            tell("leader \(old.term) is deposed")
+            timeline.after(lingering) { old.end() }
+        }
+        leader = nil
+        election?.action = nil
+        election = timeline.after(delay) { [self] in
+            let new = Leader(self, term: leaders.count)
+            tell("leader \(new.term) begins")
+            leader = new
+            leaders.append(new)
+            for server in machines.compactMap(\.server) {
+                server.after(pick(1...300) * millisecond) { [self] in
+                    if server.connection?.leader !== new, chance(70) { server.connection = nil }
+                    server.statusChanged()
+                }
+            }
+        }
+    }
+
+    /// The last master has been upgraded.
+    func enableCatalog() {
+        guard !register.catalog.isEnabled, !isOver else { return }
+        tell("the catalog is turned on")
+        coverage.count("upgrades")
+        for leader in leaders { leader.end() }
+        propose(.enableCatalog(authority: generator.next() | 1))
+        elect(after: millisecond)
+    }
+
+    /// The masters start over from an outdated log, or from none.
+    func recoverMasters() {
+        guard register.catalog.isEnabled else { return }
+        for leader in leaders { leader.end() }
+        register = chance(25) ? MasterState() : chance(50) ? earlierRegister : register
+        propose(.enableCatalog(authority: generator.next() | 1))
+        for id in oracle.ids { noteCommit(of: id) }
+        elect(after: pick(100...3000) * millisecond)
+    }
+}
+
+extension VolumeRow {
+    func text(_ world: World) -> String {
+        let roles = replicas.map {
+            "\(world.machine(with: $0.directory)?.address.host ?? "gone") \($0.role)"
+        }
+        return "volume \(id) \(replication) \(stage) \(mode) epoch \(memberEpoch)/\(epoch) "
+            + (hasDiverged ? "diverged " : "") + (isResizing ? "resizing " : "")
+            + roles.joined(separator: ", ")
+    }
+}
