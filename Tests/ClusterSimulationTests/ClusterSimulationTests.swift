@@ -63,6 +63,7 @@ import Testing
             first..<first + count, failureLimit: Int(Self.number("CLUSTER_FAILURES") ?? 1),
             until: deadline)
         print("seeds \(first) to \(outcome.lastSeed): \(outcome.coverage)")
+        print("never met: \(outcome.coverage.unmet.count) pairs of a fault and a step")
         print("trace \(String(outcome.trace, radix: 16))")
         #expect(outcome.failures.map(\.seed) == [])
     }

@@ -96,6 +96,7 @@ extension VolumeRPCService {
             let replication = try text.isEmpty ? nil : ReplicaPlacement(parsing: text)
             try await run { [replicas = service.replicas] store in
                 guard let volume = store.volume(id) else { throw VolumeRPCService.notOnDisk(id) }
+                try replicas.prepare(volume, for: replication)
                 try volume.configure(replication)
                 replicas.configured(volume)
             }
