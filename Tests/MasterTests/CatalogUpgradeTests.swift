@@ -53,7 +53,8 @@ import Wire
 
     @Test func changesThatComeTogetherShareEntries() async throws {
         let queue = CommitQueue()
-        let (gate, entries) = (GrowthTests.Gate(), Mutex<[Int]>([]))
+        let gate = GrowthTests.Gate()
+        let entries = Mutex<[Int]>([])
         let submitted = Atomic(0)
         await withDiscardingTaskGroup { group in
             for id in 1...100 {

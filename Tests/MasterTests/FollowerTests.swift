@@ -17,7 +17,7 @@ import Wire
             let status = try await http(masters.ports[1], "GET", "/dir/status")
             #expect(status.body.contains(#""TopologyId":"a-topology""#))
             #expect(status.body.contains("127.0.0.1:8080"))
-            await settled { masters.cores[0].shared.withLock { $0.growths.isEmpty } }
+            await settled { masters.cores[0].growths.isEmpty }
             #expect(try await http(masters.ports[1], "GET", "/dir/lookup?volumeId=1").status == 200)
             #expect(try await http(masters.ports[1], "HEAD", "/dir/status").status == 200)
             let cluster = try await http(masters.ports[1], "GET", "/cluster/status")

@@ -30,7 +30,7 @@ import WireMessages
                 follower.shared.withLock { $0.topology.last.holders(of: id).count }
             }
             let following = Task { [channels = masters.channels] in
-                await follower.followLocations(RemoteCalls(channels).peers)
+                await follower.followLocations(RemoteLocations(channels: channels))
             }
             defer { following.cancel() }
             let server = FakeServer("127.0.0.1:8080")
@@ -70,7 +70,7 @@ import WireMessages
             let server = FakeServer("127.0.0.1:8080")
             server.add(VolumeInfo(id: 3))
             try await masters.cores[0].report(server.report, from: server)
-            let peers = RemoteCalls(masters.channels).peers
+            let peers = RemoteLocations(channels: masters.channels)
             func finds(_ core: MasterCore, _ id: VolumeID) -> Bool {
                 if case .found = core.lookUp(id) { true } else { false }
             }

@@ -84,7 +84,7 @@ extension RPCTests {
         await #expect(throws: HeartbeatRefusal.self) {
             try await core.take(part(2 * half..<2 * half + 2), from: link)
         }
-        #expect(core.topology.copyCount == Topology.serverVolumeLimit)
+        #expect(core.topology.replicaCount == Topology.serverVolumeLimit)
     }
 
     @Test(arguments: ["a\nb", "a\0b", "\u{7f}"])
