@@ -10,7 +10,7 @@ private struct FixedMap: ClusterMap {
     var marks = VolumeHolders()
     let acceptedVolumeID: VolumeID = 100
     let volumeSizeLimit: UInt64 = 1 << 20
-    var connectedServers = [0, 1, 2].map { FixedMap.server($0) }
+    var connectedServers: [ServerFacts] = [0, 1, 2].map { FixedMap.server($0) }
     var open: [ObservedReplica] = []
     var absences: [ServerKey: Absence] = [:]
     var conditions = Conditions(now: .seconds(100), wallSeconds: 1_000_000)
