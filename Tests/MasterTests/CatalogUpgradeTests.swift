@@ -54,26 +54,29 @@ import Wire
     @Test func changesThatComeTogetherShareEntries() async throws {
         let queue = CommitQueue()
         let gate = GrowthTests.Gate()
-        let entries = Mutex<[Int]>([])
-        let submitted = Atomic(0)
-        await withDiscardingTaskGroup { group in
-            for id in 1...100 {
-                group.addTask {
-                    submitted.add(1, ordering: .relaxed)
-                    let outcome = try? await queue.commit(.drop(VolumeID(id), revision: 0)) {
-                        changes in
-                        await gate.wait()
-                        entries.withLock { $0.append(changes.count) }
-                        return .success(
-                            changes.map { $0 == .drop(7, revision: 0) ? .conflict : .applied })
-                    }
-                    #expect(outcome == (id == 7 ? .conflict : .applied))
-                }
-            }
-            await settled { submitted.load(ordering: .relaxed) == 100 }
-            gate.open()
+        final class Counts: Sendable {
+            let submitted = Atomic(0)
+            let entries = Mutex<[Int]>([])
         }
-        #expect(entries.withLock { $0.reduce(0, +) == 100 && $0.count < 50 })
+        let counts = Counts()
+        let propose: CommitQueue.Proposal = { changes in
+            await gate.wait()
+            counts.entries.withLock { $0.append(changes.count) }
+            return .success(changes.map { $0 == .drop(7, revision: 0) ? .conflict : .applied })
+        }
+        let tasks = (1...100 as ClosedRange<VolumeID>).map { id in
+            Task {
+                counts.submitted.add(1, ordering: .relaxed)
+                return try await queue.commit(.drop(id, revision: 0), through: propose)
+            }
+        }
+        await settled { counts.submitted.load(ordering: .relaxed) == 100 }
+        gate.open()
+        for (index, task) in tasks.enumerated() {
+            #expect(try await task.value == (index == 6 ? .conflict : .applied))
+        }
+        let entries = counts.entries.withLock { $0 }
+        #expect(entries.reduce(0, +) == 100 && entries.count < 50)
     }
 
     @Test func aFollowerKnowsWhatTheDirectoriesOfAServerHeld() async throws {
