@@ -19,7 +19,8 @@ import Wire
                 ("GET", "/vol/replicas?issue=lost", 200), ("GET", "/vol/jobs", 200),
             ]
             for (method, path, status) in requests {
-                #expect(try await http(master.port, method, path).status == status, "\(path)")
+                let response = try await http(master.port, method, path)
+                #expect(response.status == status, "\(path)")
             }
         }
     }
