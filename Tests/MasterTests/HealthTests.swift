@@ -19,11 +19,13 @@ private struct FixedMap: ClusterMap {
 
     static let names = ["a", "b", "c"]
 
-    static func server(_ key: ServerKey, isSilent: Bool = false) -> ServerFacts {
+    static func server(_ key: ServerKey, isSilent: Bool = false, isLegacy: Bool = false)
+        -> ServerFacts
+    {
         ServerFacts(
             key: key, id: names[key], address: PeerAddress(host: names[key], port: 1, grpcPort: 2),
             location: Location(dataCenter: "dc", rack: "r"), directories: [(names[key], "/data")],
-            takesDirectives: true, isSilent: isSilent)
+            takesDirectives: !isLegacy, isSilent: isSilent)
     }
 
     init(replication: String = "001", ttl: String = "") throws {
@@ -124,6 +126,8 @@ private struct FixedMap: ClusterMap {
         map.open[0].info.readOnlyReason = "marked read only by an operator"
         try map.edit { $0.mode = .compatibility }
         (map.open[0].status, map.open[1].status) = (nil, nil)
+        #expect(map.issues.contains(.inactive))
+        for key in 0..<2 { map.open[key].server = FixedMap.server(key, isLegacy: true) }
         #expect(map.issues == [.marked, .compatibility] && map.health.isHealthy)
         #expect(map.health.compatibility == [.legacyServer: 1])
         try map.edit { $0.hasDiverged = true }

@@ -91,6 +91,8 @@ package struct VolumeHealth: Sendable {
 
     private mutating func judge(_ member: ObservedReplica) {
         let (info, row) = (member.info, set.row)
+        // Such a server is about to report a status.
+        let isManaged = set.isManaged && member.server.takesDirectives
         if let status = member.status {
             if status.damagedFiles > 0 { add(.damaged, member, count: UInt64(status.damagedFiles)) }
             if status.isIncomplete { add(.incomplete, member) }
@@ -100,7 +102,7 @@ package struct VolumeHealth: Sendable {
             add(.silent, member)
         } else if row.mode == .epochs, member.status?.hasUnreplicatedChanges == true {
             add(.unreplicatedChanges, member)
-        } else if !set.isActive(member) || member.isHeld && member.status == nil {
+        } else if !set.isActive(member) || member.status == nil && (member.isHeld || isManaged) {
             add(note?.failing.contains(member.directory) == true ? .failing : .inactive, member)
         } else if info.collection != row.collection || info.ttl != row.ttl
             || info.replication != row.replication

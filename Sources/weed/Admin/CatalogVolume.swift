@@ -63,12 +63,17 @@ struct CatalogVolume: Sendable, Decodable {
     func replica(on node: PeerAddress) -> Replica? { replicas.first { $0.node == node.http } }
 }
 
-extension Cluster {
+extension ClusterClient {
+    /// Whether the leader runs jobs; SeaweedFS and earlier releases do not.
+    func hasJobs() async throws(CommandFailure) -> Bool {
+        try await send("GET", "/vol/jobs", [("id", "0")]).answer.decoded(ListedJob.All.self) != nil
+    }
+
     /// The volumes that `/vol/replicas` finds with these parameters.
     func catalog(_ parameters: [(String, String)]) async throws(CommandFailure) -> [CatalogVolume] {
         var (volumes, next) = ([CatalogVolume](), VolumeID?(0))
         while let first = next {
-            let page = try await client.ask(
+            let page = try await ask(
                 CatalogVolume.Page.self, "GET", "/vol/replicas",
                 parameters + [("from", "\(first)")],
                 isFollowing: true)

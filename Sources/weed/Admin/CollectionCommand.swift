@@ -101,7 +101,7 @@ enum CollectionCommand {
                         MasterPb_Seaweed.collectionDelete, .with { $0.name = name },
                         within: .seconds(600))
                 }
-                guard try await cluster.hasJobs() else {
+                guard try await cluster.client.hasJobs() else {
                     return try await cluster.exclusively("weed collection delete", delete)
                 }
                 try await cluster.checkUnlocked()

@@ -41,14 +41,8 @@ extension Cluster {
     /// Volumes that a command works on at a time.
     static let jobsAtOnce = 16
 
-    /// Whether the leader runs jobs; SeaweedFS and earlier releases do not.
-    func hasJobs() async throws(CommandFailure) -> Bool {
-        try await client.send("GET", "/vol/jobs", [("id", "0")]).answer.decoded(ListedJob.All.self)
-            != nil
-    }
-
     func requireJobs() async throws(CommandFailure) {
-        guard try await !hasJobs() else { return }
+        guard try await !client.hasJobs() else { return }
         throw CommandFailure(
             "\(leader.http) does not offer this: it runs SeaweedFS or an earlier release, or with "
                 + "-disableHttp")
@@ -68,7 +62,7 @@ extension Cluster {
             let ended: ListedJob?
             do throws(CommandFailure) {
                 ended = try await follow(job)
-                if ended == nil, isDone(try await catalogVolume(id)) { return nil }
+                if ended == nil, isDone(try await client.catalogVolume(id)) { return nil }
             } catch {
                 throw JobFailure(error.description)
             }

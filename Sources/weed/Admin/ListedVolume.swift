@@ -93,10 +93,10 @@ extension Cluster {
         collection: String? = nil, _ ids: [VolumeID] = []
     ) async throws(CommandFailure) -> [ListedVolume] {
         let listed = try await volumes(collection: collection, ids)
-        guard try await hasJobs() else { return listed }
+        guard try await client.hasJobs() else { return listed }
         var found = Dictionary(listed.map { ($0.id, $0) }) { first, _ in first }
         let wanted = Set(ids)
-        for entry in try await catalog([("issue", "lost,onlyStale,underReplicated")])
+        for entry in try await client.catalog([("issue", "lost,onlyStale,underReplicated")])
         where (wanted.isEmpty || wanted.contains(entry.volume))
             && collection?.isExactly(entry.collection) ?? true
         {

@@ -7,7 +7,7 @@ extension VolumeAdmin.Delete {
         of id: VolumeID, _ cluster: Cluster, _ outcomes: Outcomes
     ) async {
         do throws(CommandFailure) {
-            let open = try await cluster.requireVolume(id).replicas.filter(\.isOpen)
+            let open = try await cluster.client.requireVolume(id).replicas.filter(\.isOpen)
             let job: ListedJob?
             do throws(JobFailure) {
                 job = try await cluster.perform("delete", id) { $0?.isDeleted ?? true }
@@ -25,7 +25,7 @@ extension VolumeAdmin.Delete {
     static func submitRemoval(
         of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: Cluster
     ) async throws(CommandFailure) -> String {
-        let volume = try await cluster.requireVolume(id)
+        let volume = try await cluster.client.requireVolume(id)
         guard let own = volume.replica(on: node) else {
             throw CommandFailure(
                 "volume \(id) is not on \(node.http), but on "

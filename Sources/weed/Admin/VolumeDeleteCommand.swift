@@ -44,7 +44,7 @@ extension VolumeAdmin {
             }
             let outcomes = Outcomes(admin.format)
             try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
-                if try await cluster.hasJobs() {
+                if try await cluster.client.hasJobs() {
                     try await cluster.checkUnlocked()
                     guard let node else {
                         for id in ids { await Delete.submitDeletion(of: id, cluster, outcomes) }

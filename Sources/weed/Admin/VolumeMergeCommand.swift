@@ -81,8 +81,10 @@ extension VolumeAdmin {
         ) async throws(CommandFailure) -> [CatalogVolume] {
             try await cluster.requireJobs()
             if ids.isEmpty {
-                guard let node else { return try await cluster.catalog([("issue", "diverged")]) }
-                return try await cluster.catalog([
+                guard let node else {
+                    return try await cluster.client.catalog([("issue", "diverged")])
+                }
+                return try await cluster.client.catalog([
                     ("issue", "diverged,uniqueFiles"), ("node", node.http),
                 ])
                 .filter {
@@ -93,7 +95,7 @@ extension VolumeAdmin {
             var volumes: [CatalogVolume] = []
             for id in ids {
                 do throws(CommandFailure) {
-                    volumes.append(try await cluster.requireVolume(id))
+                    volumes.append(try await cluster.client.requireVolume(id))
                 } catch {
                     outcomes.failed(id, error)
                 }

@@ -40,11 +40,11 @@ extension VolumeAdmin {
             let places =
                 (source.map { [("source", $0.http)] } ?? [])
                 + (target.map { [("target", $0.http)] } ?? [])
-            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            try ClusterClient.with(masters: admin.masters) { client async throws(CommandFailure) in
                 var moves: [VolumeID: MoveReports.Move] = [:]
                 for id in ids {
                     do throws(CommandFailure) {
-                        moves[id] = try await cluster.client.ask(
+                        moves[id] = try await client.ask(
                             MoveReports.One.self, "POST", "/vol/move",
                             [("volumeId", "\(id)")] + places
                         ).move
@@ -52,7 +52,7 @@ extension VolumeAdmin {
                         outcomes.failed(id, error)
                     }
                 }
-                try await Move.await(moves, places, patience, cluster, outcomes)
+                try await Move.await(moves, places, patience, client, outcomes)
             }
             try outcomes.finish()
         }
@@ -61,7 +61,7 @@ extension VolumeAdmin {
         private static func `await`(
             _ begun: [VolumeID: MoveReports.Move], _ places: [(String, String)],
             _ patience: Duration,
-            _ cluster: Cluster,
+            _ client: ClusterClient,
             _ outcomes: Outcomes
         ) async throws(CommandFailure) {
             let line = DrawnLine()
@@ -71,7 +71,7 @@ extension VolumeAdmin {
             while !open.isEmpty {
                 for id in open.sorted() {
                     guard let move = moves[id] else { continue }
-                    let next = try await look(at: move, places, cluster)
+                    let next = try await look(at: move, places, client)
                     if let next {
                         moves[id] = next
                         guard next.state.isOver else { continue }
@@ -84,7 +84,7 @@ extension VolumeAdmin {
                 if waits.count < open.count { movedAt = .now }
                 if !open.isEmpty, ContinuousClock.now - movedAt > patience {
                     line.end()
-                    return await giveUp(waits, cluster.client, outcomes)
+                    return await giveUp(waits, client, outcomes)
                 }
                 line.show("move", share(moves.values), text(moves.count, open.count, waits))
                 if !open.isEmpty { try? await Task.sleep(for: MoveReports.pause) }
@@ -94,26 +94,26 @@ extension VolumeAdmin {
 
         /// The move as it is now; one that a new leader does not know is judged by its outcome, or begun again.
         private static func look(
-            at move: MoveReports.Move, _ places: [(String, String)], _ cluster: Cluster
+            at move: MoveReports.Move, _ places: [(String, String)], _ client: ClusterClient
         ) async throws(CommandFailure) -> MoveReports.Move? {
-            let found = try await cluster.client.ask(
+            let found = try await client.ask(
                 MoveReports.Moves.self, "GET", "/vol/moves", [("id", "\(move.id)")],
                 isFollowing: true)
             let key = (move.id, move.volume, move.asked)
             if let same = found.moves.first(where: { ($0.id, $0.volume, $0.asked) == key }) {
                 return same
             }
-            guard try await cluster.hasJobs() else { return nil }
+            guard try await client.hasJobs() else { return nil }
             var move = move
             do throws(CommandFailure) {
-                let members = try await cluster.requireVolume(move.volume).replicas
+                let members = try await client.requireVolume(move.volume).replicas
                     .filter { $0.role == "member" }.map(\.node)
                 guard move.source.isEmpty || members.contains(move.source) else {
                     move.state = .done
                     if !members.contains(move.target) { move.target = members.listed(8) }
                     return move
                 }
-                return try await cluster.client.ask(
+                return try await client.ask(
                     MoveReports.One.self, "POST", "/vol/move",
                     [("volumeId", "\(move.volume)")] + places, isFollowing: true
                 ).move

@@ -36,7 +36,8 @@ extension VolumeAdmin {
                 try await cluster.requireJobs()
                 let ids =
                     named.isEmpty
-                    ? try await cluster.catalog([("issue", "lost,onlyStale,underReplicated")]).map(
+                    ? try await cluster.client.catalog([("issue", "lost,onlyStale,underReplicated")]
+                    ).map(
                         \.volume)
                     : named
                 await outcomes.note(each: ids) { id async throws(CommandFailure) in
@@ -53,14 +54,14 @@ extension VolumeAdmin {
         private static func repair(_ id: VolumeID, _ cluster: Cluster) async throws(CommandFailure)
             -> String
         {
-            var volume = try await cluster.requireVolume(id)
+            var volume = try await cluster.client.requireVolume(id)
             for _ in 0...volume.wanted where volume.absence != nil {
                 do throws(JobFailure) {
                     try await cluster.perform("repair", id)
                 } catch {
                     throw CommandFailure("not repaired: \(error.text)")
                 }
-                volume = try await cluster.requireVolume(id)
+                volume = try await cluster.client.requireVolume(id)
             }
             if let absence = volume.absence { throw CommandFailure("not repaired: \(absence)") }
             return "on \(volume.members.map(\.node).joined(separator: ", "))"
@@ -98,7 +99,7 @@ extension VolumeAdmin {
                 try await cluster.requireJobs()
                 await outcomes.note(each: ids) { id async throws(CommandFailure) in
                     try await cluster.accept(id, on: node)
-                    let members = try await cluster.requireVolume(id).members
+                    let members = try await cluster.client.requireVolume(id).members
                     return "goes on with \(members.map(\.node).joined(separator: ", "))"
                 }
             }

@@ -9,7 +9,7 @@ extension VolumeAdmin.Replication {
     static func submit(
         _ replication: ReplicaPlacement, of id: VolumeID, isConfirmed: Bool, _ cluster: Cluster
     ) async throws(CommandFailure) -> String {
-        let before = try await cluster.requireVolume(id)
+        let before = try await cluster.client.requireVolume(id)
         if let absence = before.absence,
             before.members.isEmpty
                 || !before.missing.isEmpty && before.replication != "\(replication)"
@@ -65,7 +65,7 @@ extension VolumeAdmin.Replication {
         var (last, since) = ("", ContinuousClock.now)
         var pause = Duration.milliseconds(20)
         while true {
-            let volume = try await cluster.requireVolume(id)
+            let volume = try await cluster.client.requireVolume(id)
             var job: ListedJob?
             if let number = volume.job { job = try await cluster.jobs([("id", "\(number)")]).first }
             let isShort = volume.absence != nil || volume.has("misplaced")

@@ -68,7 +68,7 @@ extension VolumeAdmin {
                 guard !volumes.isEmpty else {
                     throw CommandFailure("collection \(collection ?? "") has no volumes")
                 }
-                if try await cluster.hasJobs() {
+                if try await cluster.client.hasJobs() {
                     try await cluster.checkUnlocked()
                     return await outcomes.note(each: volumes.map(\.id)) {
                         id async throws(CommandFailure) in
