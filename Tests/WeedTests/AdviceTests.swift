@@ -95,6 +95,8 @@ extension BlackBox {
             }
             #expect(try cluster.run("volume repair -all").errors.contains("no eligible server"))
             try FileManager.default.removeItem(atPath: cluster.directory(1))
+            try FileManager.default.createDirectory(
+                atPath: cluster.directory(1), withIntermediateDirectories: true)
             try cluster.start(1, "-port=\(node.split(separator: ":")[1])")
             try cluster.waitUntil("back", "cluster status") {
                 $0.output.contains("is running without")
