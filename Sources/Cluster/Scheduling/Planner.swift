@@ -277,7 +277,7 @@ struct Planner<Map: ClusterMap> {
 extension Capacity {
     /// Free bytes; a server that does not say has its slots.
     func room(_ volumeSizeLimit: UInt64) -> Double {
-        freeBytes.map(Double.init) ?? Double(freeVolumes) * Double(volumeSizeLimit)
+        freeBytes.map { Double($0) } ?? Double(freeVolumes) * Double(volumeSizeLimit)
     }
 }
 
