@@ -128,8 +128,9 @@ extension Checker {
         } else {
             note.completeSince = nil
         }
-        let enough = row.mode == .compatibility ? set.wanted : set.quorum
-        if !set.hasSource, !set.missing.isEmpty, set.responsive.count >= enough, isOverdue() {
+        // With a source, a repair replaces the missing member, unless the volume has enough without it.
+        let enough = row.mode == .compatibility || set.hasSource ? set.wanted : set.quorum
+        if !set.missing.isEmpty, set.responsive.count >= enough, isOverdue() {
             row.abandon(set.missing.map(\.directory))
         }
     }

@@ -147,6 +147,7 @@ extension MasterCore {
     }
 
     private func allocateIDs(_ count: Int) async throws -> Range<VolumeID> {
+        try await skipIDsOfAbsentServers()
         var system = SystemRandomNumberGenerator()
         let request = RequestID(high: system.next(), low: system.next())
         let result = try await consensus.propose(

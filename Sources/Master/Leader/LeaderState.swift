@@ -28,6 +28,8 @@ struct LeaderState {
     var adminLocks = AdminLocks()
     /// What each drain has moved, for its report.
     var drainProgress: [PlaceID: DrainProgress] = [:]
+    /// Whether it has allocated volume ids.
+    var hasAllocatedIDs = false
     /// Whether a change of the drains is being committed.
     var isChangingDrains = false
     /// Volumes with a row and a replica set that an earlier release committed.
