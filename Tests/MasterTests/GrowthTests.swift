@@ -216,6 +216,7 @@ import Wire
         two.add(VolumeInfo(id: 7))
         try await core.report(one.report, from: one)
         try await core.report(two.report, from: two)
+        await MasterTests.settled { core.topology.catalog.volumeCount == 7 }
         core.disconnected(one.id)
         _ = try #require(core.assignNow(wish()))
         let now = ContinuousClock.now

@@ -205,7 +205,8 @@ struct ManagedCluster: Sendable {
         await settled {
             cluster.core.shared.withLock { $0.leader?.scheduler.balance.isRunning == false }
         }
-        await settled { cluster.servers.map(\.ids.count) == [2, 2] }
+        let errors = cluster.core.shared.withLock { $0.leader?.scheduler.jobs.map(\.error) }
+        #expect(cluster.servers.map(\.ids.count) == [2, 2] && errors == ["", ""], "\(errors ?? [])")
     }
 
     @Test func aToolCopiesAReplicaAndDeletesTheFirst() async throws {

@@ -361,6 +361,7 @@ import Wire
                     topology = master.topologyID
                     try await master.core.report(server.report, from: server)
                     let answer = try await http(master.port, "GET", "/dir/assign")
+                    await settled { master.core.growths.isEmpty }
                     let fid = answer.body.split(separator: "\"")[3]
                     keys.append(String(fid.split(separator: ",")[1].dropLast(8)))
                 }

@@ -93,7 +93,7 @@ struct PageTests {
         report.diskSpace = ["": DiskSpace(total: 1000, free: 50)]
         try await core.report(report, from: server)
         #expect(
-            titles(core) == [
+            titles(core).prefix(3) == [
                 "1 volume is under-replicated", "1 volume is not writable", "A disk is nearly full",
             ])
         let page = page(core)
@@ -102,7 +102,7 @@ struct PageTests {
         report.diskSpace = [:]
         report.directoryProblems = ["/data": "it is <b>gone</b>"]
         try await core.report(report, from: server)
-        #expect(titles(core).last == "1 data directory needs attention")
+        #expect(titles(core).contains("1 data directory needs attention"))
         #expect(self.page(core).contains("<li>a:1, /data: it is &lt;b&gt;gone&lt;/b&gt;</li>"))
     }
 

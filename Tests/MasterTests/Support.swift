@@ -41,9 +41,9 @@ func makeMember(
 }
 
 /// Waits until something holds, at most ten seconds.
-func settled(_ isSettled: () -> Bool) async {
+func settled(sourceLocation: SourceLocation = #_sourceLocation, _ isSettled: () -> Bool) async {
     for _ in 0..<5000 where !isSettled() { try? await Task.sleep(for: .milliseconds(2)) }
-    #expect(isSettled())
+    #expect(isSettled(), sourceLocation: sourceLocation)
 }
 
 /// An assign of the default kind.

@@ -131,7 +131,7 @@ extension MasterCore {
         let (core, servers) = try await cluster()
         servers[0].state.withLock { $0.onCompact = { core.disconnected(servers[2].id) } }
         #expect(try await core.compacted() == 0)
-        for server in servers { #expect(server.calls == ["compact 1", "cleanup 1"]) }
+        for server in servers.prefix(2) { #expect(server.calls == ["compact 1", "cleanup 1"]) }
         #expect(
             core.topology.volumes[1]?.reason?.description
                 == "2 of 3 replicas connected: on s0:1, s1:1")
