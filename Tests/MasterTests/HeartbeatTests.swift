@@ -10,7 +10,8 @@ import Wire
     private func identity(
         _ url: String, id: String? = nil, directories: Set<String> = []
     ) -> ServerIdentity {
-        ServerIdentity(id: id ?? url, url: url, directories: directories, disks: directories.sorted())
+        ServerIdentity(
+            id: id ?? url, url: url, directories: directories, disks: directories.sorted())
     }
 
     private func beat(

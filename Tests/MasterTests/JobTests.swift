@@ -206,7 +206,8 @@ struct ManagedCluster: Sendable {
             cluster.core.shared.withLock { $0.leader?.scheduler.balance.isRunning == false }
         }
         let errors = cluster.core.shared.withLock { $0.leader?.scheduler.jobs.map(\.error) }
-        #expect(cluster.servers.map(\.ids.count) == [2, 2] && errors == ["", ""], "\(errors ?? [])")
+        #expect(
+            cluster.servers.map(\.ids.count) == [2, 2] && errors == ["", ""], "\(errors ?? [])")
     }
 
     @Test func aToolCopiesAReplicaAndDeletesTheFirst() async throws {
