@@ -48,20 +48,28 @@ let package = Package(
         unreached("Sockets", ["Bytes", "Platform", "CPosix"]),
         library("HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
         library("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
-        library("Wire", ["Model"]),
+        unreached("ReplicaControl", ["Model"]),
+        library("Wire", ["Model", "ReplicaControl"]),
         library("WireMessages", [], exclude: ["Protos"]),
-        unreached("RPC", ["Wire", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2"]),
+        unreached(
+            "RPC",
+            [
+                "Wire", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
+                "ReplicaControl",
+            ]),
         library("Raft", ["Model"]),
         unreached("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library(
             "RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
         library("Needles", ["LMDB", "Platform", "Metrics", "Model", "Bytes", "Log"]),
+        unreached("Replication", ["Model", "Needles", "ReplicaControl"]),
         unreached("Pages", ["Digests", "Log", "Model"]),
         library(
             "Volume",
             [
                 "HTTPServer", "HTTPClient", "Wire", "Metrics", "Model", "Needles", "Platform",
                 "CGzip", "Bytes", "Sockets", "Log", "Digests", "RPC", "WireMessages", "Pages",
+                "ReplicaControl", "Replication",
             ]),
         .executableTarget(
             name: "Fuzz",
