@@ -48,7 +48,7 @@ import Wire
 
     /// Waits until no growth is under way.
     private func settled(_ core: MasterCore) async {
-        while !core.growths.isEmpty { await Task.yield() }
+        await MasterTests.settled { core.growths.isEmpty }
     }
 
     @Test func freeSlotsLimitGrowth() async throws {
@@ -122,9 +122,7 @@ import Wire
         try await core.report(server.report, from: server)
         let given = try await withThrowingTaskGroup(of: FileID.self) { group in
             for _ in 0..<200 { group.addTask { try await core.assign(wish()).fid } }
-            while core.growths.values.first?.waiters.count ?? 0 < 200 {
-                await Task.yield()
-            }
+            await MasterTests.settled { core.growths.values.first?.waiters.count == 200 }
             gate.open()
             return try await group.reduce(into: [FileID]()) { $0.append($1) }
         }

@@ -64,7 +64,8 @@ extension RPCTests {
     }
 
     @Test func volumesBeyondThoseOfOneServerAreRefusedInPartsToo() async throws {
-        let core = try await makeCore()
+        // Without a leader, which would go on adopting them while other tests run.
+        var topology = Topology(volumeSizeLimit: 1 << 20, acceptedVolumeID: .max)
         let server = FakeServer("s:1")
         let link = ServerLink(connection: 1, calls: server)
         let half = VolumeID(Topology.serverVolumeLimit / 2)
@@ -75,16 +76,16 @@ extension RPCTests {
         }
         // those it has may come again
         for first in [1, half + 1, 1] {
-            for start in stride(from: first, to: first + half, by: 4096) {
-                try await core.take(part(start..<start + 4096), from: link)
+            for start in stride(from: first, to: first + half, by: 512) {
+                try topology.take(part(start..<start + 512), from: link)
                 // nothing here waits, and others have limits of time
                 await Task.yield()
             }
         }
-        await #expect(throws: HeartbeatRefusal.self) {
-            try await core.take(part(2 * half..<2 * half + 2), from: link)
+        #expect(throws: HeartbeatRefusal.self) {
+            try topology.take(part(2 * half..<2 * half + 2), from: link)
         }
-        #expect(core.topology.replicaCount == Topology.serverVolumeLimit)
+        #expect(topology.replicaCount == Topology.serverVolumeLimit)
     }
 
     @Test(arguments: ["a\nb", "a\0b", "\u{7f}"])
