@@ -77,6 +77,7 @@ func withMaster(
     configuration.version = "test"
     configuration.warmUpPatience = .milliseconds(100)
     configuration.unknownVolumeIDs = 0...0
+    configuration.extendTimeouts()
     change(&configuration)
     let master = try await MasterService.start(
         configuration, loops: .shared, logger: silent)

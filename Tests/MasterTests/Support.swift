@@ -33,6 +33,7 @@ func makeMember(
     configuration.seed = 7
     configuration.warmUpPatience = .milliseconds(200)
     configuration.unknownVolumeIDs = 0...0
+    configuration.extendTimeouts()
     change(&configuration)
     let core = MasterCore(
         configuration: configuration, consensus: MemoryConsensus(cluster, node), logger: silent)
@@ -57,6 +58,14 @@ func wish(
     request.count = count
     request.whereabouts.dataCenter = dataCenter
     return request
+}
+
+extension MasterConfiguration {
+    /// Other tests may keep all threads busy for many seconds, and fake servers send no periodic heartbeats.
+    mutating func extendTimeouts() {
+        (growthTimeout, reportPatience) = (.seconds(300), .seconds(3600))
+        allocationTimeouts = allocationTimeouts.map { _ in .seconds(300) }
+    }
 }
 
 extension Heartbeat {

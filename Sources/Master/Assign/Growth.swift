@@ -70,8 +70,6 @@ extension MasterShared {
 extension MasterCore {
     /// Requests that may wait for the volumes of one layout.
     static let growthWaiters = 10_000
-    /// How long a request waits for volumes.
-    static let growthTimeout = Duration.seconds(10)
     /// How long a layout may have few volumes before more are made: its servers may be restarting.
     static let fewVolumesGrace = Duration.seconds(30)
 
@@ -183,7 +181,7 @@ extension MasterCore {
     /// Runs a growth that is already entered in `growths`.
     private func startGrowth(_ plan: GrowthPlan, _ term: LeaderTerm) {
         let overdue = Task {
-            guard (try? await Task.sleep(for: MasterCore.growthTimeout)) != nil,
+            guard (try? await Task.sleep(for: configuration.growthTimeout)) != nil,
                 (try? await Task.sleep(for: extraWait)) != nil
             else { return }
             wake(plan.layout, term, .timedOut) { $0.leader?.growths[plan.layout]?.isOverdue = true }

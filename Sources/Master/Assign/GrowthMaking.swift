@@ -71,9 +71,6 @@ extension MasterShared {
 extension MasterCore {
     /// Volumes made at the same time by one growth.
     static let growthParallelism = 4
-    /// How long servers get to make a volume before others are asked, try by try; the last one
-    /// waits for a slow disk.
-    static let allocationLimits: [Duration] = [.seconds(5), .seconds(5), .seconds(60)]
     /// How long a server that failed is passed over.
     static let avoidance = Duration.seconds(10)
     /// What is waited between two tries.
@@ -84,7 +81,7 @@ extension MasterCore {
     /// What some servers cannot make is tried on others. `progress` is called after each volume.
     func grow(_ plan: GrowthPlan, progress: @Sendable () -> Void) async -> GrowthReport {
         var report = GrowthReport()
-        for (round, limit) in MasterCore.allocationLimits.enumerated() {
+        for (round, limit) in configuration.allocationTimeouts.enumerated() {
             let missing = plan.volumes - report.volumes
             let (planned, refusal) = shared.withLock {
                 $0.place(plan, count: missing, now: .now)

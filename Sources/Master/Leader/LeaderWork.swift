@@ -26,7 +26,9 @@ extension MasterCore {
             group.addTask { await self.schedule(term) }
             group.addTask { await self.keepLegacyMarks(term) }
             var seconds = 0
-            while (try? await Task.sleep(for: .seconds(1))) != nil {
+            // A second by default: a server is silent after half the time after which it is given up.
+            let step = configuration.reportPatience / (2 * ServerNode.silenceLimit)
+            while (try? await Task.sleep(for: step)) != nil {
                 for url in change({ $0.topology.countSilentSecond() }) {
                     logger.warning("volume server is not responding", metadata: ["url": "\(url)"])
                 }

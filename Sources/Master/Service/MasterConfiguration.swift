@@ -53,6 +53,11 @@ public struct MasterConfiguration: Sendable {
     /// How long a volume server may say nothing before it counts as gone: six of its reports, which come
     /// every 5 seconds from the original's servers too.
     public var reportPatience = Duration.seconds(30)
+    /// How long a request waits for new volumes.
+    var growthTimeout = Duration.seconds(10)
+    /// How long servers get to make a volume before others are asked, try by try; the last one
+    /// waits for a slow disk.
+    var allocationTimeouts: [Duration] = [.seconds(5), .seconds(5), .seconds(60)]
     /// Addresses and networks that may use the guarded paths; empty for the rule of ``isInsecure``.
     public var whiteList: [String] {
         get { admitted.entries }
