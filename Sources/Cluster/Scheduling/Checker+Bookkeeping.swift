@@ -77,6 +77,9 @@ extension Checker {
                 row[member.directory] = nil
             }
         }
+        // A tool has moved it to another tier.
+        let types = Set(set.members.map { DiskTypeName.inner($0.info.diskType) })
+        if types.count == 1, let type = types.first { row.diskType = type }
         if row.members != set.row.members, row.mode == .epochs { row.endEpoch() }
         if row.mode == .compatibility, row.stage == .established, row.members.count == 1 {
             row.hasDiverged = false
