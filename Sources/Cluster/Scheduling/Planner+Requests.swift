@@ -186,7 +186,10 @@ extension Planner {
             throw Obstacle(.notFound, "volume \(set.id) is not on \(try connected(key).url)")
         }
         let id = victim.directory
-        let isLast = set.row.members.allSatisfy { $0 == id }
+        // A tool deletes members on other servers without asking, and may just have done so.
+        let isLast = set.replicas.allSatisfy {
+            $0.role != .member || $0.directory == id || $0.server?.takesDirectives == false
+        }
         var steps = [Step.remove(id, rule)]
         if rule == .proof, !set.isLive || isTool && isLast {
             steps = [.remove(id, .force)]
