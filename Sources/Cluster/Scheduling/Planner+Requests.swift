@@ -31,6 +31,14 @@ extension Planner {
             throw Obstacle(.notFound, "volume \(id) is not on any connected server")
         }
         guard id <= map.acceptedVolumeID else {
+            // It has no row and never will, but its replicas can be deleted on request.
+            if case .remove(let server, let rule, let isTool) = request, isTool || rule != .proof {
+                let directory = try replica(on: server, of: set).directory
+                return Job(.remove, set, [.remove(directory, rule == .proof ? .force : rule)])
+            }
+            if request == .delete {
+                return Job(.delete, set, set.replicas.map { .remove($0.directory, .force) })
+            }
             throw Obstacle(.refused, "its id is too far above the cluster's largest volume id")
         }
         guard !set.isProvisional else { throw Obstacle(.busy, "volume \(id) is being adopted") }

@@ -107,7 +107,7 @@ extension JobRun {
         }
         if rule == .ifEmpty {
             try await delete(on: server, onlyEmpty: true)
-        } else if set.row.stage == .deleted {
+        } else if set.row.stage == .deleted || set.row.revision == 0 && rule == .force {
             try await delete(on: server, onlyEmpty: false)
         } else {
             if rule == .proof { try checkProof(for: directory, set) }
