@@ -77,7 +77,7 @@ package struct Activation: Sendable, Hashable {
 
 /// Why a replica is not active, and who can answer in its place.
 package struct Standby: Sendable, Hashable {
-    /// Whether it is a member. One that is not passes changes on to the members.
+    /// Whether it is a member; one that is not passes changes on to the members.
     package var isMember: Bool
     /// `host:port` of replicas that are known to be current.
     package var witnesses: [String]
