@@ -154,7 +154,7 @@ package struct VolumeHealth: Sendable {
 }
 
 extension VolumeInfo {
-    /// Whether it is read-only because somebody marked it, as far as its server's words show.
+    /// Whether it is read-only because an operator marked it, judged by the reported reason.
     ///
     /// SeaweedFS gives no reason, and its volumes are marked in the ordinary course of things.
     fileprivate var isMarkedReadOnly: Bool {

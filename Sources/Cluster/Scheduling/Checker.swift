@@ -163,7 +163,7 @@ struct Checker<Map: ClusterMap> {
         guard set.row.stage == .deleted else { return nil }
         let steps = set.replicas.compactMap { replica -> Step? in
             if replica.role == nil || replica.role == .retired {
-                // Created after its timeout. One with files was put here by somebody.
+                // Created after its timeout. One with files was put here by an operator.
                 return replica.observed?.info.fileCount == 0
                     ? .remove(replica.directory, .ifEmpty) : nil
             }

@@ -28,7 +28,7 @@ package struct Scheduler: Sendable {
     package internal(set) var notes: [VolumeID: VolumeNote] = [:]
 
     private(set) var controlling: [VolumeID: Job] = [:]
-    /// Ended jobs that somebody waits for, who takes them away.
+    /// Results of jobs that a caller awaits, by job id; the caller removes its entry.
     var awaited: [Int: Job?] = [:]
     private var dirty = VolumeQueue()
     /// Volumes whose job only lacks a free slot.

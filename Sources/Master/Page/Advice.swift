@@ -3,7 +3,7 @@ import Cluster
 import Model
 import Pages
 
-/// Puts the cluster's health into words, with the commands that mend it.
+/// Describes the cluster's health issues, with the commands that resolve them.
 struct Advice {
     /// One issue of one replica.
     typealias Found = (volume: VolumeHealth, issue: VolumeIssue, url: String)

@@ -109,7 +109,7 @@ struct IndexBuilder {
         digest = tally.complete
     }
 
-    /// Sets an entry without a record: what the original's index knows and the data file does not.
+    /// Sets an entry without a record: one that SeaweedFS's index has and the data file lacks.
     mutating func set(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
         let old = try self.entry(key)
         if old == nil { counts.files += 1 }
