@@ -33,7 +33,7 @@ let package = Package(
     targets: [
         .systemLibrary(name: "CLMDB", pkgConfig: "lmdb", providers: [.apt(["liblmdb-dev"])]),
         .systemLibrary(
-            name: "COpenSSL", pkgConfig: "libcrypto", providers: [.apt(["libssl-dev"])]),
+            name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(
             name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
         .target(name: "CPosix"),
@@ -47,7 +47,7 @@ let package = Package(
         library("Log", ["Platform"]),
         library("Metrics", []),
         library("Model", []),
-        confined("Sockets", ["Bytes", "Platform", "CPosix"]),
+        confined("Sockets", ["Bytes", "Platform", "CPosix", "COpenSSL"]),
         confined("HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
         library("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
         library("ReplicaControl", ["Model"]),

@@ -32,7 +32,7 @@ let package = Package(
     name: "Fuzz",
     targets: [
         .systemLibrary(name: "CLMDB", pkgConfig: "lmdb"),
-        .systemLibrary(name: "COpenSSL", pkgConfig: "libcrypto"),
+        .systemLibrary(name: "COpenSSL", pkgConfig: "openssl"),
         .systemLibrary(name: "CNGHTTP2", pkgConfig: "libnghttp2"),
         .target(
             name: "CPosix",
@@ -45,7 +45,7 @@ let package = Package(
         library("Log", ["Platform"]),
         library("Metrics", []),
         library("Model", []),
-        unreached("Sockets", ["Bytes", "Platform", "CPosix"]),
+        unreached("Sockets", ["Bytes", "Platform", "CPosix", "COpenSSL"]),
         library("HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
         library("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
         unreached("ReplicaControl", ["Model"]),
