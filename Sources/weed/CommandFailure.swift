@@ -1,3 +1,4 @@
+internal import Glibc
 internal import Needles
 
 /// Why a command that was understood did not succeed.
@@ -25,6 +26,12 @@ struct CommandFailure: Error, CustomStringConvertible {
 }
 
 extension CommandFailure {
+    /// Standard output could not be written, with this `errno`.
+    init(outputError code: CInt) {
+        let reason = unsafe String(cString: strerror(code))
+        self.init("cannot write to standard output: \(reason)")
+    }
+
     /// A failure of the storage engine; what somebody has to change on disk first exits with 78.
     init(_ error: NeedleError) {
         switch error {

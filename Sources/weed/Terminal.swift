@@ -8,11 +8,22 @@ enum Terminal {
     /// Columns of a line when nobody tells.
     private static let usualColumns = 80
 
-    /// A line to standard output.
-    static func out(_ text: String) { write(text + "\n", to: STDOUT_FILENO) }
+    /// A line to standard output; if it cannot be written, the command ends with exit status 1.
+    static func out(_ text: String) {
+        guard let code = write(text + "\n", to: STDOUT_FILENO) else { return }
+        _ = outputError.compareExchange(expected: 0, desired: code, ordering: .relaxed)
+    }
+
+    /// Why a line to standard output was lost; `nil` while none was.
+    static var outputFailure: CommandFailure? {
+        let code = outputError.load(ordering: .relaxed)
+        return code == 0 ? nil : CommandFailure(outputError: code)
+    }
+    private static let outputError = Atomic<CInt>(0)
+
     /// A line to standard error, or a JSON object that says the same.
     static func error(_ text: String, _ level: Logger.Level = .info) {
-        guard isJSON.load(ordering: .relaxed) else { return write(text + "\n", to: STDERR_FILENO) }
+        guard isJSON.load(ordering: .relaxed) else { return draw(text + "\n") }
         let words = text.drop { $0 == " " }
         Logger(label: "weed", isJSON: true).log(
             level, String(words.hasPrefix("weed: ") ? words.dropFirst(6) : words))
@@ -22,8 +33,8 @@ enum Terminal {
     static func writeJSON() { isJSON.store(true, ordering: .relaxed) }
     private static let isJSON = Atomic(false)
 
-    /// Text as it is to standard error, for a line that is drawn over.
-    static func draw(_ text: String) { write(text, to: STDERR_FILENO) }
+    /// Text as it is to standard error, for a prompt.
+    static func draw(_ text: String) { _ = write(text, to: STDERR_FILENO) }
 
     /// What others wrote, as it stands in a line: characters that would end the line or steer the terminal are
     /// blanks.
@@ -46,24 +57,81 @@ enum Terminal {
         {
             return columns
         }
+        return columns(of: STDOUT_FILENO)
+    }
+
+    private static func columns(of descriptor: CInt) -> Int {
         var size = winsize()
-        guard unsafe ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else {
+        guard unsafe ioctl(descriptor, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else {
             return usualColumns
         }
         return Int(size.ws_col)
     }
 
-    private static func write(_ text: String, to descriptor: CInt) {
-        var rest = Array(PathText.shown(text).utf8)[...]
+    /// Makes writes to a closed pipe or a closed standard stream fail; call it before any file is opened.
+    ///
+    /// Otherwise the first would kill the process, and the second would go to whichever file took the descriptor.
+    static func prepare() {
+        signal(SIGPIPE, SIG_IGN)
+        for descriptor in [STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO]
+        where fcntl(descriptor, F_GETFD) < 0 {
+            _ = unsafe open("/dev/null", descriptor == STDIN_FILENO ? O_WRONLY : O_RDONLY)
+        }
+    }
+}
+
+// MARK: - The status line
+
+extension Terminal {
+    private static let isStatusShown = Mutex(false)
+    private static let erase = "\r\u{1b}[K"
+
+    /// Whether standard error can show a line that is drawn over.
+    static var showsStatus: Bool { errorIsTerminal && Weed.variable("TERM") != "dumb" }
+
+    /// Columns for the status line.
+    static var statusColumns: Int { columns(of: STDERR_FILENO) }
+
+    /// Replaces the status line, or erases it.
+    static func showStatus(_ line: String?) {
+        isStatusShown.withLock { isShown in
+            // Wrapping is off meanwhile: wide characters can make a line longer than it counts.
+            let text = line.map { "\r\u{1b}[?7l\(PathText.shown($0))\u{1b}[K\u{1b}[?7h" } ?? erase
+            if isShown || line != nil { _ = writeAll(Array(text.utf8), to: STDERR_FILENO) }
+            isShown = line != nil
+        }
+    }
+
+    private static func write(_ text: String, to descriptor: CInt) -> CInt? {
+        write(Array(PathText.shown(text).utf8), to: descriptor)
+    }
+
+    /// Writes bytes to a standard stream, in place of the status line; returns the error code if that fails.
+    static func write(_ bytes: [UInt8], to descriptor: CInt) -> CInt? {
+        // A pipe can block for long, and must not hold up the other stream.
+        guard isatty(descriptor) == 1 else { return writeAll(bytes, to: descriptor) }
+        return isStatusShown.withLock { isShown in
+            if isShown { _ = writeAll(Array(erase.utf8), to: STDERR_FILENO) }
+            isShown = false
+            return writeAll(bytes, to: descriptor)
+        }
+    }
+
+    private static func writeAll(_ bytes: [UInt8], to descriptor: CInt) -> CInt? {
+        var rest = bytes[...]
         while !rest.isEmpty {
             let count = unsafe rest.withUnsafeBytes { bytes in
                 unsafe Glibc.write(descriptor, bytes.baseAddress, bytes.count)
             }
-            if count < 0 {
-                if errno == EINTR || errno == EAGAIN { continue }
-                return
+            if count >= 0 {
+                rest = rest.dropFirst(count)
+            } else if errno == EAGAIN {
+                var stream = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
+                _ = unsafe poll(&stream, 1, -1)
+            } else if errno != EINTR {
+                return errno
             }
-            rest = rest.dropFirst(count)
         }
+        return nil
     }
 }

@@ -39,7 +39,10 @@ enum Weed {
         ])
 
     /// Exit codes: 0 done, 1 failed, 2 wrong usage, 78 a configuration or state that must be changed first.
-    static func main() { Glibc.exit(run(arguments)) }
+    static func main() {
+        Terminal.prepare()
+        Glibc.exit(run(arguments))
+    }
 
     /// The command line without the program's name.
     static var arguments: [String] {
@@ -92,6 +95,7 @@ enum Weed {
                 for note in notes { Terminal.error("weed: \(note)") }
                 try task.run()
             }
+            if let failure = Terminal.outputFailure { throw failure }
             return 0
         } catch let failure as CommandFailure {
             Terminal.error("weed: \(failure.description)", .error)

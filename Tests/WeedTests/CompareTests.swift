@@ -57,14 +57,6 @@ struct CompareTests {
                 == FoundFile.there(cookie: 2, checksum: 0, size: 0))
     }
 
-    @Test("how far it is")
-    func progress() {
-        #expect(
-            ComparisonProgress.line(512 << 20, of: 2048 << 20, after: 20)
-                == "[=======                       ] 25%  512 of 2048 MB, 60 s left")
-        #expect(ComparisonProgress.line(0, of: 0, after: 0).contains("100%"))
-    }
-
     @Test("what is given must be there")
     func sides() {
         #expect(Line.message(["compare", "127.0.0.1:8080", "/tmp"]) == "accepted")

@@ -100,8 +100,8 @@ struct DrainCommand: Runnable {
     private static func drain(
         _ place: DrainPlace, _ patience: Duration, _ client: ClusterClient
     ) async throws(CommandFailure) -> MoveReports.Drain {
-        let line = DrawnLine()
-        defer { line.end() }
+        let bar = ProgressBar("drain", unit: .share)
+        defer { bar.finish() }
         var drain = try await client.ask(
             MoveReports.OneDrain.self, "POST", "/vol/drain", place.parameters
         ).drain
@@ -109,7 +109,6 @@ struct DrainCommand: Runnable {
         var (blocked, remarks) = (Duration.zero, Set<String>())
         func tellRemarks() {
             for remark in drain.remarks ?? [] where remarks.insert(remark).inserted {
-                line.end()
                 Terminal.error("weed: \(Terminal.line(remark))")
             }
         }
@@ -118,9 +117,8 @@ struct DrainCommand: Runnable {
             tellRemarks()
             guard drain.state == "running" || blocked < patience else { break }
             let start = ContinuousClock.now
-            let share = 1 - Double(drain.bytesLeft) / Double(max(1, drain.bytes))
-            line.show("drain", share, drain.error.map { "waiting: \($0)" } ?? drain.progress)
-            try? await Task.sleep(for: MoveReports.pause)
+            bar.update(share: 1 - Double(drain.bytesLeft) / Double(max(1, drain.bytes)))
+            bar.note(drain.error.map { "waiting: \($0)" } ?? drain.progress)
             let found = try await client.ask(
                 MoveReports.Drains.self, "GET", "/vol/drains", place.parameters, isFollowing: true
             ).drains

@@ -143,19 +143,3 @@ extension ClusterClient {
         return found
     }
 }
-
-/// A line on a terminal that is drawn over; nothing where no terminal is.
-struct DrawnLine {
-    private let isDrawn = Terminal.errorIsTerminal
-
-    /// Shows how far something is.
-    func show(_ name: String, _ share: Double, _ text: String) {
-        guard isDrawn else { return }
-        let line = "\(name) \(ProgressBar.text(min(max(share, 0), 1)))  \(Terminal.line(text))"
-        // one that wraps cannot be drawn over
-        Terminal.draw("\r\(line.prefix(Terminal.columns - 1))\u{1b}[K")
-    }
-
-    /// Takes the line away.
-    func end() { if isDrawn { Terminal.draw("\r\u{1b}[K") } }
-}

@@ -64,7 +64,8 @@ extension VolumeAdmin {
             _ client: ClusterClient,
             _ outcomes: Outcomes
         ) async throws(CommandFailure) {
-            let line = DrawnLine()
+            let bar = ProgressBar("move", unit: .share)
+            defer { bar.finish() }
             var moves = begun
             var open = Set(begun.keys)
             var movedAt = ContinuousClock.now
@@ -77,19 +78,17 @@ extension VolumeAdmin {
                         guard next.state.isOver else { continue }
                     }
                     open.remove(id)
-                    line.end()
                     outcomes.tell(next, of: id)
                 }
                 let waits = open.compactMap { moves[$0]?.state == .waiting ? moves[$0] : nil }
                 if waits.count < open.count { movedAt = .now }
                 if !open.isEmpty, ContinuousClock.now - movedAt > patience {
-                    line.end()
                     return await giveUp(waits, client, outcomes)
                 }
-                line.show("move", share(moves.values), text(moves.count, open.count, waits))
+                bar.update(share: share(moves.values))
+                bar.note(text(moves.count, open.count, waits))
                 if !open.isEmpty { try? await Task.sleep(for: MoveReports.pause) }
             }
-            line.end()
         }
 
         /// The move as it is now; one that a new leader does not know is judged by its outcome, or begun again.

@@ -89,7 +89,6 @@ struct BenchmarkCommand: Runnable {
     }
 
     func run() throws {
-        signal(SIGPIPE, SIG_IGN)
         OpenFiles.raiseLimit()
         var plan = BenchmarkPlan(
             master: master.masters[0], size: size, collection: collection,

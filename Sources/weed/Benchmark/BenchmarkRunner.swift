@@ -94,8 +94,12 @@ struct BenchmarkRunner {
                 }.run(workers)
             }
         }
-        ProgressLine(kind, progress).show(until: running)
-        running.wait()
+        let bar = ProgressBar(kind.rawValue, total: UInt64(total), unit: .items("files"))
+        while running.wait(timeout: .now() + .milliseconds(100)) == .timedOut {
+            bar.update(done: UInt64(progress.done), total: UInt64(total))
+            if progress.failed > 0 { bar.note("\(progress.failed) failed") }
+        }
+        bar.finish()
         let took = ContinuousClock.now - began
         return try merge(kind, progress, parts.withLock { $0 }, took, list)
     }
@@ -129,38 +133,5 @@ struct BenchmarkRunner {
         return PhaseResult(
             kind: kind, completed: progress.done, failed: failed, seconds: took / .seconds(1),
             measured: merged)
-    }
-}
-
-/// The line on a terminal that shows how far a phase is.
-struct ProgressLine {
-    private let kind: PhaseKind
-    private let progress: PhaseProgress
-
-    /// A line for a phase.
-    init(_ kind: PhaseKind, _ progress: PhaseProgress) {
-        self.kind = kind
-        self.progress = progress
-    }
-
-    /// Draws until `end`; draws nothing when standard error is no terminal.
-    func show(until end: DispatchGroup) {
-        guard Terminal.errorIsTerminal else { return }
-        var before = 0
-        var since = ContinuousClock.now
-        while end.wait(timeout: .now() + .milliseconds(250)) == .timedOut {
-            let now = ContinuousClock.now
-            let count = progress.done
-            let rate = Double(count - before) / ((now - since) / .seconds(1))
-            Terminal.draw("\r" + line(count, rate))
-            (before, since) = (count, now)
-        }
-        Terminal.draw("\r\u{1b}[K")
-    }
-
-    private func line(_ count: Int, _ rate: Double) -> String {
-        let bar = ProgressBar.text(min(1, Double(count) / Double(max(1, progress.total))))
-        let failed = progress.failed > 0 ? ", \(progress.failed) failed" : ""
-        return "\(kind.rawValue) \(bar)  \(Int(rate))/s\(failed)\u{1b}[K"
     }
 }

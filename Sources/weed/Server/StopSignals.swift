@@ -21,7 +21,6 @@ final class StopSignals: Sendable {
     init() {
         var signals = StopSignals.set
         unsafe pthread_sigmask(SIG_BLOCK, &signals, nil)
-        signal(SIGPIPE, SIG_IGN)
         queue.async { self.wait() }
     }
 

@@ -1,0 +1,146 @@
+internal import Dispatch
+internal import Model
+internal import Synchronization
+
+/// A progress line on standard error: amount done, rate and time left.
+///
+/// It is drawn only on a terminal, five times a second however often it is advanced. Lines printed through
+/// `Terminal` or `StandardOutput` erase it first. Any thread may call it.
+final class ProgressBar: Sendable {
+    /// What is counted.
+    enum Unit: Equatable {
+        case bytes
+        /// Things, by their plural: `files`.
+        case items(String)
+        /// A fraction without a meaningful amount: only the percentage and the time left are shown.
+        case share
+    }
+
+    /// Everything that the line shows.
+    struct Snapshot {
+        var label: String
+        var unit = Unit.bytes
+        var done: UInt64 = 0
+        /// `nil` while it is not known.
+        var total: UInt64?
+        /// Units a second; `nil` before there are two samples.
+        var rate: Double?
+        var note = ""
+    }
+
+    private struct State {
+        var shown: Snapshot
+        var samples: [(at: ContinuousClock.Instant, done: UInt64)] = []
+        var isFinished = false
+    }
+
+    private static let intervalMilliseconds = 200
+    /// Samples that the rate is taken over: ten seconds.
+    private static let window = 50
+    /// The total of a bar that counts a share.
+    private static let whole: UInt64 = 1_000_000
+    private static let queue = DispatchQueue(label: "weed.progress")
+
+    private let state: Mutex<State>
+
+    /// Starts a bar; it shows until `finish()` or until it is released.
+    init(_ label: String, total: UInt64? = nil, unit: Unit = .bytes) {
+        state = Mutex(State(shown: Snapshot(label: label, unit: unit, total: total)))
+        if Terminal.showsStatus { schedule() }
+    }
+
+    deinit { finish() }
+
+    /// Adds to the amount done.
+    func advance(_ amount: UInt64 = 1) { state.withLock { $0.shown.done &+= amount } }
+
+    /// Adds to the total, for work that is discovered on the way.
+    func addToTotal(_ amount: UInt64) {
+        state.withLock { $0.shown.total = ($0.shown.total ?? 0) &+ amount }
+    }
+
+    /// Sets the amount done and the total, for work that is polled.
+    func update(done: UInt64, total: UInt64?) {
+        state.withLock { ($0.shown.done, $0.shown.total) = (done, total) }
+    }
+
+    /// Sets the fraction done, from 0 to 1, of a bar whose unit is `share`.
+    func update(share: Double) {
+        let share = share > 0 ? min(share, 1) : 0
+        update(done: UInt64(share * Double(ProgressBar.whole)), total: ProgressBar.whole)
+    }
+
+    /// Sets the text at the end of the line.
+    func note(_ text: String) { state.withLock { $0.shown.note = text } }
+
+    /// Erases the line for good.
+    func finish() {
+        state.withLock { state in
+            if !state.isFinished { Terminal.showStatus(nil) }
+            state.isFinished = true
+        }
+    }
+
+    private func schedule() {
+        let next = DispatchTime.now() + .milliseconds(ProgressBar.intervalMilliseconds)
+        ProgressBar.queue.asyncAfter(deadline: next) { [weak self] in
+            if let self, self.draw() { self.schedule() }
+        }
+    }
+
+    /// Draws under the lock, so that nothing appears after `finish()`; false once finished.
+    private func draw() -> Bool {
+        state.withLock { state in
+            guard !state.isFinished else { return false }
+            let (now, done) = (ContinuousClock.now, state.shown.done)
+            state.samples.removeAll { $0.done > done }
+            state.shown.rate = state.samples.first.map {
+                Double(done - $0.done) / max((now - $0.at) / .seconds(1), 0.001)
+            }
+            state.samples = state.samples.suffix(ProgressBar.window - 1) + [(now, done)]
+            Terminal.showStatus(state.shown.line(columns: Terminal.statusColumns))
+            return true
+        }
+    }
+}
+
+extension ProgressBar.Snapshot {
+    /// The line, shorter than `columns`.
+    func line(columns: Int) -> String {
+        var facts: [String] = []
+        if let amount { facts.append(amount) }
+        if let rate, let speed = speed(rate) { facts.append(speed) }
+        if let total, let rate, rate > 0, done < total {
+            let seconds = min((Double(total - done) / rate).rounded(.up), 1e9)
+            facts.append("\(Quantity.time(Int64(seconds))) left")
+        }
+        if !note.isEmpty { facts.append(note) }
+        var line = label
+        if let total {
+            let share = total == 0 ? 1 : min(1, Double(done) / Double(total))
+            let width = min(30, columns / 6)
+            let filled = Int(share * Double(width))
+            line += " [\(String(repeating: "=", count: filled))"
+            line += "\(String(repeating: " ", count: width - filled))] \(Int(share * 100))%"
+        }
+        line += "  " + facts.joined(separator: ", ")
+        return String(Terminal.line(line).prefix(max(0, columns - 1)))
+    }
+
+    private var amount: String? {
+        switch unit {
+        case .bytes: Quantity.size(done) + (total.map { " of \(Quantity.size($0))" } ?? "")
+        case .items(let name): "\(done)\(total.map { " of \($0)" } ?? "") \(name)"
+        case .share: nil
+        }
+    }
+
+    private func speed(_ rate: Double) -> String? {
+        let rounded = UInt64(min(rate, 1e18).rounded())
+        return switch unit {
+        case .bytes: "\(Quantity.size(rounded))/s"
+        case .items: rate > 0 && rate < 1 ? "\(Int((rate * 60).rounded()))/min" : "\(rounded)/s"
+        case .share: nil
+        }
+    }
+}
