@@ -44,6 +44,7 @@ let package = Package(
         library("Platform", ["CPosix"]),
         library("Digests", ["COpenSSL"]),
         library("Flags", []),
+        library("Security", ["Flags", "Platform"]),
         library("Log", ["Platform"]),
         library("Metrics", []),
         library("Model", []),
@@ -87,7 +88,7 @@ let package = Package(
                 "Bytes", "Flags", "HTTPClient", "HTTPServer", "Log", "Master", "Metrics", "Model",
                 "Needles",
                 "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "Sockets", "Volume", "Wire",
-                "WireMessages",
+                "WireMessages", "Security",
             ],
             swiftSettings: strict),
 
@@ -106,6 +107,7 @@ let package = Package(
         tests("LMDBTests", ["LMDB", "TestSupport"]),
         tests("DigestsTests", ["Digests"]),
         tests("FlagsTests", ["Flags"]),
+        tests("SecurityTests", ["Security", "TestSupport"]),
         tests("PlatformTests", ["Platform", "TestSupport"]),
         tests("SocketsTests", ["Sockets", "Bytes", "Platform", "TestSupport"]),
         tests("HTTPServerTests", ["HTTPServer", "Bytes", "Log", "Platform", "Sockets"]),
@@ -168,7 +170,7 @@ let package = Package(
             dependencies: [
                 "weed", "Bytes", "Flags", "HTTPServer", "Log", "Model", "Platform", "RPC", "Raft",
                 "Sockets",
-                "TestSupport", "Wire", "WireMessages",
+                "TestSupport", "Wire", "WireMessages", "Security",
             ], swiftSettings: strict),
     ],
     swiftLanguageModes: [.v6]

@@ -34,6 +34,7 @@ public struct TOML {
     static let depthLimit = 100
 
     private let path: String
+    private let hasSecrets: Bool
     private let text: [Unicode.Scalar]
     private var place = 0
     private var line = 1
@@ -41,9 +42,10 @@ public struct TOML {
     /// The lines of names that are taken.
     private var lines: [String: Int] = [:]
 
-    /// Reads the text of the file at `path`, which errors name.
-    public init(_ text: String, path: String) throws(UsageError) {
+    /// Reads the text of the file at `path`, which errors name; with `hasSecrets` they quote no value.
+    public init(_ text: String, path: String, hasSecrets: Bool = false) throws(UsageError) {
         self.path = path
+        self.hasSecrets = hasSecrets
         self.text = Array(text.unicodeScalars)
         if self.text.first == "\u{FEFF}" { place = 1 }
         var table = ""
@@ -87,7 +89,7 @@ extension TOML {
     private mutating func pair(in table: String) throws(UsageError) {
         let start = line
         let name = try table + key()
-        guard peek() == "=" else { throw wrong("\"=\" after \(name)") }
+        guard peek() == "=" else { throw wrong("\"=\" after \(hasSecrets ? "the name" : name)") }
         place += 1
         skip(lines: false)
         if let first = lines[name] {
@@ -203,6 +205,7 @@ extension TOML {
             return .date(word)
         }
         place = start
+        if hasSecrets { throw wrong("a value in straight quotes, a number, true or false") }
         throw word.isEmpty
             ? wrong("a value")
             : UsageError(
@@ -294,8 +297,9 @@ extension TOML {
                 if next == "\n" { advanceLine() } else { place += 1 }
             }
         } else {
+            let shown = hasSecrets ? "" : " \\\(letter)"
             throw UsageError(
-                "\(path):\(line): invalid escape sequence \\\(letter): write \\\\ for a "
+                "\(path):\(line): invalid escape sequence\(shown): write \\\\ for a "
                     + "backslash, or use single quotes")
         }
     }
@@ -334,6 +338,7 @@ extension TOML {
 
     /// An error at this place.
     private func wrong(_ expected: String) -> UsageError {
+        if hasSecrets { return UsageError("\(path):\(line): expected \(expected)") }
         let rest = string(place..<min(place + 20, text.count)).prefix { !$0.isNewline }
         let found =
             place == text.count

@@ -1,4 +1,5 @@
 internal import Flags
+internal import Security
 internal import Wire
 
 /// `weed config`: what a server would be told, and by whom.
@@ -41,8 +42,9 @@ private struct ShownSettings<Task: Runnable>: Runnable {
     func check() throws { try task.check() }
 
     func run() throws {
-        if let refusal = SecurityFile.refusal() { throw refusal }
-        let more = try SecurityFile.whiteList()
+        let security = try SecurityFile.monitor().current
+        try SecurityFile.checkSupported(security)
+        let more = security["guard.white_list"] ?? ""
         switch format {
         case .text:
             var table = TextTable("FLAG", "VALUE", "SOURCE")

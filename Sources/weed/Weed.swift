@@ -17,6 +17,8 @@ enum Weed {
             Flags not on the command line are read from the environment (WEED_PORT for -port), \
             then from the -options file. `weed scaffold` prints such a file, and `weed config` \
             shows the effective configuration.
+
+            Every command takes -config_dir=DIR, the first directory to search for security.toml.
             """,
         commands: [
             ServerCommand.command, MasterCommand.command, VolumeCommand.command,
@@ -63,7 +65,7 @@ enum Weed {
     /// Reads a command line, and the environment and the file of flags beside it.
     static func read(_ arguments: [String]) throws -> Command.Request {
         try command.read(
-            arguments, columns: Terminal.columns,
+            SecurityFile.configDirectory(in: arguments).rest, columns: Terminal.columns,
             sources: FlagSources(
                 variable: variable,
                 text: { try SettingsText.read($0) },

@@ -1,5 +1,6 @@
 import Flags
 import Foundation
+import Security
 import TestSupport
 import Testing
 
@@ -98,7 +99,7 @@ struct ConfigTests {
         #expect(filer.code == 1 && filer.output == "")
         #expect(filer.errors.hasPrefix("weed: filer.toml is not supported"))
         let security = try run(["scaffold", "-config=security"]).output
-        #expect(try SecurityFile.protection(asked: security, "s") == [])
+        #expect(try SecuritySettings(text: security, path: "s").mentions("guard.white_list"))
         #expect(try run(["scaffold", "-config=master"]).output.contains("\n[master]\n"))
         #expect(try !run(["scaffold", "-config=master"]).output.contains("\n[volume]\n"))
     }

@@ -34,14 +34,14 @@ struct ReloadTests {
         try tell("whiteList=127.0.0.1,10.0.0.1")
         server.signal(SIGHUP)
         try server.waitUntil("the list was read") {
-            $0.contains("white list reloaded: 127.0.0.1, 10.0.0.1\n")
+            $0.contains("SIGHUP: security settings reloaded\n")
         }
         #expect(try Self.status(submit) == "201")
 
         try tell("whiteList=nonsense")
         server.signal(SIGHUP)
         try server.waitUntil("the list was refused") {
-            $0.contains("white list not reloaded: -whiteList: \"nonsense\" is not an IP address")
+            $0.contains("not reloaded: -whiteList: \"nonsense\" is not an IP address")
         }
         #expect(try Self.status(submit) == "201")
 
@@ -60,28 +60,16 @@ struct ReloadTests {
     func protection() throws {
         let server = try Child(["master"], environment: ["WEED_JWT_SIGNING_KEY": "secret"])
         #expect(server.wait() == 78)
-        #expect(
-            server.errors.hasPrefix(
-                "weed: the environment configures security that this server does "))
-        #expect(server.errors.contains(": WEED_JWT_SIGNING_KEY."))
+        #expect(server.errors.hasPrefix("weed: WEED_JWT_SIGNING_KEY: jwt.signing.key is not"))
     }
 
-    @Test("the white list of security.toml, before which the environment counts")
-    func whiteList() throws {
-        let directory = FileManager.default.temporaryDirectory
-            .appending(path: "weed-white-\(UInt64.random(in: 0 ... .max))")
-        defer { try? FileManager.default.removeItem(at: directory) }
-        try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
-        let places = [directory.path]
-        #expect(try SecurityFile.whiteList(in: places) { _ in nil } == "")
-        try Data("[guard]\nwhite_list = \"10.0.0.0/8,::1\" # ours\n".utf8)
-            .write(to: directory.appending(path: "security.toml"))
-        #expect(try SecurityFile.whiteList(in: places) { _ in nil } == "10.0.0.0/8,::1")
-        #expect(
-            try SecurityFile.whiteList(in: places) {
-                $0 == "WEED_GUARD_WHITE_LIST" ? "10.1.1.1" : nil
-            } == "10.1.1.1")
-        #expect(SecurityFile.refusal(in: places) { _ in nil } == nil)
+    @Test func configDirectoryIsTakenOutOfAnyCommandLine() throws {
+        for line in ["-config_dir=/a master -v=1", "master --config_dir /a -v=1"] {
+            let found = try SecurityFile.configDirectory(in: line.components(separatedBy: " "))
+            #expect(found.directory == "/a" && found.rest == ["master", "-v=1"])
+        }
+        let operand = ["upload", "--", "-config_dir=/a"]
+        #expect(try SecurityFile.configDirectory(in: operand).rest == operand)
     }
 
     @Test("masters may have any port for gRPC, which the others are told with -peers")

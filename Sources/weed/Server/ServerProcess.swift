@@ -4,6 +4,7 @@ internal import HTTPServer
 internal import Log
 internal import Platform
 internal import Raft
+internal import Security
 internal import Sockets
 
 /// The process of a server: starts everything, says so, waits for a signal, stops everything.
@@ -59,7 +60,7 @@ struct ServerProcess: Sendable {
 
     /// Runs until a signal; returns after a graceful stop.
     func runUntilStopped() throws(CommandFailure) {
-        if let refusal = SecurityFile.refusal() { throw refusal }
+        try SecurityFile.checkSupported(SecurityFile.monitor().current)
         let signals = StopSignals()
         OpenFiles.raiseLimit()
         MappedFiles.watch()
@@ -117,10 +118,14 @@ struct ServerProcess: Sendable {
                     + "exit immediately")
             ending.stop(failure: nil)
         }
-        signals.onReload { Task { await ServerProcess.reload(running) } }
+        let security = try SecurityFile.monitor()
+        try security.subscribe("access") { try ServerProcess.prepare($0, for: running) }
+        let watching = Task { await ServerProcess.watch(security) }
+        signals.onReload { Task { await ServerProcess.reload(running, security) } }
         async let ended: Void = {
             await ending.wait()
             signals.onReload {}
+            watching.cancel()
             if ending.isFinal { ServiceManager.stopping() }
             for stop in running.stops { await stop() }
             await metrics?.shutdown(grace: .zero)
@@ -131,21 +136,37 @@ struct ServerProcess: Sendable {
         await ended
     }
 
-    /// Reads again who may write, and looks for new volumes.
-    ///
-    /// The white list is where the start had it: in flags, the environment and files.
-    private static func reload(_ running: Running) async {
+    /// Validates reloaded settings, and returns what applies them.
+    private static func prepare(
+        _ security: SecuritySettings, for running: Running
+    ) throws -> () -> Void {
+        try SecurityFile.checkSupported(security)
+        guard case .run(let task, _) = try Weed.read(Weed.arguments),
+            let command = task as? any ServesBlobs
+        else { return {} }
+        let list = try ProcessSettings.whiteList(command.process, security)
+        return { try? running.replaceWhiteList(list) }
+    }
+
+    /// Reloads the security settings whenever their files change.
+    private static func watch(_ security: SecurityMonitor) async {
+        while (try? await Task.sleep(for: SecurityMonitor.pollInterval)) != nil {
+            switch security.poll() {
+            case .success: Terminal.error("weed: security settings changed and were reloaded")
+            case .failure(let error):
+                Terminal.error("weed: security settings not reloaded: \(error)", .error)
+            case nil: break
+            }
+        }
+    }
+
+    /// Reloads the security settings and the white list, and looks for new volumes.
+    private static func reload(_ running: Running, _ security: SecurityMonitor) async {
         do {
-            if let refusal = SecurityFile.refusal() { throw refusal }
-            guard case .run(let task, _) = try Weed.read(Weed.arguments),
-                let command = task as? any ServesBlobs
-            else { return }
-            let list = try ProcessSettings.whiteList(command.process)
-            try running.replaceWhiteList(list)
-            let who = list.isEmpty ? "empty" : list.joined(separator: ", ")
-            Terminal.error("weed: SIGHUP: white list reloaded: \(who)")
+            try security.reload()
+            Terminal.error("weed: SIGHUP: security settings reloaded")
         } catch {
-            Terminal.error("weed: SIGHUP: white list not reloaded: \(error)")
+            Terminal.error("weed: SIGHUP: security settings not reloaded: \(error)", .error)
         }
         do {
             for line in try await running.loadNewVolumes() {

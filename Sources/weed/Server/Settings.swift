@@ -2,6 +2,7 @@ internal import Flags
 internal import Model
 internal import Needles
 internal import Raft
+internal import Security
 
 /// What every server was told, checked.
 struct ProcessSettings: Sendable {
@@ -30,7 +31,7 @@ struct ProcessSettings: Sendable {
         isAddressGiven = flags.ip != nil
         // A guessed address is not all that this machine has: others say localhost.
         bind = listen ?? ip ?? (address.host.contains(":") ? "::" : "0.0.0.0")
-        whiteList = try ProcessSettings.whiteList(flags)
+        whiteList = try ProcessSettings.whiteList(flags, SecurityFile.monitor().current)
         isInsecure = flags.isInsecure
         metrics = MetricsPort(
             host: flags.metricsIP.map(AdvertisedAddress.bare) ?? bind,
@@ -43,8 +44,9 @@ struct ProcessSettings: Sendable {
     }
 
     /// Who may write, as flags and `security.toml` say.
-    static func whiteList(_ flags: ProcessFlags) throws -> [String] {
-        try Checked.whiteList(flags.whiteList) + Checked.whiteList(SecurityFile.whiteList())
+    static func whiteList(_ flags: ProcessFlags, _ security: SecuritySettings) throws -> [String] {
+        try Checked.whiteList(flags.whiteList)
+            + Checked.whiteList(security["guard.white_list"] ?? "")
     }
 }
 

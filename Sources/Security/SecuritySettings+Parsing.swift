@@ -1,0 +1,103 @@
+internal import Flags
+internal import FoundationEssentials
+
+extension SecuritySettings {
+    /// Parses the text of a file: JSON if `path` ends in `.json`, otherwise TOML.
+    package init(
+        text: String, path: String, environment: [String: String] = [:]
+    ) throws(SecurityError) {
+        let found = path.hasSuffix(".json") ? try Self.json(text, path) : try Self.toml(text, path)
+        var entries: [String: Entry] = [:]
+        for (spelled, entry) in found {
+            let name = spelled.lowercased().replacing(/\[\d+\]/, with: "")
+            if let first = entries[name], first.values != entry.values {
+                throw SecurityError(
+                    "\(entry.source): \(name) is already set at \(first.source) (names ignore case)"
+                )
+            }
+            // A key with replaced bytes would differ from the one that other servers use.
+            guard !entry.values.contains(where: { $0.unicodeScalars.contains("\u{FFFD}") }) else {
+                throw SecurityError("\(entry.source): \(name) is not UTF-8: save the file as UTF-8")
+            }
+            entries[name] = entry
+        }
+        self.init(path: path, entries: entries, environment: environment)
+    }
+
+    private static func toml(
+        _ text: String, _ path: String
+    ) throws(SecurityError) -> [(String, Entry)] {
+        func texts(_ value: TOML.Value) -> [String] {
+            switch value {
+            case .text(let text), .number(let text), .date(let text): [text]
+            case .flag(let isOn): ["\(isOn)"]
+            case .list(let values): values.flatMap(texts)
+            }
+        }
+        guard !text.utf8.contains(0) else {
+            throw SecurityError("\(path) is not UTF-8: save the file as UTF-8")
+        }
+        do throws(UsageError) {
+            return try TOML(text, path: path, hasSecrets: true).entries.map { found in
+                var entry = Entry(values: texts(found.value), source: "\(path):\(found.line)")
+                if case .list = found.value { entry.isArray = true }
+                return (found.name, entry)
+            }
+        } catch {
+            throw SecurityError(error.message)
+        }
+    }
+
+    private static func json(
+        _ text: String, _ path: String
+    ) throws(SecurityError) -> [(String, Entry)] {
+        do {
+            let root = try JSONDecoder().decode([String: JSONValue].self, from: Data(text.utf8))
+            return JSONValue.object(root).entries(named: nil, source: path)
+        } catch {
+            throw SecurityError("\(path) is not a valid JSON object")
+        }
+    }
+}
+
+/// Any JSON value, with scalars as text.
+private enum JSONValue: Decodable {
+    case scalar(String)
+    case array([JSONValue])
+    case object([String: JSONValue])
+
+    init(from decoder: any Decoder) throws {
+        let value = try decoder.singleValueContainer()
+        if value.decodeNil() {
+            self = .scalar("")
+        } else if let text = try? value.decode(String.self) {
+            self = .scalar(text)
+        } else if let isOn = try? value.decode(Bool.self) {
+            self = .scalar("\(isOn)")
+        } else if let number = try? value.decode(Int64.self) {
+            self = .scalar("\(number)")
+        } else if let number = try? value.decode(Double.self) {
+            self = .scalar("\(number)")
+        } else if (try? decoder.unkeyedContainer()) != nil {
+            self = .array(try value.decode([JSONValue].self))
+        } else {
+            self = .object(try value.decode([String: JSONValue].self))
+        }
+    }
+
+    /// The scalars and arrays in this value, by their dotted names.
+    func entries(named name: String?, source: String) -> [(String, SecuritySettings.Entry)] {
+        switch self {
+        case .scalar(let text): return [(name ?? "", .init(values: [text], source: source))]
+        case .array(let elements):
+            let all = elements.flatMap { $0.entries(named: name, source: source) }
+            let values = all.filter { $0.0 == name }.flatMap(\.1.values)
+            return [(name ?? "", .init(values: values, isArray: true, source: source))]
+                + all.filter { $0.0 != name }
+        case .object(let members):
+            return members.sorted { $0.key < $1.key }.flatMap { key, value in
+                value.entries(named: name.map { "\($0).\(key)" } ?? key, source: source)
+            }
+        }
+    }
+}

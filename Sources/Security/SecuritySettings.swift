@@ -1,0 +1,118 @@
+/// A security configuration that cannot be used; the message never contains a secret.
+package struct SecurityError: Error, Equatable, CustomStringConvertible {
+    /// Where the problem is, what it is, and what to do.
+    package let description: String
+
+    /// An error that says `description`.
+    package init(_ description: String) { self.description = description }
+}
+
+/// The settings of `security.toml` by their dotted names, overridden by `WEED_*` variables.
+///
+/// As in SeaweedFS, names ignore case, a number serves as a string, and an empty value is not set.
+package struct SecuritySettings: Sendable, Equatable {
+    /// One value of the file.
+    struct Entry: Sendable, Equatable {
+        /// The elements of an array, or the one value.
+        var values: [String]
+        var isArray = false
+        /// `path:line`, or the path alone.
+        var source: String
+    }
+
+    /// The file that was read; `nil` if there is none.
+    package let path: String?
+    private let entries: [String: Entry]
+    private let environment: [String: String]
+
+    /// No settings.
+    package static let empty = SecuritySettings(path: nil, entries: [:], environment: [:])
+
+    init(path: String?, entries: [String: Entry], environment: [String: String]) {
+        self.path = path
+        self.entries = entries
+        self.environment = environment.filter { Self.isVariable($0.key) && !$0.value.isEmpty }
+    }
+
+    /// The value of a setting such as `grpc.master.cert`; `nil` if it is absent or empty.
+    package subscript(name: String) -> String? {
+        let text = entry(name)?.values.joined(separator: ",")
+        return text?.isEmpty == false ? text : nil
+    }
+
+    /// Whether the file or the environment has the setting, even with an empty value.
+    package func mentions(_ name: String) -> Bool { entry(name) != nil }
+
+    /// Whether the file has no settings at all, or does not exist.
+    var isFileEmpty: Bool { entries.isEmpty }
+
+    /// The names in the file, in lower case and sorted.
+    package var names: [String] { entries.keys.sorted() }
+
+    /// The elements of an array, or of a comma-separated string without the blanks around them.
+    package func list(_ name: String) -> [String] {
+        guard let entry = entry(name) else { return [] }
+        guard !entry.isArray else { return entry.values.filter { !$0.isEmpty } }
+        return entry.values.flatMap { $0.split(separator: ",") }.map(Self.trimmed)
+            .filter { !$0.isEmpty }
+    }
+
+    /// A switch; `nil` if it is not set.
+    package func flag(_ name: String) throws(SecurityError) -> Bool? {
+        switch self[name]?.lowercased() {
+        case nil: return nil
+        case "true", "t", "1": return true
+        case "false", "f", "0": return false
+        default: throw error(name, "must be true or false")
+        }
+    }
+
+    /// A whole number; `nil` if it is not set.
+    package func integer(_ name: String) throws(SecurityError) -> Int? {
+        guard let text = self[name] else { return nil }
+        guard let number = Int(text) else { throw error(name, "must be a whole number") }
+        return number
+    }
+
+    /// Where a setting is: `path:line` or the variable; for one that is absent, the file.
+    package func source(of name: String) -> String {
+        entry(name)?.source ?? path ?? "security.toml"
+    }
+
+    /// An error that reads `path:line: name problem`.
+    package func error(_ name: String, _ problem: String) -> SecurityError {
+        SecurityError("\(source(of: name)): \(name) \(problem)")
+    }
+
+    /// The environment variable that overrides a setting.
+    package static func variable(for name: String) -> String {
+        "WEED_" + String(name.uppercased().map { $0 == "." ? "_" : $0 })
+    }
+
+    /// Whether an environment variable belongs to a section that is read here.
+    package static func isVariable(_ name: String) -> Bool {
+        ["JWT", "ACCESS", "GUARD", "GRPC", "HTTPS", "TLS"].contains {
+            name.hasPrefix("WEED_\($0)_")
+        }
+    }
+
+    private func entry(_ name: String) -> Entry? {
+        let variable = Self.variable(for: name)
+        if let value = environment[variable] { return Entry(values: [value], source: variable) }
+        return entries[name.lowercased()]
+    }
+
+    private static func trimmed(_ text: Substring) -> String {
+        var text = text.drop(while: \.isWhitespace)
+        while text.last?.isWhitespace == true { text.removeLast() }
+        return String(text)
+    }
+}
+
+// Interpolation and `dump` would otherwise print the keys.
+extension SecuritySettings: CustomStringConvertible, CustomReflectable {
+    /// The file's path.
+    package var description: String { path ?? "no security file" }
+    /// A mirror without children.
+    package var customMirror: Mirror { Mirror(self, children: [:]) }
+}

@@ -1,0 +1,118 @@
+internal import Glibc
+internal import Platform
+
+/// Where the security settings of a process come from.
+///
+/// The first file found counts, unmerged. A file that may exist but cannot be read is an error: going
+/// on without it would leave open what the operator believes to be closed.
+package struct SecuritySources: Sendable {
+    /// The directories that are searched, in order.
+    package let directories: [String]
+    private let configDirectory: String?
+    private let environment: [String: String]
+    let readFile: @Sendable (String) throws -> String
+
+    /// Searches `configDirectory`, which must exist, and then `directories`.
+    package init(
+        configDirectory: String? = nil, directories: [String], environment: [String: String],
+        readFile: @escaping @Sendable (String) throws -> String
+    ) {
+        self.configDirectory = configDirectory
+        self.directories = (configDirectory.map { [$0] } ?? []) + directories
+        self.environment = environment
+        self.readFile = readFile
+    }
+
+    /// The directories that SeaweedFS searches.
+    package static func standardDirectories(home: String?) -> [String] {
+        ["."] + (home.map { ["\($0)/.seaweedfs"] } ?? [])
+            + ["/usr/local/etc/seaweedfs", "/etc/seaweedfs"]
+    }
+
+    /// Reads the settings; `warn` is told of places that were skipped.
+    package func load(warn: (String) -> Void = { _ in }) throws(SecurityError) -> SecuritySettings {
+        for (name, value) in environment
+        where SecuritySettings.isVariable(name) && value.unicodeScalars.contains("\u{FFFD}") {
+            throw SecurityError("\(name) is not UTF-8")
+        }
+        for directory in directories where try isSearchable(directory, warn: warn) {
+            if let (path, text) = try file(in: directory, warn: warn) {
+                return try SecuritySettings(text: text, path: path, environment: environment)
+            }
+        }
+        return SecuritySettings(path: nil, entries: [:], environment: environment)
+    }
+
+    private func file(
+        in directory: String, warn: (String) -> Void
+    ) throws(SecurityError) -> (path: String, text: String)? {
+        for path in Self.otherFormats.map({ "\(directory)/security.\($0)" }) {
+            guard let text = try text(of: path), Self.mayProtect(text) else { continue }
+            throw SecurityError(
+                "\(path) may configure security that SeaweedFS enforces, and weed reads only "
+                    + "security.toml and security.json: convert the file, or move it away")
+        }
+        let (json, toml) = ("\(directory)/security.json", "\(directory)/security.toml")
+        let tomlText = try text(of: toml)
+        // SeaweedFS prefers JSON; other programs use that name for unrelated files.
+        if let text = try text(of: json), Self.mayProtect(text) {
+            if tomlText != nil { warn("\(toml) is ignored because \(json) exists") }
+            return (json, text)
+        }
+        return tomlText.map { (toml, $0) }
+    }
+
+    /// Whether files in a directory can be looked up.
+    private func isSearchable(
+        _ directory: String, warn: (String) -> Void
+    ) throws(SecurityError) -> Bool {
+        var status = stat()
+        guard unsafe stat(PathText.path(directory + "/."), &status) != 0 else { return true }
+        let code = errno
+        let problem =
+            "cannot look for security.toml in \(directory): "
+            + (unsafe String(cString: strerror(code)))
+        guard directory != configDirectory else {
+            throw SecurityError("\(problem): correct -config_dir")
+        }
+        guard code != ENOENT, code != ENOTDIR else { return false }
+        // A service user often cannot enter the home or working directory that it inherits; a
+        // configuration directory that visibly exists was created for such a file.
+        guard directory == "." || (unsafe lstat(PathText.path(directory), &status)) != 0 else {
+            throw SecurityError(
+                "\(problem): give this user access to the directory, or move it away")
+        }
+        warn("\(problem); security settings there are not applied")
+        return false
+    }
+
+    /// The text of a file; `nil` when there is none, but a broken link is an unreadable file.
+    private func text(of path: String) throws(SecurityError) -> String? {
+        var status = stat()
+        if unsafe lstat(PathText.path(path), &status) != 0, errno == ENOENT { return nil }
+        // `security.env` is also a name for Python environments
+        if status.st_mode & S_IFMT == S_IFDIR, !path.hasSuffix(".toml") { return nil }
+        do {
+            return try readFile(path)
+        } catch {
+            throw SecurityError(
+                "\(path) cannot be read (\(error)): make it readable, or move it away")
+        }
+    }
+
+    /// Whether a file that has not been parsed can hold a setting that protects something.
+    private static func mayProtect(_ text: String) -> Bool {
+        // UTF-16 has zero bytes between the letters, and an escape can spell any name
+        let plain = String(decoding: text.utf8.filter { $0 != 0 }, as: UTF8.self).lowercased()
+        let signs = [
+            ["jwt"], ["grpc"], ["https", "key"], ["https", "client"], ["white_list"],
+            ["guard", "enforce"], ["\\u"], ["\\x"],
+        ]
+        return signs.contains { $0.allSatisfy { plain.contains($0) } }
+    }
+
+    /// File name extensions that SeaweedFS tries beside `toml` and `json`.
+    private static let otherFormats = [
+        "yaml", "yml", "properties", "props", "prop", "hcl", "tfvars", "dotenv", "env", "ini",
+    ]
+}

@@ -1,0 +1,78 @@
+internal import Flags
+internal import FoundationEssentials
+internal import Platform
+internal import Security
+
+/// The `security.toml` of this process.
+enum SecurityFile {
+    /// Where the settings come from.
+    static let sources = SecuritySources(
+        configDirectory: (try? configDirectory(in: Weed.arguments))?.directory
+            ?? Weed.variable(directoryVariable).flatMap { $0.isEmpty ? nil : $0 },
+        directories: SecuritySources.standardDirectories(home: Weed.variable("HOME")),
+        environment: ProcessInfo.processInfo.environment, readFile: { try SettingsText.read($0) })
+
+    private static let directoryVariable = "WEED_CONFIG_DIR"
+
+    private static let loaded = Result { () throws(SecurityError) in
+        SecurityMonitor(
+            try sources.load { Terminal.error("weed: warning: \($0)") }, sources: sources)
+    }
+
+    /// The settings of this process, read at the first call; servers keep them current.
+    static func monitor() throws(CommandFailure) -> SecurityMonitor {
+        switch loaded {
+        case .success(let monitor): return monitor
+        case .failure(let error): throw .state(error.description)
+        }
+    }
+
+    /// Takes `-config_dir`, which every command accepts, out of a command line.
+    static func configDirectory(in arguments: [String]) throws(UsageError) -> (
+        directory: String?, rest: [String]
+    ) {
+        var directory: String?
+        var kept: [String] = []
+        var rest = arguments[...]
+        while let word = rest.first, word != "--" {
+            rest.removeFirst()
+            guard let match = word.wholeMatch(of: /--?config_dir(?:=(.*))?/) else {
+                kept.append(word)
+                continue
+            }
+            guard let value = match.1.map(String.init) ?? rest.popFirst() else {
+                throw UsageError("-config_dir needs a directory")
+            }
+            directory = value.isEmpty ? nil : value
+        }
+        return (directory, kept + rest)
+    }
+
+    /// The path of another of SeaweedFS's settings files, if it exists.
+    static func find(_ name: String) -> String? {
+        sources.directories.map { "\($0)/\(name)" }.first { PosixDisk().exists($0) }
+    }
+
+    /// Whether an environment variable is read here.
+    static func knows(_ variable: String) -> Bool {
+        variable == directoryVariable || SecuritySettings.isVariable(variable)
+    }
+
+    /// Throws if the settings ask for protection that a server would not give.
+    static func checkSupported(_ settings: SecuritySettings) throws(CommandFailure) {
+        guard let name = unsupported.first(where: { settings[$0] != nil }) else { return }
+        throw .state(
+            settings.error(
+                name,
+                "is not supported, and starting would leave the server unprotected: remove the "
+                    + "setting once its ports are protected by other means"
+            ).description)
+    }
+
+    private static let unsupported = [
+        "jwt.signing.key", "jwt.signing.read.key",
+
+        "grpc.ca", "grpc.master.cert", "grpc.volume.cert", "https.master.cert", "https.master.key",
+        "https.volume.cert", "https.volume.key",
+    ]
+}
