@@ -165,9 +165,11 @@ class Clients:
 
     def __init__(self, masters, threads):
         self.masters, self.lock, self.stopping = masters, threading.Lock(), threading.Event()
-        self.threads = [threading.Thread(target=self.work, args=(n,)) for n in range(threads)]
+        self.count, self.threads = threads, []
 
     def start(self):
+        self.stopping.clear()
+        self.threads = [threading.Thread(target=self.work, args=(n,)) for n in range(self.count)]
         for thread in self.threads:
             thread.start()
         return self
