@@ -20,9 +20,9 @@ package struct Executor: Sendable {
             group.addTask { try? await vacuumPeriodically() }
             while !Task.isCancelled {
                 let state = try? environment.withState { scheduler, map, conditions in
-                    let endedBefore = scheduler.waiting.count
+                    let queued = scheduler.waiting.count
                     let next = scheduler.next(map, conditions)
-                    return (next, conditions, scheduler.waiting.count != endedBefore)
+                    return (next, conditions, scheduler.waiting.count != queued)
                 }
                 guard let (next, conditions, hasTakenRequests) = state else { break }
                 if hasTakenRequests { environment.wake() }

@@ -114,7 +114,7 @@ extension ReplicaHost {
         }
         guard !isDone else { return }
         let volume = replica.volume
-        try await whileFenced(replica, directive, isLong: false) {
+        try await whileFenced(replica, directive) {
             if let wanted = activation.replication, wanted != volume.replication {
                 if wanted.copies == 1, activation.mode == .epochs { try volume.mark() }
                 try volume.configure(wanted)
@@ -159,7 +159,7 @@ extension ReplicaHost {
             throw StepError(.refused, "the replica has taken changes that others may lack")
         }
         let environment = environment
-        try await whileFenced(replica, directive, isLong: false) {
+        try await whileFenced(replica, directive) {
             try environment.delete(directive.volume)
         }
         forgetIfClosed(directive.volume)
@@ -167,8 +167,7 @@ extension ReplicaHost {
 
     /// Runs work on the disk under an admission, so that a newer fence waits for it.
     private func whileFenced(
-        _ replica: Replica, _ directive: Directive, isLong: Bool,
-        _ work: @escaping @Sendable () throws -> Void
+        _ replica: Replica, _ directive: Directive, _ work: @escaping @Sendable () throws -> Void
     ) async throws(StepError) {
         try replica.state.withLock { state throws(StepError) in
             guard state.isFenced(directive.openID, in: directive.epoch) else {
@@ -177,7 +176,7 @@ extension ReplicaHost {
             state.admitted += 1
         }
         defer { replica.leave() }
-        try await environment.run(isLong: isLong, work)
+        try await environment.run(isLong: false, work)
     }
 
     /// Healing needs no fence: it replaces a record only by an equal one, and only if the key has not changed.
@@ -185,7 +184,7 @@ extension ReplicaHost {
         Reconciler(volume: replica.volume, environment: environment) {
             [self] work throws(StepError) in
             guard let directive else { return try await environment.run(isLong: false, work) }
-            try await whileFenced(replica, directive, isLong: false, work)
+            try await whileFenced(replica, directive, work)
         }
     }
 }
