@@ -141,6 +141,8 @@ package struct Job: Sendable {
     package internal(set) var failedServer: ServerKey?
     package internal(set) var isStopping = false
 
+    /// Whether a vacuum has found enough garbage to go on.
+    var isCompacting = false
     var load = Load.light
     /// The servers whose limits it counts against.
     var servers: [ServerKey] = []

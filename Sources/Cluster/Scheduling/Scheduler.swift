@@ -57,9 +57,9 @@ package struct Scheduler: Sendable {
         running[id] != nil || controlling[id] != nil || dirty.contains(id) || backlog.contains(id)
     }
 
-    /// The kind of the job that keeps new files off a volume: a vacuum or an expiry.
+    /// The kind of the job that keeps new files off a volume: a vacuum that is compacting, or an expiry.
     package func restriction(of id: VolumeID) -> Job.Kind? {
-        running[id].flatMap { $0.kind == .vacuum || $0.kind == .expire ? $0.kind : nil }
+        running[id].flatMap { $0.isCompacting || $0.kind == .expire ? $0.kind : nil }
     }
 
     /// The volumes whose ``restriction(of:)`` has changed since the last call.
@@ -282,8 +282,10 @@ package struct Scheduler: Sendable {
     /// Changes what is shown of a job that is under way.
     mutating func update(_ job: Job, _ body: (inout Job) -> Void) {
         guard !job.kind.isControl, var current = running[job.volume] else { return }
+        let before = restriction(of: job.volume)
         body(&current)
         running[job.volume] = current
+        if restriction(of: job.volume) != before { restrictionChanges.append(job.volume) }
     }
 
     /// Ends a job that ``next(_:_:)`` started.

@@ -186,6 +186,7 @@ extension JobRun {
             garbage.append(try await call(.measureGarbage(id), on: member.server).garbage)
         }
         guard garbage.contains(where: { $0 > threshold }) else { return }
+        show { $0.isCompacting = true }
         let wanting = zip(members, garbage).filter { $1 > 0 }.map(\.0.server)
         var begun: [ServerFacts] = []
         do throws(StepError) {
