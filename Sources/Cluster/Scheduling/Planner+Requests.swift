@@ -58,6 +58,12 @@ extension Planner {
         case .vacuum(let threshold, _): return try vacuum(set, threshold)
         case .repair:
             guard !set.isWhole else { return Job(.repair, set, []) }
+            if set.responsive.count >= set.wanted {
+                // Only surplus members are missing, so there is nothing to copy.
+                var row = set.row
+                row.abandon(set.missing.map(\.directory))
+                return Job(.repair, set, [.record(.put(row))])
+            }
             if let job = rejoin(set) { return job }
             return try repair(set)
         default:
