@@ -11,13 +11,15 @@ struct Planner<Map: ClusterMap> {
     // MARK: More replicas
 
     /// Brings back a replica that was away, or was left by a job, by its differences.
-    func rejoin(_ set: ReplicaSet) -> Job? {
+    func rejoin(_ set: ReplicaSet, toward relocation: Relocation? = nil) -> Job? {
         guard set.takesDirectives, set.row.mode != .compatibility, set.hasSource else { return nil }
-        let staying = sound(set).map(\.server.location)
-        let fit = set.row.replication.fit(staying)
+        let (replication, staying) = (set.row.replication, sound(set).map(\.server.location))
         let candidate = set.leftovers.first { replica in
-            replica.status != nil && !replica.server.isSilent
-                && set.row.replication.fit(staying + [replica.server.location]) > fit
+            let place = replica.server.location
+            let isWanted =
+                relocation?.wants(place, beside: staying)
+                ?? (replication.fit(staying + [place]) > replication.fit(staying))
+            return isWanted && replica.status != nil && !replica.server.isSilent
         }
         guard let candidate else { return nil }
         let key = candidate.server.key
@@ -53,9 +55,14 @@ struct Planner<Map: ClusterMap> {
             throw Obstacle(.refused, "no member of volume \(set.id) is connected")
         }
         let lost = set.missing.compactMap { map.catalog.directories[$0.directory]?.dataCenter }
+        let relocation = relocation(of: set, members: staying)
+        if let relocation, var job = rejoin(set, toward: relocation) {
+            job.kind = .repair
+            return job
+        }
         let target = try target(
             for: set, staying: staying, near: lost.first ?? source.server.location.dataCenter,
-            mustComplete: false, requiresDirectives: false)
+            mustComplete: false, requiresDirectives: false, toward: relocation)
         let key = target.key
         var steps: [Step] = []
         var row = set.row
@@ -74,7 +81,27 @@ struct Planner<Map: ClusterMap> {
         steps.append(.reconfigure(MemberChange(add: key, drop: drop)))
         var job = Job(.repair, set, steps, load: .transfer)
         (job.source, job.target, job.servers) = (source.server, target, [source.server.key, key])
+        if let relocation {
+            job.remark =
+                "too few servers are eligible beside its replicas, so the volume moves to rack "
+                + relocation.main.rack
+        }
         return job
+    }
+
+    /// Where a volume has to go because its placement cannot be completed around these members.
+    private func relocation(of set: ReplicaSet, members: [ObservedReplica]) -> Relocation? {
+        // Only moves can finish it.
+        guard set.takesDirectives else { return nil }
+        let pool = map.connectedServers.filter { server in
+            let isReusable = set.leftovers.contains {
+                $0.server.key == server.key && !server.isSilent && !map.isDrained($0)
+            }
+            return server.takesDirectives && (isReusable || whyIneligible(server, for: set) == nil)
+        }
+        return Relocation(
+            set.row.replication, members: members.map(\.server.location), pool: pool.map(\.location)
+        )
     }
 
     /// The connected members that reconfigurations can count on.
@@ -112,11 +139,27 @@ struct Planner<Map: ClusterMap> {
     /// Moves a member that fills no wanted place to one that is empty.
     func correctPlacement(of set: ReplicaSet) throws(Obstacle) -> Job {
         try checkMovable(set)
-        let member = leastUseful(set.members, set.row.replication)
-        let target = try target(
-            for: set, staying: set.members.filter { $0.directory != member.directory },
-            near: member.server.location.dataCenter, mustComplete: false, requiresDirectives: true)
-        return move(.placement, member, of: set, to: target)
+        let (replication, places) = (set.row.replication, set.members.map(\.server.location))
+        let relocation = relocation(of: set, members: set.members)
+        let fit = { relocation?.fit($0) ?? replication.fit($0) }
+        func others(_ member: ObservedReplica) -> [ObservedReplica] {
+            set.members.filter { $0.directory != member.directory }
+        }
+        func move(_ member: ObservedReplica, mustComplete: Bool) throws(Obstacle) -> Job {
+            let target = try target(
+                for: set, staying: others(member), near: member.server.location.dataCenter,
+                mustComplete: mustComplete, requiresDirectives: true, toward: relocation)
+            return self.move(.placement, member, of: set, to: target)
+        }
+        let least = leastUseful(set.members, replication)
+        // Of two members that are equally useless, only one may have a free server in its rack.
+        let useless = ([least] + others(least)).filter {
+            fit(others($0).map(\.server.location)) == fit(places)
+        }
+        for member in useless {
+            if let job = try? move(member, mustComplete: true) { return job }
+        }
+        return try move(useless.first ?? least, mustComplete: false)
     }
 
     func move(
@@ -191,7 +234,7 @@ struct Planner<Map: ClusterMap> {
     /// The emptiest server that fills a place which `staying` leaves open, in the data center `near` if possible.
     func target(
         for set: ReplicaSet, staying: [ObservedReplica], near center: String, mustComplete: Bool,
-        requiresDirectives: Bool
+        requiresDirectives: Bool, toward relocation: Relocation? = nil
     ) throws(Obstacle) -> ServerFacts {
         let replication = set.row.replication
         let places = staying.map(\.server.location)
@@ -199,10 +242,14 @@ struct Planner<Map: ClusterMap> {
         let pool = map.connectedServers.filter {
             whyIneligible($0, for: set) == nil && ($0.takesDirectives || !requiresDirectives)
         }
-        let ranked = pool.filter { replication.fit(places + [$0.location]) > fit }.map { server in
+        let wanted = pool.filter {
+            relocation?.wants($0.location, beside: places)
+                ?? (replication.fit(places + [$0.location]) > fit)
+        }
+        let ranked = wanted.map { server in
             let rest = pool.filter { $0.key != server.key }.map(\.location)
             let completes =
-                fit + 1 == replication.copies
+                relocation != nil || fit + 1 == replication.copies
                 || replication.canComplete(places + [server.location], from: rest)
             let rank = (
                 completes ? 0 : 1, server.takesDirectives ? 0 : 1,
