@@ -5,6 +5,22 @@ internal import Glibc
 extension Connection {
     /// Bytes received; 0 at the end, a negative `errno` when there are none.
     func receive(into buffer: UnsafeMutableRawBufferPointer) -> Int {
+        if let tls { return unsafe tls.receive(into: buffer) }
+        return unsafe receiveFromSocket(into: buffer)
+    }
+
+    /// The next byte, which stays in the socket; a negative `errno` when there is none.
+    func peekAtSocket() -> Int {
+        var byte: UInt8 = 0
+        let count = unsafe withUnsafeMutableBytes(of: &byte) {
+            if let script { return unsafe script.peek(into: $0) }
+            let count = unsafe recv(descriptor, $0.baseAddress, 1, CInt(MSG_PEEK))
+            return count >= 0 ? count : -Int(errno)
+        }
+        return count > 0 ? Int(byte) : count == 0 ? -Int(EPIPE) : count
+    }
+
+    func receiveFromSocket(into buffer: UnsafeMutableRawBufferPointer) -> Int {
         if let script { return unsafe script.receive(into: buffer) }
         let count = unsafe weed_receive(descriptor, buffer.baseAddress, buffer.count)
         return count >= 0 ? count : -Int(errno)
@@ -12,6 +28,11 @@ extension Connection {
 
     /// Bytes that the system took, or a negative `errno`.
     func send(_ parts: UnsafeMutableBufferPointer<iovec>, moreFollows: Bool) -> Int {
+        if let tls { return unsafe tls.send(parts, moreFollows: moreFollows) }
+        return unsafe sendToSocket(parts, moreFollows: moreFollows)
+    }
+
+    func sendToSocket(_ parts: UnsafeMutableBufferPointer<iovec>, moreFollows: Bool) -> Int {
         if let script { return unsafe script.send(parts) }
         // a connection that is gone is an error and no signal
         let flags = CInt(MSG_NOSIGNAL) | (moreFollows ? CInt(MSG_MORE) : 0)
@@ -30,6 +51,7 @@ extension Connection {
 
     /// Like ``send(_:moreFollows:)``, from a file.
     func send(_ file: FileSlice, count limit: Int) -> Int {
+        if let tls { return tls.send(file, count: limit) }
         if let script { return script.send(file, count: limit) }
         var offset = off_t(file.offset)
         // the loop's thread blocks SIGPIPE: this call has no flag against it

@@ -2,7 +2,7 @@ public import Bytes
 internal import CPosix
 internal import Glibc
 
-/// A TCP connection.
+/// A TCP connection, with or without TLS.
 ///
 /// Confined to its loop: every call is made there. Writing gathers until the end of the loop's turn, or
 /// until ``flush()``.
@@ -19,6 +19,17 @@ public final class Connection {
     var generation: UInt32 = 0
     let peer: PeerName
     var localName: String?
+
+    /// Encrypts and decrypts; `nil` for plaintext.
+    var tls: TLSSession?
+    /// Gets the socket's input until the connection is handed to its owner.
+    var handshake: (any Handshake)?
+    /// Whose policy it follows.
+    var endpoint: TLSEndpoint?
+    var isCountedAsPlaintext = false
+    /// Whether it was dialed with TLS settings that have been replaced since.
+    public internal(set) var isOutdated = false
+    private var isBufferedInputScheduled = false
 
     /// What the system tells us of, beside the end.
     private(set) var interest = EPOLLIN.rawValue
@@ -40,7 +51,11 @@ public final class Connection {
     ///
     /// While false the sender is held back, once the system's buffers are full.
     public var isReading = true {
-        didSet { if isReading, !oldValue { updateInterest() } }
+        didSet {
+            guard isReading, !oldValue else { return }
+            updateInterest()
+            scheduleBufferedInput()
+        }
     }
     /// False from 64 KiB of unsent bytes on, until less than 32 KiB are left.
     public private(set) var isWritable = true
@@ -85,7 +100,8 @@ public final class Connection {
         if events & EPOLLOUT.rawValue != 0 { send() }
         if events & (EPOLLIN.rawValue | EPOLLHUP.rawValue | EPOLLERR.rawValue) != 0, !isClosed {
             if isReading, !hasInputEnded {
-                receive()
+                if let handshake { handshake.advance() } else { receive() }
+                scheduleBufferedInput()
             } else if events & (EPOLLHUP.rawValue | EPOLLERR.rawValue) != 0 {
                 // it would be told again and again, and nothing can come or go any more
                 end(pendingError())
@@ -94,6 +110,16 @@ public final class Connection {
             }
         }
         sendScheduled()
+    }
+
+    /// Input that OpenSSL has taken from the socket raises no event.
+    private func scheduleBufferedInput() {
+        guard tls?.hasBufferedInput == true, isReading, !isBufferedInputScheduled else { return }
+        isBufferedInputScheduled = true
+        loop.later { [self] in
+            isBufferedInputScheduled = false
+            if !isClosed, !hasInputEnded { ready(EPOLLIN.rawValue) }
+        }
     }
 
     private func receive() {
@@ -153,9 +179,11 @@ public final class Connection {
             updateInterest()
             events?.inputClosed()
         } else if result != -Int(EAGAIN), result != -Int(EINTR) {
-            end(SocketError(code: CInt(-result)))
+            fail(result)
         }
     }
+
+    private func fail(_ result: Int) { end(tls?.failure ?? SocketError(code: CInt(-result))) }
 
     /// The next `count` bytes go to the end of `buffer`; ``ConnectionEvents/filled(_:)`` gives it back.
     ///
@@ -213,12 +241,12 @@ public final class Connection {
 
     private func send() {
         guard !isClosed else { return }
-        if !outgoing.isEmpty {
-            let result = outgoing.send(to: self)
-            if result < 0, result != -Int(EAGAIN) { return end(SocketError(code: CInt(-result))) }
+        if hasUnsent {
+            let result = outgoing.isEmpty ? tls?.flush() ?? 0 : outgoing.send(to: self)
+            if result < 0, result != -Int(EAGAIN) { return fail(result) }
         }
-        if waitsForRoom != !outgoing.isEmpty {
-            waitsForRoom = !outgoing.isEmpty
+        if waitsForRoom != hasUnsent {
+            waitsForRoom = hasUnsent
             updateInterest()
         }
         for then in outgoing.takeWritten() { then(true) }
@@ -226,13 +254,17 @@ public final class Connection {
             isWritable = true
             events?.becameWritable()
         }
-        guard outgoing.isEmpty, !isClosed else { return }
+        guard !hasUnsent, !isClosed else { return }
         if mustClose { return close() }
         if mustCloseOutput {
+            if tls?.writeClose() == true { return send() }
             mustCloseOutput = false
             shutdownOutput()
         }
     }
+
+    /// Whether anything waits for the socket, handshake messages and alerts included.
+    private var hasUnsent: Bool { !outgoing.isEmpty || tls?.hasOutput == true }
 
     /// Bytes written that the system has not taken yet.
     public var unsentBytes: Int { outgoing.count }
@@ -251,8 +283,9 @@ public final class Connection {
     /// Closes our side once everything written has left; the other may go on sending.
     public func closeOutput() {
         guard !isClosed, !mustCloseOutput else { return }
-        if outgoing.isEmpty { return shutdownOutput() }
+        if outgoing.isEmpty, tls == nil { return shutdownOutput() }
         mustCloseOutput = true
+        schedule()
     }
 
     /// Closes once everything written has left.
@@ -270,6 +303,9 @@ public final class Connection {
         guard !isClosed else { return }
         isClosed = true
         failure = error
+        // The alert tells the peer that nothing was cut off.
+        if let tls, error == nil, !hasUnsent, tls.writeClose() { _ = tls.flush() }
+        endpoint?.release(self)
         loop.remove(self)
         if let script { script.close() } else { Glibc.close(descriptor) }
         filling = ByteBuffer()

@@ -17,6 +17,8 @@ public protocol ConnectionEvents: AnyObject {
     func inputClosed()
     /// Most of what was written has left, after ``Connection/isWritable`` was false.
     func becameWritable()
+    /// The TLS settings that it was dialed with were replaced: close it when its work allows.
+    func outdated()
     /// The connection is gone: the last call.
     ///
     /// Without an error it was closed on purpose, by either side.
@@ -30,4 +32,6 @@ extension ConnectionEvents {
     public func filled(_ buffer: consuming ByteBuffer) {}
     /// Needs no answer.
     public func becameWritable() {}
+    /// Needs no answer.
+    public func outdated() {}
 }

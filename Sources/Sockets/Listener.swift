@@ -23,9 +23,10 @@ public final class Listener: Sendable {
     ///
     /// Of a name, every address that this machine has is bound; `::` takes IPv4 connections, too.
     /// `accept` is called on the connection's loop and sets its `events`. `refused` is told, at most once a
-    /// second, why connections could not be taken in: out of descriptors, mostly.
+    /// second, why connections could not be taken in: out of descriptors, mostly. With `tls`, `accept`
+    /// gets only connections that its policy admits, after their handshake.
     public static func start(
-        host: String, port: Int, on loops: Loops,
+        host: String, port: Int, on loops: Loops, tls: TLSAcceptor? = nil,
         refused: @escaping @Sendable (SocketError) -> Void = { _ in },
         accept: @escaping @Sendable (Connection) -> Void
     ) async throws(SocketError) -> Listener {
@@ -33,6 +34,7 @@ public final class Listener: Sendable {
         var hosts = Resolver.shared.known(host)
         if hosts.isEmpty { hosts = try await Resolver.shared.addresses(of: host).get() }
         let sockets = try ListeningSockets.open(hosts, port: port).map(\.descriptor)
+        let accept = tls?.securing(accept, on: loops) ?? accept
         let accepting = sockets.map {
             Accepting(
                 descriptor: $0, pacing: Pacing.stop(on: $0), loops: loops, refused: refused,

@@ -68,6 +68,7 @@ extension Loop {
 
     /// What follows the events of a turn.
     func finishTurn(dueBy: Int64) {
+        tls.handshakeSteps = 0
         while let timer = timers.take(dueBy: dueBy) {
             guard let work = timer.work else { continue }
             if let interval = timer.interval {

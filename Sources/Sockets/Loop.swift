@@ -61,6 +61,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
     ///
     /// Lent to whoever gets the bytes: the memory is used again when nobody has kept it.
     var input = ByteBuffer()
+    var tls = TLSScratch()
     /// Bytes that are received at once.
     static let inputBytes = 64 << 10
 

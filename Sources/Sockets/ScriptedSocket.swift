@@ -65,6 +65,12 @@ internal import Synchronization
         }
     }
 
+    func peek(into buffer: UnsafeMutableRawBufferPointer) -> Int {
+        let count = unsafe receive(into: buffer)
+        if count > 0 { arrivals.insert(.bytes(unsafe Array(buffer[..<count])), at: 0) }
+        return count
+    }
+
     private func take(_ wanted: Int) -> Int {
         guard let room = room.first else { return wanted }
         self.room.removeFirst()

@@ -5,8 +5,26 @@ public struct SocketError: Error, Sendable, Equatable, CustomStringConvertible {
     /// The `errno` value; 0 for an unknown host, a negative `EAI_` value for another failed lookup.
     public let code: CInt
 
+    /// What went wrong in TLS.
+    private var tlsReason: String?
+    /// Whether a TLS handshake failed: nothing that was written has reached the peer's application.
+    public private(set) var isHandshakeFailure = false
+
     /// A failure with an `errno` value.
     public init(code: CInt) { self.code = code }
+
+    /// A failure of an established TLS session.
+    init(tls reason: String) {
+        code = EPROTO
+        tlsReason = "TLS error: \(reason)"
+    }
+
+    /// A failure to establish a TLS session.
+    init(handshake reason: String) {
+        code = EPROTO
+        tlsReason = "TLS handshake failed: \(reason)"
+        isHandshakeFailure = true
+    }
 
     /// A failure of `getaddrinfo`.
     init(lookup code: CInt) {
@@ -30,6 +48,7 @@ public struct SocketError: Error, Sendable, Equatable, CustomStringConvertible {
 
     /// The reason as the system words it, `Connection refused`.
     public var description: String {
+        if let tlsReason { return tlsReason }
         if code == 0 { return "no such host" }
         if code < 0 { return unsafe String(cString: gai_strerror(code)) }
         return unsafe String(cString: strerror(code))

@@ -1,0 +1,92 @@
+internal import Bytes
+
+extension Loop {
+    /// Connects to a host as the policy of `tls` says; `then` is called after the handshake.
+    ///
+    /// The handshake has `limit` once more, at least 3 s. A failed one is never retried without TLS.
+    public func connect(
+        host: String, port: Int, within limit: Duration, tls: TLSEndpoint?,
+        _ then: @escaping (Result<Connection, SocketError>) -> Void
+    ) {
+        connect(host: host, port: port, within: limit) { result in
+            guard let tls, case .success(let connection) = result else { return then(result) }
+            tls.secure(connection, host: host, within: max(limit, .seconds(3)), then)
+        }
+    }
+}
+
+extension TLSEndpoint {
+    /// Applies the policy to a connection that was dialed.
+    func secure(
+        _ connection: Connection, host: String, within limit: Duration,
+        _ then: @escaping (Result<Connection, SocketError>) -> Void
+    ) {
+        var reason = "cannot start a session for \(host)"
+        switch adopt(connection) {
+        case .plaintext, .optional: return then(.success(connection))
+        case .unavailable(let problem): reason = problem
+        case .required(let context):
+            guard let session = TLSSession(context, on: connection, host: host) else { break }
+            connection.tls = session
+            ClientHandshake(connection, within: limit, then: then).advance()
+            return connection.flush()
+        }
+        connection.close()
+        then(.failure(SocketError(tls: reason)))
+    }
+}
+
+/// A dialed connection, until its handshake has ended.
+private final class ClientHandshake: Handshake, ConnectionEvents {
+    private let connection: Connection
+    private var then: ((Result<Connection, SocketError>) -> Void)?
+    private var timer: LoopTimer?
+
+    init(
+        _ connection: Connection, within limit: Duration,
+        then: @escaping (Result<Connection, SocketError>) -> Void
+    ) {
+        self.connection = connection
+        self.then = then
+        connection.handshake = self
+        connection.events = self
+        timer = connection.loop.after(limit) {
+            self.fail(SocketError(handshake: "no answer within \(limit.components.seconds) s"))
+        }
+    }
+
+    func advance() {
+        guard let session = connection.tls else { return }
+        if session.advanceHandshake() {
+            connection.events = nil
+            finish(.success(connection))
+            // The policy may have changed meanwhile.
+            connection.endpoint?.review(connection)
+        } else if let failure = session.failure {
+            // The alert tells the server why.
+            _ = session.flush()
+            fail(failure)
+        }
+    }
+
+    private func fail(_ error: SocketError) {
+        connection.close()
+        finish(.failure(error))
+    }
+
+    private func finish(_ result: Result<Connection, SocketError>) {
+        timer?.cancel()
+        connection.handshake = nil
+        let then = then
+        self.then = nil
+        then?(result)
+    }
+
+    func received(_ bytes: ByteBuffer) {}
+
+    func inputClosed() {}
+
+    func closed(_ error: SocketError?) {
+        finish(.failure(error ?? SocketError(handshake: "the peer closed the connection")))
+    }
+}

@@ -1,0 +1,34 @@
+/// Takes a connection's input until TLS is established or ruled out.
+protocol Handshake: AnyObject {
+    /// The socket is readable.
+    func advance()
+}
+
+extension Loop {
+    /// Steps of accepted handshakes in one turn; one may take a millisecond for an RSA signature.
+    private static let handshakeStepsPerTurn = 8
+
+    /// Whether this turn has time for another step; if not, epoll reports the socket again.
+    func takeHandshakeStep() -> Bool {
+        tls.handshakeSteps += 1
+        return tls.handshakeSteps <= Loop.handshakeStepsPerTurn
+    }
+}
+
+extension Connection {
+    /// Whether the peer presented a certificate that the configured authorities and names admit.
+    public var isPeerVerified: Bool { tls?.context.verifiesPeer == true }
+
+    /// Whether it uses TLS.
+    public var isEncrypted: Bool { tls != nil }
+
+    /// Whether it was accepted for this endpoint's protocol.
+    public func belongs(to endpoint: TLSEndpoint) -> Bool { self.endpoint === endpoint }
+
+    /// Hands an accepted connection to the second protocol of its port; false if that refuses it.
+    ///
+    /// A TLS session serves only the protocol that it was negotiated for.
+    public func transfer(to endpoint: TLSEndpoint) -> Bool {
+        isEncrypted ? belongs(to: endpoint) : endpoint.admitPlaintext(self)
+    }
+}

@@ -1,0 +1,191 @@
+internal import Bytes
+internal import Glibc
+
+/// How a listener secures its connections.
+public struct TLSAcceptor: Sendable {
+    /// A second protocol on the same port, with TLS settings of its own.
+    ///
+    /// With TLS a client selects it by ALPN, without TLS by its first byte.
+    public typealias Secondary = (endpoint: TLSEndpoint, firstByte: UInt8)
+
+    /// How long a client has from connecting to the end of its handshake.
+    public static let handshakeTimeout = Duration.seconds(10)
+    /// Unfinished handshakes of a listener, divided among its loops; one more displaces the oldest.
+    public static let handshakeLimit = 2048
+
+    let primary: TLSEndpoint
+    let secondary: Secondary?
+
+    /// An acceptor for one protocol, or two.
+    public init(_ primary: TLSEndpoint, secondary: Secondary? = nil) {
+        self.primary = primary
+        self.secondary = secondary
+    }
+
+    /// A listener's callback that runs the handshake before `accept`.
+    func securing(
+        _ accept: @escaping @Sendable (Connection) -> Void, on loops: Loops
+    ) -> @Sendable (Connection) -> Void {
+        let limit = max(1, TLSAcceptor.handshakeLimit / loops.all.count)
+        let pending = PerLoop(loops) { _ in PendingHandshakes(limit: limit) }
+        return { begin($0, among: pending[$0.loop], accept: accept) }
+    }
+
+    /// Calls `accept` once it is known that the connection may be served, and how.
+    func begin(
+        _ connection: Connection, among pending: PendingHandshakes,
+        accept: @escaping (Connection) -> Void
+    ) {
+        if case .plaintext = primary.policy, secondary?.endpoint.policy.context == nil {
+            return primary.admitPlaintext(connection) ? accept(connection) : connection.close()
+        }
+        pending.add(ServerHandshake(connection, acceptor: self, pending: pending, accept: accept))
+    }
+}
+
+/// The unfinished handshakes of one listener on one loop, oldest first.
+final class PendingHandshakes {
+    private let limit: Int
+    private var all: [ServerHandshake] = []
+
+    init(limit: Int) { self.limit = limit }
+
+    func add(_ handshake: ServerHandshake) {
+        if all.count >= limit { all[0].giveUp("too many handshakes are unfinished") }
+        all.append(handshake)
+    }
+
+    func remove(_ handshake: ServerHandshake) {
+        if let index = all.firstIndex(where: { $0 === handshake }) { all.remove(at: index) }
+    }
+}
+
+/// An accepted connection, until it is handed to its protocol or has been refused.
+final class ServerHandshake: Handshake, ConnectionEvents {
+    private let connection: Connection
+    private let acceptor: TLSAcceptor
+    private let pending: PendingHandshakes
+    private let accept: (Connection) -> Void
+    private var endpoint: TLSEndpoint
+    private var timer: LoopTimer?
+    /// Bytes that a refused client may still send; `nil` unless it was refused.
+    private var discardLeft: Int?
+
+    /// The first byte of a TLS handshake record.
+    private static let recordType: UInt8 = 0x16
+    /// Readable in a browser, in curl and in a gRPC client's error.
+    private static let plaintextRefusal =
+        "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 23\r\n"
+        + "Connection: close\r\n\r\nthis port requires TLS\n"
+
+    init(
+        _ connection: Connection, acceptor: TLSAcceptor, pending: PendingHandshakes,
+        accept: @escaping (Connection) -> Void
+    ) {
+        self.connection = connection
+        self.acceptor = acceptor
+        self.pending = pending
+        self.accept = accept
+        endpoint = acceptor.primary
+        connection.handshake = self
+        connection.events = self
+        timer = connection.loop.after(TLSAcceptor.handshakeTimeout) {
+            self.giveUp("the TLS handshake timed out")
+        }
+    }
+
+    func advance() {
+        if connection.tls == nil { detectProtocol() }
+        guard let session = connection.tls, connection.loop.takeHandshakeStep() else { return }
+        if session.advanceHandshake() {
+            session.selectContext = nil
+            _ = endpoint.adopt(connection)
+            // The policy may have changed meanwhile.
+            endpoint.review(connection)
+            if !connection.isClosed { handOver() }
+        } else if let failure = session.failure {
+            endpoint.noteRefusal(of: connection, "\(failure)")
+            refuse(with: session.output)
+        }
+    }
+
+    private func detectProtocol() {
+        let first = connection.peekAtSocket()
+        guard first >= 0 else {
+            if first != -Int(EAGAIN), first != -Int(EINTR) { connection.close() }
+            return
+        }
+        guard first != ServerHandshake.recordType else { return startSession() }
+        if let secondary = acceptor.secondary, first == secondary.firstByte {
+            // Its owner asks ``Connection/transfer(to:)``, and refuses in its own words.
+            _ = secondary.endpoint.adopt(connection)
+            handOver()
+        } else if endpoint.admitPlaintext(connection) {
+            handOver()
+        } else {
+            refuse(with: ByteBuffer(string: ServerHandshake.plaintextRefusal))
+        }
+    }
+
+    private func startSession() {
+        let contexts = (endpoint.policy.context, acceptor.secondary?.endpoint.policy.context)
+        guard let first = contexts.0 ?? contexts.1, let session = TLSSession(first, on: connection)
+        else { return connection.close() }
+        session.selectContext = { [unowned self] offered in
+            guard let secondary = acceptor.secondary, contexts.1?.protocolIndex(in: offered) != nil
+            else {
+                endpoint = acceptor.primary
+                return contexts.0
+            }
+            endpoint = secondary.endpoint
+            return contexts.1
+        }
+        connection.tls = session
+    }
+
+    private func handOver() {
+        finish()
+        connection.events = nil
+        accept(connection)
+    }
+
+    /// Sends the last bytes and lets the client close: a reset could keep it from reading them.
+    private func refuse(with bytes: ByteBuffer) {
+        connection.handshake = nil
+        connection.tls = nil
+        discardLeft = 1 << 20
+        connection.write(bytes)
+        connection.closeOutput()
+    }
+
+    /// Ends the wait.
+    ///
+    /// A client that has sent nothing may be a plaintext one, if those are served.
+    func giveUp(_ reason: String) {
+        if discardLeft == nil, !connection.isClosed {
+            if connection.tls == nil, endpoint.policy.allowsPlaintext,
+                endpoint.admitPlaintext(connection)
+            {
+                return handOver()
+            }
+            endpoint.noteRefusal(of: connection, reason)
+        }
+        finish()
+        connection.close()
+    }
+
+    private func finish() {
+        timer?.cancel()
+        connection.handshake = nil
+        pending.remove(self)
+    }
+
+    func received(_ bytes: ByteBuffer) {
+        discardLeft? -= bytes.readableBytes
+        if discardLeft ?? 0 <= 0 { connection.close() }
+    }
+
+    func inputClosed() { connection.close() }
+
+    func closed(_ error: SocketError?) { finish() }
+}

@@ -1,0 +1,190 @@
+internal import Synchronization
+
+/// How one kind of connection is secured: those that a listener accepts, or those that a client dials.
+///
+/// The policy can be replaced at any time, and applies to open connections too. Accepted ones that it
+/// would refuse are closed; the owners of dialed ones get ``ConnectionEvents/outdated()``.
+public final class TLSEndpoint: Sendable {
+    /// What is spoken.
+    public enum Policy: Sendable {
+        /// No TLS.
+        case plaintext
+        /// A listener accepts both; a client dials without TLS.
+        case optional(TLSContext)
+        /// Only TLS.
+        case required(TLSContext)
+        /// Nothing: the configuration is broken, for this reason.
+        case unavailable(String)
+
+        /// The context, if there is one.
+        public var context: TLSContext? {
+            switch self {
+            case .optional(let context), .required(let context): context
+            case .plaintext, .unavailable: nil
+            }
+        }
+
+        /// Whether a listener accepts plaintext, and a client dials it.
+        public var allowsPlaintext: Bool {
+            switch self {
+            case .plaintext, .optional: true
+            case .required, .unavailable: false
+            }
+        }
+    }
+
+    private struct WeakLoop {
+        weak var loop: Loop?
+    }
+
+    private struct State {
+        var policy: Policy
+        /// Replaces `policy` before its first use.
+        var load: (@Sendable () -> Policy)?
+        /// The loops that may have connections of this endpoint.
+        var loops: [WeakLoop] = []
+        var statistics = TLSStatistics()
+
+        mutating func loadedPolicy() -> Policy {
+            if let load = load.take() { policy = load() }
+            return policy
+        }
+    }
+
+    /// What status and metrics call it.
+    public let name: String
+    /// Whether it accepts or dials.
+    public let side: TLSOptions.Side
+    private let state: Mutex<State>
+
+    /// An endpoint without connections.
+    public init(_ name: String, _ side: TLSOptions.Side, policy: Policy = .plaintext) {
+        self.name = name
+        self.side = side
+        state = Mutex(State(policy: policy))
+    }
+
+    /// The current policy.
+    public var policy: Policy { state.withLock { $0.loadedPolicy() } }
+
+    /// The URL scheme that an HTTP client uses, or that a listener is best reached by.
+    public var scheme: String {
+        let policy = policy
+        return (side == .server ? policy.context == nil : policy.allowsPlaintext) ? "http" : "https"
+    }
+
+    /// What a listener has seen.
+    public var statistics: TLSStatistics {
+        state.withLock {
+            $0.statistics.forgetPastPeers()
+            return $0.statistics
+        }
+    }
+
+    /// Has `load` give the policy when it is first needed: a command reads only the keys that it uses.
+    public func applyAtFirstUse(_ load: @escaping @Sendable () -> Policy) {
+        state.withLock { $0.load = load }
+    }
+
+    /// Replaces the policy.
+    public func apply(_ policy: Policy) {
+        let loops = state.withLock { state in
+            (state.policy, state.load) = (policy, nil)
+            return state.loops.compactMap(\.loop)
+        }
+        for loop in loops {
+            loop.execute {
+                for case let connection? in loop.connections + loop.scripted
+                where connection.endpoint === self && connection.handshake == nil {
+                    self.review(connection)
+                }
+            }
+        }
+    }
+
+    /// Makes a connection one of this endpoint's, and gives the policy for it.
+    func adopt(_ connection: Connection) -> Policy {
+        release(connection)
+        connection.endpoint = self
+        return state.withLock { [loop = connection.loop] state in
+            if !state.loops.contains(where: { $0.loop === loop }) {
+                state.loops = state.loops.filter { $0.loop != nil } + [WeakLoop(loop: loop)]
+            }
+            return state.loadedPolicy()
+        }
+    }
+
+    /// Adopts an accepted connection without TLS; false if the policy refuses it.
+    func admitPlaintext(_ connection: Connection) -> Bool {
+        guard adopt(connection).allowsPlaintext else {
+            noteRefusal(of: connection, "it does not use TLS")
+            return false
+        }
+        connection.isCountedAsPlaintext = true
+        state.withLock { [peer = connection.remoteAddress] in
+            $0.statistics.opened(peer, isTLSOffered: $0.policy.context != nil)
+        }
+        return true
+    }
+
+    /// Takes a connection out of the count of its endpoint.
+    func release(_ connection: Connection) {
+        guard connection.isCountedAsPlaintext else { return }
+        connection.isCountedAsPlaintext = false
+        connection.endpoint?.state.withLock { [peer = connection.remoteAddress] in
+            $0.statistics.closed(peer, isTLSOffered: $0.policy.context != nil)
+        }
+    }
+
+    func noteRefusal(of connection: Connection, _ reason: String) {
+        state.withLock { [peer = connection.remoteAddress] in $0.statistics.refused(peer, reason) }
+    }
+
+    /// Holds an established connection to the current policy.
+    func review(_ connection: Connection) {
+        let policy = policy
+        if side == .client {
+            let wanted = policy.allowsPlaintext ? nil : policy.context
+            guard connection.tls?.context !== wanted, !connection.isOutdated else { return }
+            connection.isOutdated = true
+            connection.events?.outdated()
+        } else if let session = connection.tls {
+            guard let context = policy.context, context !== session.context,
+                !session.verifyAgain(with: context)
+            else { return }
+            noteRefusal(of: connection, "its certificate is no longer accepted")
+            connection.close()
+        } else if !policy.allowsPlaintext, connection.isCountedAsPlaintext {
+            noteRefusal(of: connection, "it does not use TLS")
+            connection.close()
+        }
+    }
+}
+
+/// The endpoints of this process; plaintext until the program has read its configuration.
+extension TLSEndpoint {
+    /// The master's HTTP port.
+    public static let masterHTTP = TLSEndpoint("master_http", .server)
+    /// Raft, on the master's HTTP port.
+    public static let masterRaft = TLSEndpoint("master_raft", .server)
+    /// The master's gRPC port.
+    public static let masterGRPC = TLSEndpoint("master_grpc", .server)
+    /// The volume server's HTTP port.
+    public static let volumeHTTP = TLSEndpoint("volume_http", .server)
+    /// The volume server's gRPC port.
+    public static let volumeGRPC = TLSEndpoint("volume_grpc", .server)
+    /// HTTP requests to servers of the cluster.
+    public static let httpClient = TLSEndpoint("http_client", .client)
+    /// gRPC calls of a volume server or a command.
+    public static let grpcClient = TLSEndpoint("grpc_client", .client)
+    /// gRPC calls of a master.
+    public static let masterGRPCClient = TLSEndpoint("master_grpc_client", .client)
+    /// Raft connections to masters.
+    public static let raftClient = TLSEndpoint("raft_client", .client)
+
+    /// All of them, listeners first.
+    public static let all = [
+        masterHTTP, masterRaft, masterGRPC, volumeHTTP, volumeGRPC, httpClient, grpcClient,
+        masterGRPCClient, raftClient,
+    ]
+}

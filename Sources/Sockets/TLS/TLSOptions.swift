@@ -1,0 +1,91 @@
+/// Everything that a ``TLSContext`` is made from.
+public struct TLSOptions: Sendable, Equatable {
+    /// Which end of a connection the context is for.
+    public enum Side: Sendable {
+        case server, client
+    }
+
+    /// Which certificates of peers are accepted.
+    public enum Trust: Sendable, Equatable {
+        /// A server asks for none, and a client accepts any.
+        case unverified
+        /// Those issued by the system's root authorities.
+        case system
+        /// Those issued by one of the certificates in the file.
+        case authorities(PEMFile)
+    }
+
+    /// A protocol version; earlier ones are never spoken.
+    public enum Version: CInt, Sendable {
+        case tls12 = 0x0303
+        case tls13 = 0x0304
+    }
+
+    /// The end that the context is for.
+    public var side: Side
+    /// The certificate to present, followed by its intermediates, and its key.
+    public var identity: TLSIdentity?
+    /// Which peers are accepted.
+    ///
+    /// A server that verifies also requires a certificate.
+    public var trust: Trust
+    /// Whether a client checks that the certificate names the host that it dialed.
+    public var verifiesHost = false
+    /// Common names that a peer may have; any, if this and `allowedSuffix` are empty.
+    public var allowedNames: [String] = []
+    /// A suffix of further common names that a peer may have.
+    public var allowedSuffix = ""
+    /// The ALPN name.
+    ///
+    /// A client that has one fails unless the server selects it.
+    public var applicationProtocol: String?
+    /// The oldest version allowed.
+    public var minimumVersion = Version.tls12
+    /// The newest version allowed.
+    public var maximumVersion = Version.tls13
+    /// IANA names of the cipher suites for TLS 1.2; empty for ECDHE with AES-GCM or ChaCha20.
+    public var cipherSuites: [String] = []
+
+    /// Options with the default versions and ciphers, and no restriction of names.
+    public init(side: Side, identity: TLSIdentity?, trust: Trust) {
+        self.side = side
+        self.identity = identity
+        self.trust = trust
+    }
+
+    func allows(commonName name: String?) -> Bool {
+        if allowedNames.isEmpty, allowedSuffix.isEmpty { return true }
+        guard let name = name?.utf8 else { return false }
+        return allowedNames.contains { $0.utf8.elementsEqual(name) }
+            || (!allowedSuffix.isEmpty
+                && name.reversed().starts(with: allowedSuffix.utf8.reversed()))
+    }
+}
+
+/// A certificate chain and its private key.
+public struct TLSIdentity: Sendable, Equatable {
+    /// The certificate, followed by its intermediates.
+    public let chain: PEMFile
+    let key: PEMFile
+
+    /// An identity; the files are parsed when a context is made.
+    public init(chain: PEMFile, key: PEMFile) {
+        self.chain = chain
+        self.key = key
+    }
+}
+
+/// The contents of a PEM file.
+///
+/// It prints as its name, because it may hold a key.
+public struct PEMFile: Sendable, Equatable, CustomStringConvertible {
+    /// What errors call the file.
+    public let description: String
+    let bytes: [UInt8]
+
+    /// Contents, and what errors call them.
+    public init(name: String, bytes: [UInt8]) {
+        description = name
+        self.bytes = bytes
+    }
+}

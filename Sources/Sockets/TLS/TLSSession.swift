@@ -1,0 +1,261 @@
+internal import Bytes
+internal import COpenSSL
+internal import Glibc
+
+/// The TLS state of one connection, between its owner's bytes and the socket.
+///
+/// OpenSSL reads from the socket through a BIO of ours, and writes into ``output``, so a write never
+/// has to be repeated. Confined to the connection's loop.
+@safe final class TLSSession {
+    let ssl: OpaquePointer
+    unowned let connection: Connection
+    private let method: Method
+    private(set) var context: TLSContext
+    /// On a server: picks the context for the ALPN list of a ClientHello; `nil` refuses the client.
+    var selectContext: (([UInt8]) -> TLSContext?)?
+
+    /// Ciphertext that the socket has not taken.
+    var output = ByteBuffer()
+    /// The plaintext bytes behind `output`; they count as sent when all of it has left.
+    var bytesInOutput = 0
+    /// Whether ``receive(into:)`` has something to give that epoll cannot see.
+    private(set) var hasBufferedInput = false
+    /// Why the session is unusable.
+    private(set) var failure: SocketError?
+
+    private var isEstablished = false
+    private var hasReceived = false
+    private var hasSentClose = false
+    private var hasInputEnded = false
+    /// Whether the socket was read during this call; epoll reports what is left in it.
+    private var hasReadSocket = false
+
+    /// More than any handshake or batch: only a peer that provokes alerts and never reads gets here.
+    private static let outputLimit = 1 << 20
+
+    /// A session that has not begun its handshake; a client names the `host` that it dialed.
+    init?(_ context: TLSContext, on connection: Connection, host: String? = nil) {
+        guard let ssl = unsafe SSL_new(context.pointer) else { return nil }
+        unsafe self.ssl = ssl
+        self.context = context
+        self.connection = connection
+        method = connection.loop.tls.method
+        guard let bio = unsafe BIO_new(method.pointer) else { return nil }
+        unsafe BIO_set_data(bio, Unmanaged.passUnretained(self).toOpaque())
+        unsafe BIO_set_init(bio, 1)
+        unsafe SSL_set_bio(ssl, bio, bio)
+        unsafe context.configure(ssl)
+        if let host {
+            unsafe SSL_set_connect_state(ssl)
+            guard prepareClient(host: host) else { return nil }
+        } else {
+            unsafe SSL_set_accept_state(ssl)
+        }
+    }
+
+    deinit { unsafe SSL_free(ssl) }
+
+    private func prepareClient(host: String) -> Bool {
+        let list = context.protocolList
+        guard unsafe list.isEmpty || SSL_set_alpn_protos(ssl, list, UInt32(list.count)) == 0 else {
+            return false
+        }
+        let isAddress = IPAddress(host) != nil
+        var name = isAddress ? String(host.prefix { $0 != "%" }) : host
+        if name.hasSuffix(".") { name.removeLast() }
+        if !isAddress {
+            var text = Array(name.utf8CString)
+            unsafe SSL_ctrl(
+                ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, Int(TLSEXT_NAMETYPE_host_name), &text)
+        }
+        guard context.options.verifiesHost else { return true }
+        unsafe SSL_set_hostflags(
+            ssl, UInt32(X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))
+        // An empty name would switch the check off.
+        return unsafe !name.isEmpty && SSL_set1_host(ssl, name) == 1
+    }
+
+    // MARK: - Handshake
+
+    /// Continues the handshake; true once it is complete.
+    ///
+    /// Check ``failure`` otherwise.
+    func advanceHandshake() -> Bool {
+        ERR_clear_error()
+        hasReadSocket = false
+        let result = unsafe SSL_do_handshake(ssl)
+        guard result == 1 else {
+            if outcome(of: result) == 0 { fail("the peer closed the connection") }
+            return false
+        }
+        if context.options.side == .client, let name = context.options.applicationProtocol {
+            var selected: UnsafePointer<UInt8>? = nil
+            var length: UInt32 = 0
+            unsafe SSL_get0_alpn_selected(ssl, &selected, &length)
+            guard length > 0 else {
+                fail("the server does not offer \(name) over TLS on this port")
+                return false
+            }
+        }
+        isEstablished = true
+        hasBufferedInput = unsafe SSL_has_pending(ssl) == 1
+        return true
+    }
+
+    /// OpenSSL's ClientHello callback: certificate and verification both follow the protocol offered.
+    func chooseContext(alert: UnsafeMutablePointer<CInt>?) -> CInt {
+        var start: UnsafePointer<UInt8>? = nil
+        var count = 0
+        unsafe SSL_client_hello_get0_ext(
+            ssl, UInt32(TLSEXT_TYPE_application_layer_protocol_negotiation), &start, &count)
+        let list = unsafe Array(UnsafeBufferPointer(start: start, count: count).dropFirst(2))
+        guard let chosen = selectContext?(list),
+            unsafe SSL_set_SSL_CTX(ssl, chosen.pointer) != nil
+        else {
+            unsafe alert?.pointee = SSL_AD_NO_APPLICATION_PROTOCOL
+            fail("TLS is not configured for the protocol that the client asked for")
+            return SSL_CLIENT_HELLO_ERROR
+        }
+        context = chosen
+        unsafe chosen.configure(ssl)
+        return SSL_CLIENT_HELLO_SUCCESS
+    }
+
+    /// Moves an accepted session under another context's trust; false if that rejects its client.
+    func verifyAgain(with other: TLSContext) -> Bool {
+        guard unsafe other.admitsClient(of: ssl) else { return false }
+        context = other
+        return true
+    }
+
+    // MARK: - Records
+
+    /// Decrypts what has arrived: the count, 0 at the end, or a negative `errno`.
+    func receive(into buffer: UnsafeMutableRawBufferPointer) -> Int {
+        guard failure == nil else { return -Int(EPROTO) }
+        var total = 0
+        hasReadSocket = false
+        repeat {
+            ERR_clear_error()
+            let room = CInt(clamping: buffer.count - total)
+            let count = unsafe SSL_read(ssl, buffer.baseAddress?.advanced(by: total), room)
+            guard count > 0 else {
+                let result = outcome(of: count)
+                // An end behind data is reported by the next call.
+                hasBufferedInput = total > 0 && result != -Int(EAGAIN)
+                return total > 0 ? total : result
+            }
+            total += Int(count)
+            hasReceived = true
+            hasBufferedInput = unsafe SSL_has_pending(ssl) == 1
+        } while hasBufferedInput && total < buffer.count
+        return total
+    }
+
+    /// Appends the records of some plaintext to ``output``.
+    func encrypt(_ bytes: UnsafeRawBufferPointer) -> Bool {
+        guard failure == nil else { return false }
+        ERR_clear_error()
+        guard unsafe SSL_write(ssl, bytes.baseAddress, CInt(bytes.count)) > 0 else {
+            fail(TLSError.takeReason())
+            return false
+        }
+        return true
+    }
+
+    /// Appends the closing alert to ``output``; false if none is due.
+    func writeClose() -> Bool {
+        guard isEstablished, failure == nil, !hasSentClose else { return false }
+        hasSentClose = true
+        unsafe SSL_shutdown(ssl)
+        ERR_clear_error()
+        return true
+    }
+
+    /// What a call without progress means: 0 for the end of input, else a negative `errno`.
+    private func outcome(of result: CInt) -> Int {
+        switch unsafe SSL_get_error(ssl, result) {
+        case SSL_ERROR_WANT_READ: return -Int(EAGAIN)
+        case SSL_ERROR_ZERO_RETURN: return 0
+        default: break
+        }
+        let code = ERR_GET_REASON(ERR_peek_error())
+        let reason = TLSError.takeReason()
+        let verdict = unsafe SSL_get_verify_result(ssl)
+        if code == SSL_R_CERTIFICATE_VERIFY_FAILED, verdict == X509_V_ERR_CERT_REJECTED {
+            fail("the common name of the peer's certificate is not allowed")
+        } else if code == SSL_R_CERTIFICATE_VERIFY_FAILED {
+            let text = unsafe String(cString: X509_verify_cert_error_string(verdict))
+            fail("the peer's certificate is not trusted: \(text)")
+        } else if code == SSL_R_WRONG_VERSION_NUMBER, !isEstablished {
+            fail("the peer does not use TLS on this port")
+        } else if TLSSession.certificateAlerts.contains(code - SSL_AD_REASON_OFFSET), !hasReceived {
+            // In TLS 1.3 a client learns this only after its own part of the handshake.
+            isEstablished = false
+            fail("the peer rejected our certificate: \(reason)")
+        } else {
+            fail(reason)
+        }
+        return -Int(EPROTO)
+    }
+
+    private static let certificateAlerts = [
+        SSL_AD_BAD_CERTIFICATE, SSL_AD_UNSUPPORTED_CERTIFICATE, SSL_AD_CERTIFICATE_EXPIRED,
+        SSL_AD_CERTIFICATE_UNKNOWN, SSL_AD_UNKNOWN_CA, SSL_AD_CERTIFICATE_REQUIRED,
+    ]
+
+    private func fail(_ reason: String) {
+        failure = failure ?? (isEstablished ? SocketError(tls: reason) : .init(handshake: reason))
+    }
+
+    // MARK: - The BIO
+
+    static func of(_ ssl: OpaquePointer?) -> TLSSession { unsafe of(bio: SSL_get_rbio(ssl)) }
+
+    private static func of(bio: OpaquePointer?) -> TLSSession {
+        unsafe Unmanaged.fromOpaque(BIO_get_data(bio)).takeUnretainedValue()
+    }
+
+    /// The functions of our BIO; one table serves the sessions of a loop.
+    @safe final class Method {
+        let pointer = unsafe BIO_meth_new(BIO_TYPE_SOURCE_SINK, "connection")
+
+        init() {
+            unsafe BIO_meth_set_read(pointer) { bio, start, count in
+                let buffer = unsafe UnsafeMutableRawBufferPointer(start: start, count: Int(count))
+                return unsafe TLSSession.of(bio: bio).readSocket(into: buffer, for: bio)
+            }
+            unsafe BIO_meth_set_write(pointer) { bio, start, count in
+                let session = unsafe TLSSession.of(bio: bio)
+                guard session.output.readableBytes < TLSSession.outputLimit else { return -1 }
+                unsafe session.output.writeBytes(
+                    UnsafeRawBufferPointer(start: start, count: Int(count)))
+                return count
+            }
+            unsafe BIO_meth_set_ctrl(pointer) { bio, command, _, _ in
+                guard command == BIO_CTRL_EOF else { return command == BIO_CTRL_FLUSH ? 1 : 0 }
+                return unsafe TLSSession.of(bio: bio).hasInputEnded ? 1 : 0
+            }
+        }
+
+        deinit { unsafe BIO_meth_free(pointer) }
+    }
+
+    private func readSocket(into buffer: UnsafeMutableRawBufferPointer, for bio: OpaquePointer?)
+        -> CInt
+    {
+        let retry = BIO_FLAGS_READ | BIO_FLAGS_SHOULD_RETRY
+        unsafe BIO_clear_flags(bio, retry)
+        let count = hasReadSocket ? -Int(EAGAIN) : unsafe connection.receiveFromSocket(into: buffer)
+        // One read for each call: a peer that sends only empty records cannot hold the loop.
+        hasReadSocket = true
+        if count == 0 { hasInputEnded = true }
+        if count >= 0 { return CInt(count) }
+        if count == -Int(EAGAIN) || count == -Int(EINTR) {
+            unsafe BIO_set_flags(bio, retry)
+        } else {
+            failure = failure ?? SocketError(code: CInt(-count))
+        }
+        return -1
+    }
+}

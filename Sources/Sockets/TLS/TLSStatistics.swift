@@ -1,0 +1,45 @@
+/// Who uses a listener without TLS, and who was refused.
+public struct TLSStatistics: Sendable {
+    private struct Peer {
+        var open = 0
+        var lastClosed: ContinuousClock.Instant?
+    }
+
+    /// Plaintext connections accepted while TLS was offered.
+    public private(set) var plaintextAccepted: UInt64 = 0
+    /// Connections refused: failed or stalled handshakes, and plaintext where TLS is required.
+    public private(set) var refusals: UInt64 = 0
+    /// The address and reason of the latest refusal.
+    public private(set) var lastRefusal: (peer: String, reason: String)?
+    private var peers: [String: Peer] = [:]
+
+    /// How long a peer stays listed after its last plaintext connection, so that short ones are seen.
+    private static let memory = Duration.seconds(60)
+    /// Peers without an open connection are kept only while fewer than this are listed.
+    private static let peerLimit = 1024
+
+    /// Open plaintext connections by address; 0 for a peer that had one within the last minute.
+    public var plaintextPeers: [String: Int] { peers.mapValues(\.open) }
+
+    mutating func opened(_ peer: String, isTLSOffered: Bool) {
+        peers[peer, default: Peer()].open += 1
+        if isTLSOffered { plaintextAccepted += 1 }
+    }
+
+    mutating func closed(_ peer: String, isTLSOffered: Bool) {
+        guard var entry = peers[peer] else { return }
+        entry.open -= 1
+        entry.lastClosed = isTLSOffered && peers.count <= TLSStatistics.peerLimit ? .now : nil
+        peers[peer] = entry.open > 0 || entry.lastClosed != nil ? entry : nil
+    }
+
+    mutating func refused(_ peer: String, _ reason: String) {
+        refusals += 1
+        lastRefusal = (peer, reason)
+    }
+
+    mutating func forgetPastPeers() {
+        let oldest = ContinuousClock.now - TLSStatistics.memory
+        peers = peers.filter { $1.open > 0 || $1.lastClosed ?? oldest > oldest }
+    }
+}

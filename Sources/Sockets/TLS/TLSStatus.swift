@@ -1,0 +1,51 @@
+/// The TLS state of a process, for status pages and metrics.
+public struct TLSStatus: Sendable {
+    /// The stage of a rollout.
+    public enum Mode: String, Sendable, CaseIterable {
+        /// No TLS is configured.
+        case off
+        /// Listeners accept TLS and plaintext; connections are dialed in plaintext.
+        case allow
+        /// Listeners accept TLS and plaintext; connections are dialed with TLS.
+        case prefer
+        /// Only TLS, wherever it is configured.
+        case require
+    }
+
+    /// An endpoint that has TLS configured.
+    public struct Entry: Sendable {
+        /// The endpoint's name.
+        public let name: String
+        /// Its certificates and settings.
+        public let context: TLSContext
+        /// What a listener has seen; `nil` for a client.
+        public let statistics: TLSStatistics?
+    }
+
+    /// The stage.
+    public let mode: Mode
+    /// The endpoints with TLS.
+    public let entries: [Entry]
+
+    /// The state of these endpoints.
+    public init(of endpoints: [TLSEndpoint] = TLSEndpoint.all) {
+        var entries: [Entry] = []
+        var (acceptsPlaintext, dialsTLS) = (false, false)
+        for endpoint in endpoints {
+            let policy = endpoint.policy
+            guard let context = policy.context else { continue }
+            let listens = endpoint.side == .server
+            entries.append(
+                Entry(
+                    name: endpoint.name, context: context,
+                    statistics: listens ? endpoint.statistics : nil))
+            if policy.allowsPlaintext {
+                acceptsPlaintext = true
+            } else if !listens {
+                dialsTLS = true
+            }
+        }
+        self.entries = entries
+        mode = entries.isEmpty ? .off : !acceptsPlaintext ? .require : dialsTLS ? .prefer : .allow
+    }
+}
