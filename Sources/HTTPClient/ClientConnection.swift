@@ -35,6 +35,7 @@ final class ClientConnection: ConnectionEvents {
     }
 
     var isWritable: Bool { isOpen && connection.isWritable }
+    var isOutdated: Bool { connection.isOutdated }
 
     /// Sends a call's request.
     func start(_ call: ClientCall) {
@@ -96,6 +97,8 @@ final class ClientConnection: ConnectionEvents {
 
     func inputClosed() { close() }
 
+    func outdated() { if !isInFlight { close() } }
+
     func closed(_ error: SocketError?) {
         isOpen = false
         pool.closed(self)
@@ -105,6 +108,9 @@ final class ClientConnection: ConnectionEvents {
         guard let call else { return }
         self.call = nil
         if let head, head.framing == .untilClose { return complete(call) }
+        if let error, error.isHandshakeFailure {
+            return call.fail(.connect(address, reason: "\(error)"))
+        }
         if requests > 1, !hasHeard { return repeatOrFail(call) }
         call.fail(.closed(address))
     }

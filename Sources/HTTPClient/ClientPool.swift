@@ -16,6 +16,7 @@ final class ClientPool {
 
     let loop: Loop
     let limits: HTTPClient.Limits
+    private let tls: TLSEndpoint?
     private var lanes: [String: Lane] = [:]
     private var active: [ObjectIdentifier: ClientConnection] = [:]
     private var sweeper: LoopTimer?
@@ -26,7 +27,8 @@ final class ClientPool {
     /// How often time limits are looked at.
     private static let sweepInterval = Duration.milliseconds(500)
 
-    init(loop: Loop, limits: HTTPClient.Limits) {
+    init(loop: Loop, limits: HTTPClient.Limits, tls: TLSEndpoint?) {
+        self.tls = tls
         self.loop = loop
         self.limits = limits
     }
@@ -80,7 +82,8 @@ final class ClientPool {
             closed(address)
             return call.fail(.address(address))
         }
-        loop.connect(host: place.host, port: place.port, within: limits.connect) { [self] result in
+        loop.connect(host: place.host, port: place.port, within: limits.connect, tls: tls) {
+            [self] result in
             switch result {
             case .success(let connection) where call.isOver || isShutDown:
                 call.fail(.cancelled(call.address))
@@ -98,6 +101,7 @@ final class ClientPool {
     /// A connection has done its request and can take another.
     func release(_ connection: ClientConnection) {
         active[ObjectIdentifier(connection)] = nil
+        guard !connection.isOutdated else { return connection.close() }
         while let call = lanes[connection.address]?.waiting.popFirst() {
             if call.isOver { continue }
             return start(call, on: connection)

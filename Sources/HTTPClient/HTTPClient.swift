@@ -29,11 +29,11 @@ public final class HTTPClient: Sendable {
     private let loops: Loops
     private let limits: Limits
 
-    /// A client for the requests made on some event loops.
-    public init(loops: Loops, limits: Limits = Limits()) {
+    /// A client for the requests made on some event loops; `tls` is `nil` for servers outside the cluster.
+    public init(loops: Loops, limits: Limits = Limits(), tls: TLSEndpoint? = .httpClient) {
         self.limits = limits
         self.loops = loops
-        pools = PerLoop(loops) { ClientPool(loop: $0, limits: limits) }
+        pools = PerLoop(loops) { ClientPool(loop: $0, limits: limits, tls: tls) }
     }
 
     /// Sends a request and collects the answer; `completion` is called once, on `loop`.

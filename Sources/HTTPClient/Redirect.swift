@@ -1,6 +1,7 @@
 internal import Bytes
 internal import HTTPServer
 internal import Model
+internal import Sockets
 
 extension ClientRequest {
     /// The request that an answer asks for in place of this one; `nil` when the answer is one.
@@ -14,7 +15,8 @@ extension ClientRequest {
             throw .redirected(address, reason: "the limit of \(redirects) redirects is reached")
         }
         guard let (target, path) = resolve(location) else {
-            throw .redirected(address, reason: "\"\(location)\" is not a plain HTTP URL")
+            let hint = location.lowercased().hasPrefix("https:") ? "; see https.client.enabled" : ""
+            throw .redirected(address, reason: "\"\(location)\" is not a plain HTTP URL\(hint)")
         }
         var request = self
         request.followed += 1
@@ -24,12 +26,19 @@ extension ClientRequest {
     }
 
     /// Address and path that a `Location` stands for.
+    ///
+    /// The configuration decides whether TLS is used, not the scheme, so a redirect cannot switch it off.
     private func resolve(_ location: String) -> (address: String, path: String)? {
         let text = location.prefix { $0 != "#" }
         if text.hasPrefix("/"), !text.hasPrefix("//") { return (address, String(text)) }
         var rest = text
+        var port = 80
         if let scheme = text.firstRange(of: "://") {
-            guard text[..<scheme.lowerBound].lowercased() == "http" else { return nil }
+            switch text[..<scheme.lowerBound].lowercased() {
+            case "http": break
+            case "https" where TLSEndpoint.httpClient.policy.context != nil: port = 443
+            default: return nil
+            }
             rest = text[scheme.upperBound...]
         } else if text.hasPrefix("//") {
             rest = text.dropFirst(2)
@@ -39,7 +48,7 @@ extension ClientRequest {
         let host = rest.prefix { $0 != "/" && $0 != "?" }
         let path = rest[host.endIndex...]
         let hasPort = HostPort(host) != nil
-        let target = hasPort ? String(host) : "\(host):80"
+        let target = hasPort ? String(host) : "\(host):\(port)"
         guard HostPort(target) != nil else { return nil }
         return (target, path.hasPrefix("/") ? String(path) : "/" + path)
     }

@@ -59,6 +59,9 @@ public final class Exchange: @unchecked Sendable {
     /// Whether the client is on this machine, seen by its loopback address.
     public var isFromLoopback: Bool { connection.connection.isFromLoopback }
 
+    /// Whether the client presented a certificate that this port's authority has issued.
+    public var isPeerVerified: Bool { connection.connection.isPeerVerified }
+
     /// What the request is about, by a number of the handler's own, until it is answered; see
     /// ``HTTPServer/underWay(_:)``.
     public var subject: UInt64 {

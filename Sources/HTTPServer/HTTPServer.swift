@@ -30,12 +30,12 @@ public final class HTTPServer: Sendable {
     ///
     /// `takeover` gets the connections that begin with its bytes. `namesAnswers` gives each answer an
     /// `X-Amz-Request-Id`: that of its request, or one made here. With `isMeasured` ``traffic()`` has something to
-    /// say.
+    /// say. `tls` secures the port.
     /// Throws what binding throws.
     public static func start(
         host: String, port: Int, loops: Loops, limits: Limits = Limits(),
         logger: Logger, takeover: Takeover? = nil, namesAnswers: Bool = false,
-        isMeasured: Bool = false,
+        isMeasured: Bool = false, tls: TLSEndpoint? = nil,
         handler: any RequestHandler
     ) async throws(SocketError) -> HTTPServer {
         let contexts = PerLoop(loops) { loop in
@@ -46,6 +46,7 @@ public final class HTTPServer: Sendable {
         let entrance = Entrance(contexts: contexts, limit: limits.possibleConnections)
         let listener = try await Listener.start(
             host: host, port: port, on: loops,
+            tls: tls.map { TLSAcceptor($0, secondary: takeover?.secondary) },
             refused: { error in
                 logger.warning("connections refused", metadata: ["reason": "\(error)"])
             }, accept: { entrance.begin($0) })

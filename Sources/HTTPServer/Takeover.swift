@@ -14,10 +14,22 @@ public struct Takeover: Sendable {
     /// byte received, `magic` among them.
     public let body: @Sendable (Connection, ByteBuffer) -> Void
 
+    /// The protocol's own TLS policy, and what a client that the policy refuses is sent.
+    let tls: (endpoint: TLSEndpoint, refusal: [UInt8])?
+
     /// A protocol that begins with `magic`, and who speaks it.
-    public init(magic: [UInt8], body: @escaping @Sendable (Connection, ByteBuffer) -> Void) {
+    public init(
+        magic: [UInt8], tls: (endpoint: TLSEndpoint, refusal: [UInt8])? = nil,
+        body: @escaping @Sendable (Connection, ByteBuffer) -> Void
+    ) {
         self.magic = magic
+        self.tls = tls
         self.body = body
+    }
+
+    var secondary: TLSAcceptor.Secondary? {
+        guard let tls, let first = magic.first else { return nil }
+        return (tls.endpoint, first)
     }
 }
 
@@ -27,9 +39,20 @@ extension ConnectionHandler {
     func isTaken(by takeover: Takeover) -> Bool {
         guard !takeover.magic.isEmpty else { return false }
         let bytes = pending.readableBytesView.prefix(takeover.magic.count)
-        guard takeover.magic.starts(with: bytes) else { return false }
+        guard takeover.magic.starts(with: bytes) else {
+            // Admitted by the other protocol's policy, which says nothing about HTTP.
+            guard let tls = takeover.tls, connection.belongs(to: tls.endpoint) else { return false }
+            close()
+            return true
+        }
         if bytes.count < takeover.magic.count {
             if hasInputEnded { close() }
+            return true
+        }
+        if let tls = takeover.tls, !connection.transfer(to: tls.endpoint) {
+            pending = ByteBuffer()
+            output.writeBytes(tls.refusal)
+            closeAfterWrites()
             return true
         }
         let received = ByteBuffer(copyOf: pending)

@@ -30,17 +30,20 @@ public final class PeerChannels: Sendable {
     private let loops: Loops
     private let connectionLimit: Int
     private let silence: Silence
+    private let tls: TLSEndpoint
     private let state = Mutex(State())
 
-    /// No connections yet; they run on `loops`.
+    /// No connections yet; they run on `loops`, secured as `tls` says.
     public convenience init(
-        loops: Loops, connectionLimit: Int = PeerChannels.usualConnectionLimit
+        loops: Loops, connectionLimit: Int = PeerChannels.usualConnectionLimit,
+        tls: TLSEndpoint = .grpcClient
     ) {
-        self.init(loops: loops, connectionLimit: connectionLimit, silence: Silence())
+        self.init(loops: loops, connectionLimit: connectionLimit, silence: Silence(), tls: tls)
     }
 
     /// No connections yet; those that fall silent are given up as `silence` says.
-    init(loops: Loops, connectionLimit: Int, silence: Silence) {
+    init(loops: Loops, connectionLimit: Int, silence: Silence, tls: TLSEndpoint = .grpcClient) {
+        self.tls = tls
         self.loops = loops
         self.connectionLimit = connectionLimit
         self.silence = silence
@@ -169,7 +172,8 @@ public final class PeerChannels: Sendable {
         }
         let loop = loops.next()
         return OnLoop(
-            ClientChannel(host: address.host, port: address.grpcPort, loop: loop, silence: silence),
+            ClientChannel(
+                host: address.host, port: address.grpcPort, loop: loop, silence: silence, tls: tls),
             on: loop)
     }
 }

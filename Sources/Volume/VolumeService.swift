@@ -179,7 +179,7 @@ public final class VolumeService: Sendable {
         let server = try await HTTPServer.start(
             host: configuration.bindHost, port: configuration.port, loops: loops,
             limits: configuration.limits, logger: logger, namesAnswers: true,
-            isMeasured: configuration.isMeasured,
+            isMeasured: configuration.isMeasured, tls: .volumeHTTP,
             handler: VolumeRoutes(service: self))
         state.withLock {
             $0.server = server

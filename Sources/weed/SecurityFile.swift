@@ -71,8 +71,5 @@ enum SecurityFile {
 
     private static let unsupported = [
         "jwt.signing.key", "jwt.signing.read.key",
-
-        "grpc.ca", "grpc.master.cert", "grpc.volume.cert", "https.master.cert", "https.master.key",
-        "https.volume.cert", "https.volume.key",
     ]
 }

@@ -26,7 +26,8 @@ enum Weed {
             CompareCommand.command, BenchmarkCommand.command, CompactCommand.command,
             IndexCommand.command,
             ClusterCommand.command, CollectionCommand.command, DrainCommand.command,
-            RaftCommand.command, ConfigCommand.command, ScaffoldCommand.command,
+            RaftCommand.command, CertsCommand.command, ConfigCommand.command,
+            ScaffoldCommand.command,
             VersionCommand.command,
         ],
         absent: [
@@ -84,6 +85,7 @@ enum Weed {
 
     /// Reads and runs one command line; returns the exit code.
     static func run(_ arguments: [String]) -> CInt {
+        TLSSetup.prepareCommand()
         do {
             switch try read(arguments) {
             case .manual(let text): Terminal.out(text)
@@ -95,6 +97,10 @@ enum Weed {
                     Terminal.writeJSON()
                 }
                 for note in notes { Terminal.error("weed: \(note)") }
+                if task is any ServesBlobs {
+                    try TLSSetup.startServer(
+                        isMaster: !(task is VolumeCommand), isVolume: !(task is MasterCommand))
+                }
                 try task.run()
             }
             if let failure = Terminal.outputFailure { throw failure }

@@ -80,7 +80,8 @@ import WireMessages
         let rules = ServerRules(
             handlers: [:], fast: FastPath(), messageBytes: 1 << 20, admits: nil,
             admitsAfterLook: { _ in true })
-        let channel = ClientChannel(host: "a", port: 1, loop: loop, silence: Silence())
+        let channel = ClientChannel(
+            host: "a", port: 1, loop: loop, silence: Silence(), tls: .grpcClient)
         var client: ClientConnection?
         loop.open(near) {
             let connection = ClientConnection($0, authority: "a:1", silence: Silence(), channel)

@@ -1,3 +1,4 @@
+import HTTPClient
 import HTTPServer
 import Model
 import Pages
@@ -181,7 +182,8 @@ extension MasterHandler {
         switch core.lookUp(volume, collection: request.query["collection"] ?? "") {
         case .found(let places):
             let place = places[Int.random(in: places.indices)]
-            guard let server = PublicURL(place.publicURL) ?? PublicURL(place.url) else {
+            guard let server = PublicURL(server: place.publicURL) ?? PublicURL(server: place.url)
+            else {
                 return Reply.error(
                     500, "\"\(place.publicURL)\" is not a valid volume server address"
                 )

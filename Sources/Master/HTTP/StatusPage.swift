@@ -1,4 +1,5 @@
 import Cluster
+import HTTPClient
 import Model
 import Pages
 import Wire
@@ -36,7 +37,7 @@ enum StatusPage {
             }
         } else if let leader = view.masters.shownLeader {
             page.verdict = "The leader is \(leader.http)"
-            let url = PublicURL(leader.http)?.url(path: "/") ?? ""
+            let url = PublicURL(server: leader.http)?.url(path: "/") ?? ""
             page.summary = """
                 <p>This master is a follower. <a href="\(url)">The leader's page</a> lists volume \
                 servers and volumes.</p>

@@ -1,5 +1,7 @@
+import HTTPClient
 import Model
 import Pages
+import Sockets
 import Wire
 
 /// The disks of one type on a volume server.
@@ -63,7 +65,7 @@ extension Table<DiskRow> {
             columns: [
                 Column("Server", "url", by: { $0.server.url }) { row in
                     // a public address may lead to reads only
-                    let url = PublicURL(row.server.url)?.url(path: "/ui/index.html")
+                    let url = PublicURL(server: row.server.url)?.url(path: "/ui/index.html")
                     return url.map { #"<a href="\#($0)">\#(row.server.url)</a>"# }
                         ?? "\(row.server.url)"
                 },
@@ -97,7 +99,7 @@ extension Table<ShownVolume> {
             "volumes", prefix: "", at: address, find: "Volume id, collection, server or state",
             empty: """
                 <p>Volumes are created on the first upload: <code>curl -F file=@&lt;file&gt; \
-                http://\(master)/submit</code></p>
+                \(TLSEndpoint.masterHTTP.scheme)://\(master)/submit</code></p>
                 """,
             columns: [
                 Column("Volume", "id", number: { UInt64($0.id) }, rising: true) { "\($0.id)" },
@@ -159,7 +161,7 @@ extension Table<MemberRow> {
             "masters", prefix: "m-", at: address,
             columns: [
                 Column("Master") { row in
-                    let url = PublicURL(row.address)?.url(path: "/ui/index.html") ?? ""
+                    let url = PublicURL(server: row.address)?.url(path: "/ui/index.html") ?? ""
                     return #"<a href="\#(url)">\#(row.address)</a>"#
                 },
                 Column("Role") { "\($0.isLeader ? "leader" : $0.role)" },

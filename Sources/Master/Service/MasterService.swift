@@ -76,7 +76,11 @@ public final class MasterService: Sendable {
             let bound = try await HTTPServer.start(
                 host: configuration.host, port: configuration.port, loops: loops,
                 limits: MasterHandler.limits, logger: logger,
-                takeover: Takeover(magic: RaftPreface.magic) { node.accept($0, firstBytes: $1) },
+                takeover: Takeover(
+                    magic: RaftPreface.magic, tls: (.masterRaft, RaftPreface.tlsRefusal)
+                ) {
+                    node.accept($0, firstBytes: $1)
+                }, tls: .masterHTTP,
                 handler: MasterHandler(core: core, clients: clients))
             server = bound
             let remote = try await startRemote(core, bound.port)

@@ -44,7 +44,8 @@ final class ClientCall {
     func begin(on connection: ClientConnection) {
         guard !isOver else { return }
         var head: HeaderList = [
-            ":method": "POST", ":scheme": "http", ":path": path,
+            ":method": "POST", ":scheme": connection.connection.isEncrypted ? "https" : "http",
+            ":path": path,
             ":authority": connection.authority, "content-type": "application/grpc",
             "te": "trailers", "user-agent": "weed",
         ]
@@ -114,12 +115,14 @@ final class ClientStream: HTTP2Stream {
         code: .unavailable, message: "the server has too many concurrent calls")
 
     private var call: ClientCall?
+    private weak var connection: ClientConnection?
     private var httpStatus = ""
     private var status: Int?
     private var message = ""
 
     init(id: Int32, connection: ClientConnection, call: ClientCall) {
         self.call = call
+        self.connection = connection
         super.init(id: id, session: connection, isAnswer: false)
         path = call.path
         messageLimit = RPCSettings.messageBytes
@@ -162,7 +165,9 @@ final class ClientStream: HTTP2Stream {
         switch code {
         case NGHTTP2_REFUSED_STREAM: call?.end(ClientStream.refused)
         case NGHTTP2_CONNECT_ERROR:
-            call?.end(RPCError(code: .unavailable, message: "the connection was lost"))
+            call?.end(
+                RPCError(code: .unavailable, message: connection?.lossReason ?? "connection closed")
+            )
         default:
             call?.end(
                 RPCError(

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Sockets
 
 /// The way to one server: a connection that is opened with the first call, and anew when it was lost.
@@ -6,13 +7,15 @@ final class ClientChannel {
     private let port: Int
     private let loop: Loop
     private let silence: Silence
+    private let tls: TLSEndpoint
     private var connection: ClientConnection?
     /// Calls that wait for the connection.
     private var waiting: [ClientCall] = []
     private var isDialing = false
     private var isClosed = false
 
-    init(host: String, port: Int, loop: Loop, silence: Silence) {
+    init(host: String, port: Int, loop: Loop, silence: Silence, tls: TLSEndpoint) {
+        self.tls = tls
         self.host = host
         self.port = port
         self.loop = loop
@@ -29,7 +32,9 @@ final class ClientChannel {
         waiting.append(call)
         guard !isDialing else { return }
         isDialing = true
-        loop.connect(host: host, port: port, within: RPCSettings.connectTime) { self.dialed($0) }
+        loop.connect(host: host, port: port, within: RPCSettings.connectTime, tls: tls) {
+            self.dialed($0)
+        }
     }
 
     private func dialed(_ result: Result<Connection, SocketError>) {
@@ -76,6 +81,12 @@ final class ClientConnection: HTTP2Connection {
     /// Whom calls are for, as their heads say.
     let authority: String
     private var channel: ClientChannel?
+    /// What calls are told when the connection ends under them.
+    private(set) var lossReason = "the connection was lost"
+    private var hasReceived = false
+
+    /// Ends a heartbeat stream, which would otherwise keep an outdated connection open forever.
+    static let outdatedError = RPCError(code: .unavailable, message: "the TLS settings changed")
 
     init(
         _ connection: Connection, authority: String, silence: Silence, _ channel: ClientChannel
@@ -83,6 +94,36 @@ final class ClientConnection: HTTP2Connection {
         self.authority = authority
         self.channel = channel
         super.init(connection, isServer: false, silence: silence)
+    }
+
+    override func received(_ bytes: ByteBuffer) {
+        if !hasReceived, bytes.readableBytesView.starts(with: "HTTP/1.".utf8) {
+            lossReason =
+                bytes.readableBytesView.contains("requires TLS".utf8)
+                ? "the server requires TLS: set grpc.ca and a certificate in security.toml"
+                : "the peer answered with HTTP/1: is this the gRPC port?"
+        }
+        hasReceived = true
+        super.received(bytes)
+    }
+
+    override func closed(_ error: SocketError?) {
+        if let error, error.isHandshakeFailure { lossReason = "\(error)" }
+        super.closed(error)
+    }
+
+    /// New calls take a new connection; this one closes after its last call.
+    override func outdated() {
+        channel?.forget(self)
+        for stream in Array(streams.values) where stream.path.hasSuffix("/SendHeartbeat") {
+            stream.refuse(ClientConnection.outdatedError)
+        }
+        closeWhenIdle()
+    }
+
+    private func closeWhenIdle() {
+        guard !streams.isEmpty else { return connection.closeWhenWritten() }
+        loop.after(.milliseconds(250)) { self.closeWhenIdle() }
     }
 
     override func goingAway() { channel?.forget(self) }

@@ -58,6 +58,8 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
 
     func becameWritable() { flush() }
 
+    func outdated() {}
+
     func closed(_ error: SocketError?) {
         ticking?.cancel()
         ticking = nil

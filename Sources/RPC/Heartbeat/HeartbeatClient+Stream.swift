@@ -66,10 +66,16 @@ extension HeartbeatClient {
         do {
             // The connection on which masters are asked who leads is open already.
             return try await channels.call(master, timeout: nil) { client in
-                try await client.bidirectional(
-                    MasterPb_Seaweed.sendHeartbeat,
-                    requests: { try await self.send(to: leader, $0, wakes, watch) },
-                    answers: { try await self.listen(to: leader, $0, watch) })
+                do {
+                    return try await client.bidirectional(
+                        MasterPb_Seaweed.sendHeartbeat,
+                        requests: { try await self.send(to: leader, $0, wakes, watch) },
+                        answers: { try await self.listen(to: leader, $0, watch) })
+                } catch let error as RPCError where error == ClientConnection.outdatedError {
+                    // The master has not failed, so there is no search for another.
+                    return HeartbeatEnd(
+                        problem: "\(error)", wasMember: watch.isSet, redirection: master)
+                }
             }
         } catch {
             return HeartbeatEnd(

@@ -17,7 +17,7 @@ public enum RPCServerError: Error, Sendable, Equatable, CustomStringConvertible 
     }
 }
 
-/// A gRPC server on one port: plain HTTP/2, no compression.
+/// A gRPC server on one port: HTTP/2, with or without TLS, no compression.
 ///
 /// A method that none of its services has is answered `UNIMPLEMENTED`.
 public final class RPCServer: Sendable {
@@ -41,7 +41,7 @@ public final class RPCServer: Sendable {
     /// callers whose address (`10.1.2.3`, `fd00::1`) neither `admits` nor `admitsAfterLook` knows; the
     /// latter may take its time.
     public static func start(
-        host: String, port: Int, services: [any RPCService], loops: Loops,
+        host: String, port: Int, services: [any RPCService], loops: Loops, tls: TLSEndpoint? = nil,
         maxRequestBytes: Int = RPCSettings.messageBytes, fast: FastPath = FastPath(),
         admits: (@Sendable (String) -> Bool)? = nil,
         admitsAfterLook: @escaping @Sendable (String) async -> Bool = { _ in false },
@@ -55,6 +55,7 @@ public final class RPCServer: Sendable {
         do {
             let listener = try await Listener.start(
                 host: host.isEmpty ? "0.0.0.0" : host, port: port, on: loops,
+                tls: tls.map { TLSAcceptor($0) },
                 refused: { logger.warning("cannot accept a gRPC connection: \($0)") },
                 accept: { accept($0, rules, logger) })
             return RPCServer(listener, rules.register)

@@ -16,7 +16,8 @@ enum Dialing {
         guard let place = HostPort(address) else {
             return then(.failure(.unreachable("'\(address)' is not host:port")))
         }
-        loop.connect(host: place.host, port: place.port, within: connectTimeout) { result in
+        loop.connect(host: place.host, port: place.port, within: connectTimeout, tls: .raftClient) {
+            result in
             then(result.mapError { .unreachable(reason($0)) })
         }
     }

@@ -150,6 +150,9 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
     /// Half a connection is of no use.
     func inputClosed() { socket.close() }
 
+    /// The transport dials again at once.
+    func outdated() { fail("the TLS settings changed") }
+
     func closed(_ error: SocketError?) {
         guard isOpen else { return }
         isOpen = false

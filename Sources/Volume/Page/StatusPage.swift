@@ -1,3 +1,4 @@
+import HTTPClient
 import Model
 import Needles
 import Pages
@@ -56,7 +57,7 @@ enum StatusPage {
         if names.isEmpty { return "" }
         let links = names.enumerated().map { place, name -> HTML in
             let name = PeerAddress(name)?.http ?? name
-            let url = PublicURL(name)?.url(path: "/") ?? ""
+            let url = PublicURL(server: name)?.url(path: "/") ?? ""
             return #"\#(place > 0 ? ", " : "")<a href="\#(url)">\#(name)</a>"#
         }
         return "<p>Cluster status is on the masters: \(links)</p>"

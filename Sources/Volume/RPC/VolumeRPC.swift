@@ -39,7 +39,8 @@ public enum VolumeRPC {
         let access = rpc.service.access
         let hosts = HostTable()
         return try await RPCServer.start(
-            host: host, port: port, services: [rpc], loops: loops, maxRequestBytes: requestBytes,
+            host: host, port: port, services: [rpc], loops: loops, tls: .volumeGRPC,
+            maxRequestBytes: requestBytes,
             admits: { access.allows($0) },
             admitsAfterLook: { await hosts.contains($0, in: masters()) }, logger: logger)
     }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import HTTPClient
 import HTTPServer
 internal import Model
 internal import Needles
@@ -178,7 +179,8 @@ enum ReadElsewhere {
     ) {
         guard !locations.isEmpty else { return giveUp(job, missing) }
         guard mode != .proxy else { return proxy(job, locations, mayRetry: true, else: missing) }
-        let servers = job.context.holders?.publicURLs(job.fileID.volume).compactMap(PublicURL.init)
+        let servers = job.context.holders?.publicURLs(job.fileID.volume).compactMap(
+            PublicURL.init(server:))
         guard let server = servers?.randomElement() else { return giveUp(job, missing) }
         var answer = ReadAnswer()
         answer.status = 301

@@ -105,7 +105,8 @@ struct ClusterClient: Sendable {
         let result = await withCheckedContinuation { continuation in
             loop.execute { start(loop) { continuation.resume(returning: $0) } }
         }
-        let line = "weed: \(request.method) http://\(request.address)\(request.path)"
+        let scheme = TLSEndpoint.httpClient.scheme
+        let line = "weed: \(request.method) \(scheme)://\(request.address)\(request.path)"
         switch result {
         case .success(let answer):
             if isVerbose { Terminal.error("\(line): \(answer.status)") }

@@ -1,5 +1,6 @@
 internal import Flags
 internal import Model
+internal import Sockets
 
 /// Masters as they are named on a command line: `host:port`, separated by commas.
 ///
@@ -43,9 +44,14 @@ struct MasterList: Sendable, Equatable, FlagValue {
 
 extension PeerAddress {
     /// Reads an address as people write it: blanks around it, `http://` and a last `/` say nothing.
+    ///
+    /// `https://` is taken only where it is true.
     init?(argument: Substring) {
         var text = argument.drop { $0 == " " }
         if text.lowercased().hasPrefix("http://") { text = text.dropFirst(7) }
+        if text.lowercased().hasPrefix("https://"), TLSEndpoint.httpClient.scheme == "https" {
+            text = text.dropFirst(8)
+        }
         while text.last == " " || text.last == "/" { text = text.dropLast() }
         guard !text.contains("/"), let address = PeerAddress(String(text)) else { return nil }
         self = address

@@ -22,7 +22,7 @@ struct MetricsPush: Sendable {
         self.part = part
         self.instance = instance
         sources = context.metrics
-        client = HTTPClient(loops: context.loops)
+        client = HTTPClient(loops: context.loops, tls: nil)
         logger = context.logger
     }
 

@@ -1,6 +1,7 @@
 internal import Glibc
 internal import Metrics
 internal import Platform
+internal import Sockets
 internal import Synchronization
 
 /// The parts of a server that have metrics; they come when they have started.
@@ -23,6 +24,7 @@ final class MetricsSources: Sendable {
     func text(of only: String? = nil) async -> String {
         var text = MetricsText()
         writeProcess(to: &text)
+        TLSStatus().writeMetrics(to: &text)
         for (part, write) in sources.withLock({ $0 }) where only == nil || only == part {
             text.gauge(
                 "SeaweedFS_\(part)_start_time_seconds",

@@ -1,5 +1,5 @@
-import Model
 internal import Model
+internal import Sockets
 
 /// What a start found and did, for the lines it prints; parts that did not start are `nil`.
 struct StartFacts: Sendable {
@@ -43,8 +43,8 @@ struct StartReport {
         lines.append(
             "weed \(Version.text) (\(Version.platform)): ready after \(StartReport.seconds(took))")
         let masterHost = facts.masterHost.map(StartReport.bracketed) ?? host
-        if let master = facts.master { add("master", masterHost, master.ports) }
-        if let volume = facts.volume { add("volume server", host, volume.ports) }
+        if let master = facts.master { add("master", masterHost, master.ports, .masterHTTP) }
+        if let volume = facts.volume { add("volume server", host, volume.ports, .volumeHTTP) }
         if host == masterHost || facts.volume != nil {
             add("address", "\(host): \(facts.process.address.reason)")
         }
@@ -54,6 +54,9 @@ struct StartReport {
                 "\(masterHost): stored in the master's directory; override with -ip=<host>")
         }
         add("listening on", listening?.text ?? facts.process.bind)
+        for (index, line) in TLSStatus().reportLines.enumerated() {
+            add(index == 0 ? "TLS" : "", line)
+        }
         if facts.master == nil, let volume = facts.volume {
             add("masters", volume.settings.masters.addresses.joined(separator: ", "))
         }
@@ -72,7 +75,8 @@ struct StartReport {
         if let master = facts.master, facts.volume != nil {
             let listensOnAll = ["0.0.0.0", "::", ""].contains(facts.process.bind)
             let curlHost = listensOnAll ? host : StartReport.bracketed(facts.process.bind)
-            let submit = "http://\(curlHost):\(master.ports.http)/submit"
+            let submit =
+                "\(TLSEndpoint.masterHTTP.scheme)://\(curlHost):\(master.ports.http)/submit"
             lines.append("try it: curl -F file=@/etc/hostname \(submit)")
         }
     }
@@ -82,8 +86,10 @@ struct StartReport {
         host.contains(":") && !host.hasPrefix("[") ? "[\(host)]" : host
     }
 
-    private mutating func add(_ name: String, _ host: String, _ ports: StartFacts.Ports) {
-        add(name, "http://\(host):\(ports.http)")
+    private mutating func add(
+        _ name: String, _ host: String, _ ports: StartFacts.Ports, _ tls: TLSEndpoint
+    ) {
+        add(name, "\(tls.scheme)://\(host):\(ports.http)")
         if !ports.areUsual {
             add("", "gRPC on port \(ports.grpc): \(host):\(ports.http).\(ports.grpc)")
         }

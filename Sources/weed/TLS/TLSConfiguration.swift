@@ -1,0 +1,182 @@
+internal import RaftNode
+internal import Security
+internal import Sockets
+
+/// The `grpc`, `https` and `tls` sections of the security settings, as options for each endpoint.
+///
+/// Settings that are given in part are errors: they must not be taken for "no TLS".
+struct TLSConfiguration {
+    let settings: SecuritySettings
+    /// Whether this process runs a master.
+    var isMaster = false
+    /// Whether this process runs a volume server.
+    var isVolume = false
+
+    /// The files that the settings name for this process.
+    var files: [String] {
+        let roles = (isMaster ? ["master"] : []) + (isVolume ? ["volume"] : [])
+        let names =
+            roles.flatMap { role in
+                TLSConfiguration.identityKeys.map { "grpc.\(role).\($0)" }
+                    + ["cert", "key", "ca"].map { "https.\(role).\($0)" }
+            } + ["grpc.ca", "https.client.cert", "https.client.key", "https.client.ca"]
+        return names.compactMap { settings[$0] }
+    }
+
+    private static let identityKeys = ["cert", "key", "client_cert", "client_key"]
+
+    /// What an endpoint is to speak; the context of `previous` is kept if nothing about it has changed.
+    func policy(
+        for endpoint: TLSEndpoint, previous: TLSContext? = nil
+    ) throws(SecurityError) -> TLSEndpoint.Policy {
+        let mode = try mode()
+        guard let options = try options(for: endpoint) else { return .plaintext }
+        let context: TLSContext
+        do {
+            context =
+                try previous.flatMap { $0.options == options ? $0 : nil } ?? TLSContext(options)
+        } catch {
+            throw SecurityError("\(settings.source(of: "tls")): \(error)")
+        }
+        let isRequired = mode == .require || (mode == .prefer && endpoint.side == .client)
+        return isRequired ? .required(context) : .optional(context)
+    }
+
+    private func mode() throws(SecurityError) -> TLSStatus.Mode {
+        guard let text = settings["tls.mode"] else { return .require }
+        guard let mode = TLSStatus.Mode(rawValue: text.lowercased()), mode != .off else {
+            throw settings.error("tls.mode", "must be allow, prefer or require")
+        }
+        return mode
+    }
+
+    private func options(for endpoint: TLSEndpoint) throws(SecurityError) -> TLSOptions? {
+        let raft = RaftPreface.applicationProtocol
+        if endpoint === TLSEndpoint.httpClient { return try httpClient() }
+        if endpoint === TLSEndpoint.grpcClient {
+            return try grpc(isVolume ? "volume" : isMaster ? "master" : "client", .client, "h2")
+        }
+        if endpoint === TLSEndpoint.raftClient {
+            return isVolume && !isMaster
+                ? nil : try grpc(isMaster ? "master" : "client", .client, raft)
+        }
+        if isVolume {
+            if endpoint === TLSEndpoint.volumeHTTP { return try https("volume") }
+            if endpoint === TLSEndpoint.volumeGRPC { return try grpc("volume", .server, "h2") }
+        }
+        guard isMaster else { return nil }
+        if endpoint === TLSEndpoint.masterHTTP { return try https("master") }
+        if endpoint === TLSEndpoint.masterGRPC { return try grpc("master", .server, "h2") }
+        if endpoint === TLSEndpoint.masterRaft { return try grpc("master", .server, raft) }
+        return endpoint === TLSEndpoint.masterGRPCClient ? try grpc("master", .client, "h2") : nil
+    }
+
+    // MARK: - Sections
+
+    private func grpc(
+        _ role: String, _ side: TLSOptions.Side, _ name: String
+    ) throws(SecurityError) -> TLSOptions? {
+        let section = "grpc.\(role)"
+        let signs =
+            ["grpc.ca", "grpc.allowed_wildcard_domain"]
+            + ["master", "volume", "client"].flatMap { role in
+                (TLSConfiguration.identityKeys + ["allowed_commonNames"]).map {
+                    "grpc.\(role).\($0)"
+                }
+            }
+        guard let sign = signs.first(where: { settings[$0] != nil }) else { return nil }
+        var found = side == .client ? try identity("\(section).client_") : nil
+        if found == nil { found = try identity("\(section).") }
+        guard let identity = found else {
+            throw settings.error(sign, "is set, so \(section).cert and \(section).key are required")
+        }
+        guard let authorities = try file("grpc.ca") else {
+            throw settings.error(sign, "is set, so grpc.ca is required")
+        }
+        var options = TLSOptions(side: side, identity: identity, trust: .authorities(authorities))
+        options.applicationProtocol = name
+        guard side == .server else { return options }
+        options.allowedNames = settings.list("\(section).allowed_commonNames")
+        options.allowedSuffix = settings["grpc.allowed_wildcard_domain"] ?? ""
+        return try restricted(options)
+    }
+
+    private func https(_ role: String) throws(SecurityError) -> TLSOptions? {
+        let section = "https.\(role)"
+        let authorities = try file("\(section).ca")
+        guard let identity = try identity("\(section).") else {
+            guard authorities != nil else { return nil }
+            throw settings.error(
+                "\(section).ca", "is set, so \(section).cert and \(section).key are required")
+        }
+        var options = TLSOptions(
+            side: .server, identity: identity,
+            trust: authorities.map { .authorities($0) } ?? .unverified)
+        options.applicationProtocol = "http/1.1"
+        return try restricted(options)
+    }
+
+    private func httpClient() throws(SecurityError) -> TLSOptions? {
+        guard try settings.flag("https.client.enabled") == true else { return nil }
+        var options = TLSOptions(
+            side: .client, identity: try identity("https.client."), trust: .unverified)
+        if try settings.flag("https.client.insecure_skip_verify") == true { return options }
+        let authorities = try file("https.client.ca")
+        if authorities == nil, options.identity != nil {
+            throw settings.error("https.client.cert", "is set, so https.client.ca is required")
+        }
+        options.trust = authorities.map { .authorities($0) } ?? .system
+        options.verifiesHost = true
+        return options
+    }
+
+    /// A listener's options with the versions and cipher suites of the `tls` section.
+    private func restricted(_ options: TLSOptions) throws(SecurityError) -> TLSOptions {
+        var options = options
+        let (oldest, newest) = (
+            try minor("tls.min_version") ?? 2, try minor("tls.max_version") ?? 3
+        )
+        guard newest >= max(oldest, 2) else {
+            throw settings.error("tls.max_version", "must be at least TLS 1.\(max(oldest, 2))")
+        }
+        options.minimumVersion = oldest == 3 ? .tls13 : .tls12
+        options.maximumVersion = newest == 3 ? .tls13 : .tls12
+        options.cipherSuites = settings.list("tls.cipher_suites")
+        return options
+    }
+
+    /// The `x` of `TLS 1.x`.
+    private func minor(_ name: String) throws(SecurityError) -> Int? {
+        guard let text = settings[name] else { return nil }
+        guard let minor = (0...3).first(where: { text.uppercased() == "TLS 1.\($0)" }) else {
+            throw settings.error(name, "must be \"TLS 1.2\" or \"TLS 1.3\"")
+        }
+        return minor
+    }
+
+    // MARK: - Files
+
+    /// The files of `<prefix>cert` and `<prefix>key`.
+    private func identity(_ prefix: String) throws(SecurityError) -> TLSIdentity? {
+        let (chain, key) = ("\(prefix)cert", "\(prefix)key")
+        switch (try file(chain), try file(key)) {
+        case (nil, nil): return nil
+        case (let chain?, let key?): return TLSIdentity(chain: chain, key: key)
+        case (_, nil): throw settings.error(chain, "is set, so \(key) is required")
+        case (nil, _): throw settings.error(key, "is set, so \(chain) is required")
+        }
+    }
+
+    private func file(_ name: String) throws(SecurityError) -> PEMFile? {
+        guard let path = settings[name] else { return nil }
+        // Errors quote the path, which must not turn out to be the key itself, as PEM or in base64.
+        guard !path.contains("-----"), !path.contains("\n"), !path.hasPrefix("LS0tLS")
+        else { throw settings.error(name, "must be the path of a PEM file, not its contents") }
+        do {
+            return PEMFile(
+                name: "\(path) (\(name))", bytes: Array(try SettingsText.read(path).utf8))
+        } catch {
+            throw settings.error(name, "cannot be read: \(error)")
+        }
+    }
+}

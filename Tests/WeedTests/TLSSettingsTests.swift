@@ -1,0 +1,116 @@
+import Foundation
+import Security
+import Sockets
+import TestSupport
+import Testing
+
+@testable import weed
+
+/// `weed certs`, and how the settings that it writes are interpreted.
+@Suite struct TLSSettingsTests {
+    private let directory: TemporaryDirectory
+    private var host: String { directory.file("hosts/a.test") }
+    private var grpc: String { "grpc.ca = '\(host)/ca.crt'\n" + identity("grpc.master.") }
+
+    init() throws {
+        directory = try TemporaryDirectory("weed-tls")
+        try certs("a.test+10.0.0.1")
+    }
+
+    private func certs(_ hosts: String...) throws {
+        try Line.read(CertsCommand.self, ["certs", "-dir=\(directory.path)", "-inPlace"] + hosts)
+            .run()
+    }
+
+    private func identity(_ prefix: String) -> String {
+        "\(prefix)cert = '\(host)/tls.crt'\n\(prefix)key = '\(host)/tls.key'\n"
+    }
+
+    /// The policies of a master with these settings, after those of `previous`.
+    private func plan(
+        _ text: String, after previous: [String: TLSEndpoint.Policy] = [:]
+    ) throws -> [String: TLSEndpoint.Policy] {
+        let settings = try SecuritySettings(text: text, path: "s.toml")
+        let policies = try TLSSetup.plan(TLSConfiguration(settings: settings, isMaster: true)) {
+            previous[$0.name] ?? .plaintext
+        }
+        return Dictionary(uniqueKeysWithValues: policies.map { ($0.name, $1) })
+    }
+
+    private func files() throws -> [String: [UInt8]] {
+        let names = try FileManager.default.subpathsOfDirectory(atPath: directory.path)
+        return Dictionary(
+            uniqueKeysWithValues: names.filter { $0.contains(/\.(crt|key|toml)$/) }.map {
+                ($0, Files.read(directory.file($0)) ?? [])
+            })
+    }
+
+    @Test func theWrittenFileRequiresTLSEverywhere() throws {
+        let text = try String(contentsOfFile: "\(host)/security.toml", encoding: .utf8)
+        let required = try plan(text).filter { !$1.allowsPlaintext }.keys
+        #expect(
+            Set(required) == Set(TLSEndpoint.all.map(\.name).filter { !$0.hasPrefix("volume") }))
+        #expect(try SecuritySettings(text: text, path: "s.toml")["jwt.signing.key"]?.count == 64)
+        for name in try files().keys {
+            let attributes = try FileManager.default.attributesOfItem(atPath: directory.file(name))
+            #expect(attributes[.posixPermissions] as? Int == 0o600, "\(name)")
+        }
+    }
+
+    @Test func aHostIsAddedAndNothingIsOverwritten() throws {
+        let before = try files()
+        try certs("a.test", "b.test")
+        let after = try files()
+        #expect(before.allSatisfy { after[$0] == $1 } && after.count == before.count + 4)
+        #expect(after["hosts/b.test/ca.crt"] == before["ca/ca.crt"])
+        try FileManager.default.removeItem(atPath: directory.file("ca"))
+        #expect(throws: CommandFailure.self) { try certs("c.test") }
+        #expect(!Files.exist(directory.file("ca")))
+    }
+
+    @Test(arguments: ["../x", "a:9333", "a b", "a+", "10.0.0.256", "a..b", "é.test"])
+    func whatIsNoHostIsRefused(name: String) {
+        #expect(Line.message(["certs", name]).contains("neither a host name nor an IP address"))
+    }
+
+    @Test func halfFilledSettingsAreErrors() {
+        let cases = [
+            (identity("grpc.master."), "grpc.ca is required"),
+            ("grpc.ca = '\(host)/ca.crt'\n" + identity("grpc.volume."), "grpc.master.cert"),
+            ("grpc.master.allowed_commonNames = 'a'", "grpc.master.cert"),
+            (grpc + "grpc.master.client_cert = '\(host)/tls.crt'", "client_key is required"),
+            ("https.master.key = '\(host)/tls.key'", "https.master.cert is required"),
+            ("https.master.ca = '\(host)/ca.crt'", "https.master.cert"),
+            ("https.client.enabled = 'yes'", "true or false"),
+            ("https.client.enabled = true\nhttps.client.ca = '\(host)/none'", "cannot be read"),
+            ("tls.mode = 'require'", "no certificate"),
+            (grpc + "tls.mode = 'off'", "allow, prefer or require"),
+            (grpc + "tls.max_version = 'TLS 1.1'", "at least TLS 1.2"),
+            (grpc + "tls.cipher_suites = 'TLS_NONE'", "unknown cipher suite"),
+            ("https.master.key = '-----BEGIN PRIVATE KEY-----secret'", "not its contents"),
+        ]
+        for (text, expected) in cases {
+            let message = #expect(throws: SecurityError.self) { try plan(text) }?.description ?? ""
+            #expect(message.contains(expected) && !message.contains("secret"), "\(message)")
+        }
+    }
+
+    @Test func theModeDecidesWhoStillUsesPlaintext() throws {
+        for (mode, accepts, dials) in [
+            ("allow", true, true), ("prefer", true, false), ("", false, false),
+        ] {
+            let policies = try plan(grpc + "tls.mode = '\(mode)'")
+            #expect(policies["master_raft"]?.allowsPlaintext == accepts)
+            #expect(policies["raft_client"]?.allowsPlaintext == dials)
+        }
+    }
+
+    @Test func aReloadKeepsUnchangedContextsAndSwitchesOffOnlyFromAllow() throws {
+        let first = try plan(grpc)
+        #expect(
+            try plan(grpc, after: first)["master_grpc"]?.context === first["master_grpc"]?.context)
+        #expect(throws: SecurityError.self) { try plan("", after: first) }
+        let allowing = try plan(grpc + "tls.mode = 'allow'", after: first)
+        #expect(try plan("", after: allowing).allSatisfy { $1.context == nil })
+    }
+}
