@@ -99,7 +99,8 @@ extension Sequence where Element: Sendable {
             for (index, element) in enumerated() {
                 group.addTask {
                     do throws(StepError) {
-                        return (index, .success(try await body(element)))
+                        let value = try await body(element)
+                        return (index, .success(value))
                     } catch {
                         return (index, .failure(error))
                     }

@@ -131,7 +131,8 @@ extension MasterCore {
             while true {
                 while running < MasterCore.growthParallelism, let (id, volume) = waiting.next() {
                     group.addTask {
-                        (volume, await self.make(id, volume, plan, executor, within: limit))
+                        let problem = await self.make(id, volume, plan, executor, within: limit)
+                        return (volume, problem)
                     }
                     running += 1
                 }

@@ -183,7 +183,8 @@ extension MasterHandler {
         var results: [(fid: String, size: UInt64, error: String?)] = []
         for fid in fids {
             do {
-                results.append((fid, try await delete(fid), nil))
+                let size = try await delete(fid)
+                results.append((fid, size, nil))
             } catch {
                 results.append((fid, 0, "\(error)"))
             }

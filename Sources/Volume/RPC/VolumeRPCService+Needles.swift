@@ -32,7 +32,10 @@ extension VolumeRPCService {
                 {
                     results[done] = result
                 }
-                group.addTask { (index, await self.deleteOne(text, skipsCookie: skipsCookie)) }
+                group.addTask {
+                    let result = await self.deleteOne(text, skipsCookie: skipsCookie)
+                    return (index, result)
+                }
             }
             for await (done, result) in group { results[done] = result }
         }

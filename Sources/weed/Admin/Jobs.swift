@@ -121,7 +121,8 @@ extension Outcomes {
         await Work.inOrder(ids, parallel: Cluster.jobsAtOnce) {
             id -> (VolumeID, Result<String, CommandFailure>) in
             do throws(CommandFailure) {
-                return (id, .success(try await body(id)))
+                let text = try await body(id)
+                return (id, .success(text))
             } catch {
                 return (id, .failure(error))
             }

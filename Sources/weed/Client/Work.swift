@@ -44,7 +44,10 @@ enum Work {
             func startMore() {
                 while running < parallel, started < delivered + window, let item = rest.next() {
                     let number = started
-                    group.addTask { (number, await work(item)) }
+                    group.addTask {
+                        let result = await work(item)
+                        return (number, result)
+                    }
                     started += 1
                     running += 1
                 }

@@ -38,7 +38,9 @@ struct Comparison {
                 async let one = left.look(pair.key, in: volume, listed: pair.left?.live, progress)
                 async let other = right.look(
                     pair.key, in: volume, listed: pair.right?.live, progress)
-                return (pair.key, await one, await other)
+                let first = await one
+                let second = await other
+                return (pair.key, first, second)
             } deliver: { key, one, other in
                 for found in [one, other] where lost == nil {
                     if case .unreachable(let why) = found { lost = why }

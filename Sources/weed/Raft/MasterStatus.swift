@@ -51,7 +51,10 @@ struct MasterStatus: Sendable, Decodable {
         try ClusterClient.with(masters: masters) { client async throws(CommandFailure) in
             await withTaskGroup(of: (String, MasterStatus?).self) { group in
                 for master in client.masters {
-                    group.addTask { (master, await MasterStatus.ask(master, client, timeout)) }
+                    group.addTask {
+                        let status = await MasterStatus.ask(master, client, timeout)
+                        return (master, status)
+                    }
                 }
                 var found: [String: MasterStatus] = [:]
                 for await (master, status) in group { found[master] = status }
