@@ -78,12 +78,14 @@ package enum ChangeOutcome<Receipt: Sendable>: Sendable {
 
 /// Permission to change a replica.
 ///
-/// A fence waits for all of them, so end each exactly once.
+/// A fence waits for them, so end each exactly once.
 package struct Admission: Sendable {
     let replica: Replica
+    /// For a change that passes fences, how many drains had begun; those do not wait for it.
+    var drains: UInt64?
 
     /// The change is over, and a hint is recorded if it needs one.
-    package func end() { replica.leave() }
+    package func end() { replica.leave(after: drains) }
 }
 
 /// Who answers a read of a volume that is open here.

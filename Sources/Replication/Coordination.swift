@@ -12,7 +12,7 @@ final class Coordination<C: Change>: Sendable {
 
     private enum Step {
         case alone, compatibility
-        case replicate(epoch: UInt64, peers: [String])
+        case replicate(epoch: UInt64, peers: [String], first: String?)
         case wait(generation: UInt64)
         case end(Outcome)
     }
@@ -32,6 +32,9 @@ final class Coordination<C: Change>: Sendable {
         var local: ReceivedChange<C.Receipt>?
         var replies: [(peer: String, reply: PeerReply)] = []
     }
+
+    /// How long after a member has refused a change it is asked before the others.
+    private static var refusalTime: Duration { .seconds(600) }
 
     private let host: ReplicaHost
     private let replica: Replica
@@ -63,8 +66,10 @@ final class Coordination<C: Change>: Sendable {
                 }
             }
         case .compatibility: finish(.compatibility(Admission(replica: replica)))
-        case .replicate(let epoch, let peers):
-            if progress.withLock({ $0.hasTurn }) { return replicate(in: epoch, to: peers) }
+        case .replicate(let epoch, let peers, let first):
+            if progress.withLock({ $0.hasTurn }) {
+                return replicate(in: epoch, to: peers, first: first)
+            }
             let isQueued = host.coordinated.enter(ref) { [self] in
                 progress.withLock { $0.hasTurn = true }
                 start()
@@ -91,7 +96,14 @@ final class Coordination<C: Change>: Sendable {
             case .single:
                 state.admitUnreplicated()
                 return .alone
-            case .active: return .replicate(epoch: state.stampEpoch, peers: state.peers)
+            case .active:
+                if let refusal = state.refusal,
+                    !state.peers.contains(refusal.peer) || host.environment.now >= refusal.until
+                {
+                    state.refusal = nil
+                }
+                return .replicate(
+                    epoch: state.stampEpoch, peers: state.peers, first: state.refusal?.peer)
             default: break
             }
             if let standby = state.standby {
@@ -102,7 +114,8 @@ final class Coordination<C: Change>: Sendable {
         }
     }
 
-    private func replicate(in epoch: UInt64, to peers: [String]) {
+    /// A member that is full or read-only is asked `first`: a refusal then leaves all as they were, and the epoch too.
+    private func replicate(in epoch: UInt64, to peers: [String], first: String?) {
         let wallClock = host.environment.wallClock
         let stamp = ChangeStamp(
             epoch: epoch, version: host.versions.withLock { $0.next(wallClock: wallClock) })
@@ -110,6 +123,25 @@ final class Coordination<C: Change>: Sendable {
             (progress.pending, progress.local, progress.replies) = (peers.count + 1, nil, [])
             return progress.isRepeated
         }
+        guard let first, !change.isConditional else {
+            return apply(stamp, isRepeated: isRepeated, with: peers)
+        }
+        change.send(to: first, stamp) { [self] reply in
+            if case .refused(let reason) = reply {
+                noteRefusal(by: first)
+                return finish(.notReplicated("\(first): \(reason)"))
+            }
+            count(1, epoch) { $0.replies.append((first, reply)) }
+            apply(stamp, isRepeated: isRepeated, with: peers.filter { $0 != first })
+        }
+    }
+
+    private func noteRefusal(by peer: String) {
+        let until = host.environment.now + Self.refusalTime
+        replica.state.withLock { $0.refusal = (peer, until) }
+    }
+
+    private func apply(_ stamp: ChangeStamp, isRepeated: Bool, with peers: [String]) {
         let isConditional = change.isConditional
         let apply = { @Sendable [change] done in change.apply(isRepeated: isRepeated, done) }
         host.apply(change.key, stamp, to: replica, apply) { [self] result in
@@ -117,7 +149,7 @@ final class Coordination<C: Change>: Sendable {
             if isConditional {
                 if case .applied = result { send(stamp, to: peers) } else { parts += peers.count }
             }
-            count(parts, epoch) { $0.local = result }
+            count(parts, stamp.epoch) { $0.local = result }
         }
         if !isConditional { send(stamp, to: peers) }
     }
@@ -157,7 +189,10 @@ final class Coordination<C: Change>: Sendable {
             if case .conditionFailed = error { progress.withLock { $0.partialEpoch = nil } }
             return finish(.failed(error))
         }
-        if tally.isRefused { return finish(.notReplicated(tally.text)) }
+        if let peer = tally.refuser {
+            if tally.mayHaveEffect { noteRefusal(by: peer) }
+            return finish(.notReplicated(tally.text))
+        }
         if tally.endsEpoch { suspend(epoch) }
         guard host.environment.now < deadline() else {
             return giveUp("could not replicate the change")
@@ -208,7 +243,8 @@ private struct Tally {
     var mayHaveEffect = false
     /// A member did not answer, or is in another epoch.
     var endsEpoch = false
-    var isRefused = false
+    /// A member that refused it.
+    var refuser: String?
     var localError: NeedleError?
     /// The version that the next try has to exceed.
     var newest: UInt64?
@@ -230,7 +266,7 @@ private struct Tally {
                 endsEpoch = true
                 lines.append("\(peer): its replica is not active")
             case .refused(let reason):
-                isRefused = true
+                refuser = peer
                 lines.append("\(peer): \(reason)")
             case .failed(let reason):
                 (mayHaveEffect, endsEpoch) = (true, true)

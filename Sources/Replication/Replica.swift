@@ -21,6 +21,11 @@ final class Replica: Sendable {
         var peers: [String] = []
         var standby: Standby?
         var admitted = 0
+        /// Counts the drains, and the admitted changes without an epoch that came after the last one began.
+        var drains: UInt64 = 0
+        var admittedLate = 0
+        /// A member that refused a change which others made, and until when changes go to it first.
+        var refusal: (peer: String, until: Duration)?
         var drainWaiters: [@Sendable () -> Void] = []
         /// Who waits for any change of this state, oldest first.
         var waiters: [(id: UInt64, wake: @Sendable () -> Void)] = []
@@ -77,22 +82,29 @@ final class Replica: Sendable {
     /// The same with a change that cannot be refused.
     func change(_ body: (inout State) -> Void) { try? update { body(&$0) } }
 
-    /// Ends an admission.
-    func leave() {
+    /// Ends an admission; `drains` is ``Admission/drains``.
+    func leave(after drains: UInt64? = nil) {
         let drained = state.withLock { state -> [@Sendable () -> Void] in
             state.admitted -= 1
+            if drains == state.drains { state.admittedLate -= 1 }
             precondition(state.admitted >= 0, "an admission was ended twice")
-            guard state.admitted == 0, !state.drainWaiters.isEmpty else { return [] }
+            guard state.admitted == state.admittedLate, !state.drainWaiters.isEmpty else {
+                return []
+            }
             defer { state.drainWaiters = [] }
             return state.drainWaiters
         }
         for resume in drained { resume() }
     }
 
-    /// Returns when no admitted change is under way.
+    /// Returns when the changes that were admitted before the call are over.
+    ///
+    /// Changes without an epoch pass a fence, and a steady stream of them must not hold it up. The leader learns of
+    /// them from ``ReplicaStatus/hasUnreplicatedChanges``.
     func drain() async {
         await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
             let isIdle = state.withLock { state in
+                (state.drains, state.admittedLate) = (state.drains + 1, 0)
                 if state.admitted > 0 { state.drainWaiters.append { continuation.resume() } }
                 return state.admitted == 0
             }

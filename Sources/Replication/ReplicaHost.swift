@@ -163,13 +163,14 @@ package final class ReplicaHost: Sendable {
     /// `needsMember` is false for a tool that fills a replica which the catalog does not list.
     package func admitWithoutEpoch(_ volume: Volume, needsMember: Bool = true) -> Admission? {
         guard let replica = replica(volume) else { return nil }
-        let isNews = replica.state.withLock { state -> Bool? in
+        let admitted = replica.state.withLock { state -> (isNews: Bool, drains: UInt64)? in
             guard !needsMember || state.standby?.isMember != false else { return nil }
             defer { state.admitUnreplicated() }
-            return !state.isUnmanaged && !state.status.hasUnreplicatedChanges
+            state.admittedLate += 1
+            return (!state.isUnmanaged && !state.status.hasUnreplicatedChanges, state.drains)
         }
-        if isNews == true { environment.statusChanged() }
-        return isNews == nil ? nil : Admission(replica: replica)
+        if admitted?.isNews == true { environment.statusChanged() }
+        return admitted.map { Admission(replica: replica, drains: $0.drains) }
     }
 
     /// Makes a change that another member coordinates, if its epoch and version allow it.

@@ -121,4 +121,23 @@ struct HostChangeTests {
             #expect(network.texts() == [nil, nil, nil])
         }
     }
+
+    @Test("a member that keeps refusing costs one epoch, and its refusals change nothing")
+    func refusedAgain() async throws {
+        try await HostNetwork.run(3) { network in
+            try await network.activate(1)
+            network[2].interception.withLock { $0 = .refused("read only") }
+            network.put("a", through: 0)
+            network.advance()
+            try await network.activate(2)
+            let refused = network.put("b", key: 2, through: 0)
+            network.advance()
+            #expect(refused.kind == "notReplicated" && network[0].status.phase == .active)
+            #expect(network.texts(2) == [nil, nil, nil])
+            network[2].interception.withLock { $0 = nil }
+            let taken = network.put("c", key: 2, through: 0)
+            network.advance()
+            #expect(taken.kind == "acknowledged" && network.texts(2) == ["c", "c", "c"])
+        }
+    }
 }

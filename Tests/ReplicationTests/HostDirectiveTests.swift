@@ -109,4 +109,22 @@ struct HostDirectiveTests {
             #expect(node.host.readRule(of: node.volume) == .witnesses([], isMember: false))
         }
     }
+
+    @Test("a fence waits for earlier changes without an epoch, not for later ones")
+    func steadyChangesWithoutEpoch() async throws {
+        try await HostNetwork.run(1) { network in
+            let node = network[0]
+            let earlier = try #require(node.host.admitWithoutEpoch(node.volume))
+            let replica = try #require(node.host.replica(node.volume))
+            async let fence: Void = node.perform(1, .fence(resetsChanges: true))
+            while replica.state.withLock({ $0.drainWaiters.isEmpty }) { await Task.yield() }
+            node.host.admitWithoutEpoch(node.volume)?.end()
+            #expect(replica.state.withLock { $0.drainWaiters.count } == 1)
+            let later = try #require(node.host.admitWithoutEpoch(node.volume))
+            earlier.end()
+            try await fence
+            #expect(node.status.hasUnreplicatedChanges)
+            later.end()
+        }
+    }
 }

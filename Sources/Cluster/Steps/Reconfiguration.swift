@@ -201,8 +201,15 @@ struct Reconfiguration: Sendable {
         if set.row.mode == .epochs, !change.merges,
             let best = witnesses.map(\.replica.sourceRank.2).min()
         {
+            var equals = witnesses.filter { $0.replica.sourceRank.2 == best }
+            let hasFailed = try job.environment.withState { scheduler, _, _ in
+                scheduler.notes[id]?.errors[.reconfigure] != nil
+            }
+            // What a read-only member has refused is undone on the others, not forced on it.
+            if !hasFailed, equals.contains(where: \.replica.info.isReadOnly) {
+                equals.removeAll { !$0.replica.info.isReadOnly }
+            }
             // In turn, or one that the others cannot reach would be chosen for ever.
-            let equals = witnesses.filter { $0.replica.sourceRank.2 == best }
             return (equals[Int(epoch % UInt64(equals.count))], false)
         }
         let complete =

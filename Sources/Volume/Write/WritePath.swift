@@ -88,7 +88,14 @@ final class Submission: Change {
         var mayHaveEffect = false
         /// Of the first try that found the file; later ones find nothing.
         var deletedSize: UInt64?
+        /// That of the first try that was sent.
+        var firstStamp: ChangeStamp?
     }
+
+    /// How long a member may be silent over a small change if two others can go on without it.
+    ///
+    /// Only in the first try, so that slow disks delay a change and do not fail it.
+    static let spareMemberTimeout = Duration.seconds(3)
 
     let service: VolumeService
     let mutation: Mutation
@@ -160,9 +167,12 @@ final class Submission: Change {
         to peer: String, _ stamp: ChangeStamp, mayRetry: Bool,
         _ completion: @escaping @Sendable (PeerReply) -> Void
     ) {
-        let request = MemberMessage.request(
+        var request = MemberMessage.request(
             mutation, stamp, to: peer, token: service.changeToken(mutation.id),
             pool: service.diskPool, on: loop)
+        if request.patience == CopyMessage.patience, hasSpareMember, isFirstTry(stamp) {
+            request.patience = Submission.spareMemberTimeout
+        }
         // The client itself repeats other requests whose kept-alive connection turns out closed.
         let retries = if case .source = request.body { mayRetry } else { false }
         service.copies.client.send(request, on: loop) { [self] result in
@@ -180,10 +190,21 @@ final class Submission: Change {
         }
     }
 
+    private var hasSpareMember: Bool {
+        volume.replication.copies > 2 && service.replicas.members(of: volume)?.count ?? 0 > 1
+    }
+
+    private func isFirstTry(_ stamp: ChangeStamp) -> Bool {
+        progress.withLock { progress in
+            progress.firstStamp = progress.firstStamp ?? stamp
+            return progress.firstStamp == stamp
+        }
+    }
+
     /// A replica may have made the change.
     func note(deleted size: UInt64?) {
         progress.withLock {
-            $0 = Progress(mayHaveEffect: true, deletedSize: $0.deletedSize ?? size)
+            ($0.mayHaveEffect, $0.deletedSize) = (true, $0.deletedSize ?? size)
         }
     }
 
