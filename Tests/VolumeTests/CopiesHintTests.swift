@@ -1,4 +1,6 @@
 import Model
+import Needles
+import Replication
 import Synchronization
 import Testing
 
@@ -26,6 +28,27 @@ struct CopiesHintTests {
             hintLog.owe(FileID(volume: 3, key: 1, cookie: 1)) {}
             await cluster[0].service.state.withLock { $0.replayer }?.payLast(3)
             #expect(hintLog.hintCount == 1)
+        }
+    }
+
+    @Test("A replayed file with a TTL keeps its append time")
+    func keepsAppendTime() async throws {
+        try await CopiesFixture.run(2) {
+            $0.mendSeconds = 3600
+        } _: { cluster in
+            try await cluster.makeVolume(3, on: [0, 1])
+            let id = try FileID("3,01637037d6")
+            #expect(try await cluster[0].post("/\(id)?type=replicate&ttl=5m", [1]).status == 201)
+            // The fixture's master keeps no catalog, and says so again with each report.
+            cluster[1].service.state.withLock { $0.reporter }?.stop()
+            cluster[1].service.replicas.follow(.catalog(authority: 1))
+            cluster[0].service.copies.hintLog.owe(id) {}
+            await cluster[0].service.state.withLock { $0.replayer }?.payLast(3)
+            let times = try (0..<2).map {
+                try cluster[$0].service.store.volume(3)?.read(id.key, cookie: id.cookie)?
+                    .appendedAtNanoseconds
+            }
+            #expect(times[0] != nil && times[0] == times[1])
         }
     }
 }

@@ -227,21 +227,23 @@ final class HintReplayer: Sendable {
     /// Sends every replica the local state of a file; what went wrong, or `nil`.
     private func makeEqual(_ hint: Hint, _ volume: Volume, _ holders: [String]) async -> Problem? {
         let id = hint.fileID
-        let file: CopyMessage?
+        let needle: StoredNeedle?
         do {
-            file = try await service.diskPool.run {
-                try volume.read(id.key, cookie: id.cookie).map { CopyMessage($0, id: id) }
-            }
+            needle = try await service.diskPool.run { try volume.read(id.key, cookie: id.cookie) }
         } catch {
             return Problem(text: "\(id) cannot be read here: \(error)")
         }
         // Every acknowledged change is here too, so the replay may take a new version. That also
         // makes replicas refuse the failed request, should it still arrive.
-        let message = ReplicaRequest(id, file: file, version: service.copies.hintLog.newVersion(id))
+        let expires = needle?.ttl.isNone == false || !volume.info.ttl.isNone
+        let message = ReplicaRequest(
+            id, file: needle.map { CopyMessage($0, id: id) },
+            version: service.copies.hintLog.newVersion(id),
+            appendedAt: expires ? needle?.appendedAtNanoseconds : nil)
         var problem: Problem?
         // one replica that fails must not keep the others from being repaired
         for holder in holders {
-            guard let failure = await replay(message, isDelete: file == nil, to: holder) else {
+            guard let failure = await replay(message, isDelete: needle == nil, to: holder) else {
                 continue
             }
             if problem?.isWaiting != true { problem = failure }

@@ -33,10 +33,37 @@ extension VolumeService {
         case .busy: finish(.failure(.busy(VolumeService.isBusy)))
         case .outrun(let newest): finish(.failure(.outrun(newest)))
         case .started:
-            mutation.apply(to: volume) { result in
+            applyFollowed(mutation, to: volume) { result in
                 self.copies.hintLog.unfollow(id)
                 finish(result.mapError(ChangeError.local))
             }
+        }
+    }
+
+    /// A replayed file keeps its append time, so that it expires when its source does.
+    ///
+    /// Not while the catalog is off: the earlier release expects append times to increase.
+    private func applyFollowed(
+        _ mutation: Mutation, to volume: Volume,
+        _ completion: @escaping @Sendable (Result<Mutation.Receipt, NeedleError>) -> Void
+    ) {
+        guard let stamp = mutation.appendedAt, case .put(let content) = mutation.kind,
+            case .catalog = replicas.masters, volume.readOnlyReason == nil, volume.refusal() == nil
+        else { return mutation.apply(to: volume, completion) }
+        let id = mutation.id
+        Task {
+            let checksum = try? await diskPool.run { () -> UInt32? in
+                guard try volume.cookie(of: id.key)?.cookie ?? id.cookie == id.cookie else {
+                    return nil
+                }
+                try volume.reconcile([
+                    .write(id.key, cookie: id.cookie, content: content, stamp: stamp)
+                ])
+                return content.checksum ?? content.body.checksum
+            }
+            // An ordinary write says what is in the way.
+            guard let checksum else { return mutation.apply(to: volume, completion) }
+            completion(.success(Mutation.Receipt(checksum: checksum)))
         }
     }
 

@@ -38,6 +38,8 @@ struct Mutation: Sendable {
     static let repeatedHeader: StaticString = "x-change-repeated"
     /// Marks a forwarded delete that must leave the chunks of a manifest alone.
     static let keepsChunksHeader: StaticString = "x-change-keeps-chunks"
+    /// Carries ``appendedAt``.
+    static let appendedHeader: StaticString = "x-change-appended"
 
     let id: FileID
     var kind: Kind
@@ -45,6 +47,8 @@ struct Mutation: Sendable {
     /// What has to hold of the file that it replaces or deletes.
     var conditions: ConditionalRequest?
     var forcesSync = false
+    /// In the replay of a hint, when the sender stored a file with a TTL; unix nanoseconds.
+    var appendedAt: UInt64?
     /// An earlier try through another server may have taken effect.
     var isRepeated = false
     /// The chunks of a manifest stay, also if the delete is forwarded.
@@ -63,6 +67,7 @@ struct Mutation: Sendable {
         self.init(kind, id)
         guard query?["type"] != "replicate" else {
             origin = .replica(version: ChangeVersions.version(of: request))
+            appendedAt = request.withHeader(Mutation.appendedHeader, MemberMessage.number)
             return
         }
         conditions = ConditionalRequest.ofChange(request)

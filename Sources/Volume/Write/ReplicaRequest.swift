@@ -23,10 +23,13 @@ struct ReplicaRequest: Sendable {
     private var envelope = Envelope()
 
     /// For a replica of a volume in compatibility mode; see ``ChangeVersions``.
-    init(_ id: FileID, file: CopyMessage?, version: UInt64) {
+    init(_ id: FileID, file: CopyMessage?, version: UInt64, appendedAt: UInt64? = nil) {
         self.id = id
         self.file = file
         envelope.headers = [(ChangeVersions.header.description, String(version))]
+        if let appendedAt {
+            envelope.headers.append((Mutation.appendedHeader.description, String(appendedAt)))
+        }
     }
 
     /// For a server that is to coordinate a client's change.
