@@ -1,4 +1,5 @@
 package import Model
+internal import ReplicaControl
 
 /// Stands for a data directory of a volume server, or for a server whose directories have no lasting ids.
 ///
@@ -9,9 +10,7 @@ package struct PlaceID: Sendable, Hashable, Comparable {
     package init(bits: UInt64) { self.bits = bits }
 
     /// The mark of an id: FNV-1a, 64 bits.
-    package init(_ id: String) {
-        bits = id.utf8.reduce(0xcbf2_9ce4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 }
-    }
+    package init(_ id: String) { bits = id.stableHash }
 
     package static func < (one: PlaceID, other: PlaceID) -> Bool { one.bits < other.bits }
 }

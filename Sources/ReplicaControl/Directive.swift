@@ -93,7 +93,7 @@ package struct Standby: Sendable, Hashable {
     /// A checksum of the notice, never 0, by which the leader sees that a replica has it.
     package var id: UInt64 {
         let text = ([isMember ? "member" : "", reason] + witnesses).joined(separator: "\n")
-        return text.utf8.reduce(0xcbf2_9ce4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 } | 1
+        return text.stableHash | 1
     }
 }
 

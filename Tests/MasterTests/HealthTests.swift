@@ -124,6 +124,8 @@ private struct FixedMap: ClusterMap {
     @Test func aMarkAndCompatibilityModeAreNoFaults() throws {
         var map = try FixedMap()
         map.open[0].info.readOnlyReason = "marked read only by an operator"
+        #expect(map.issues == [.readOnly])
+        map.open[0].isMarkedReadOnly = true
         try map.edit { $0.mode = .compatibility }
         (map.open[0].status, map.open[1].status) = (nil, nil)
         #expect(map.issues.contains(.inactive))

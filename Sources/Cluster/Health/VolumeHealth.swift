@@ -109,7 +109,7 @@ package struct VolumeHealth: Sendable {
         {
             add(.settingsDiffer, member)
         }
-        if info.isReadOnly { add(info.isMarkedReadOnly ? .marked : .readOnly, member) }
+        if info.isReadOnly { add(member.isMarkedReadOnly ? .marked : .readOnly, member) }
     }
 
     private mutating func judgeMode() {
@@ -150,16 +150,5 @@ package struct VolumeHealth: Sendable {
             guard let observed = replica.observed else { continue }
             add(replica.role == nil && observed.info.files > 0 ? .orphan : .stale, observed)
         }
-    }
-}
-
-extension VolumeInfo {
-    /// Whether it is read-only because an operator marked it, judged by the reported reason.
-    ///
-    /// SeaweedFS gives no reason, and its volumes are marked in the ordinary course of things.
-    fileprivate var isMarkedReadOnly: Bool {
-        guard let reason = readOnlyReason else { return false }
-        return reason.hasPrefix("marked read") || reason.hasSuffix(" sets readOnly")
-            || reason == "reported read only by its server"
     }
 }

@@ -98,6 +98,8 @@ package struct ObservedReplica: Sendable {
     package var isNew = false
     /// Its changes wait for the end of a move that an earlier release began.
     package var isHeld = false
+    /// It is read-only because an operator or a tool said so, and for no other reason.
+    package var isMarkedReadOnly = false
 
     package init(
         server: ServerFacts, directory: PlaceID, info: VolumeInfo, status: ReplicaStatus?

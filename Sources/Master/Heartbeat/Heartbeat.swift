@@ -65,6 +65,8 @@ struct Heartbeat: Sendable {
     var takesDirectives = false
     /// The statuses of the volumes in ``volumes`` and ``changed``.
     var statuses: [VolumeID: ReplicaStatus] = [:]
+    /// Those of them that are read-only only because they were marked.
+    var markedReadOnly: Set<VolumeID> = []
     /// Why it does not list volumes: all reasons beside ``volumes``, otherwise the new ones.
     var absences: [VolumeID: Absence] = [:]
     /// The server is about to stop, so its empty list is no loss.

@@ -49,6 +49,8 @@ struct HeartbeatReader {
         if isFull { beat.problems = message.directoryProblems }
         (beat.takesDirectives, beat.isStopping) = (message.takesDirectives, message.isStopping)
         (beat.statuses, beat.absences) = (message.replicaStatuses, message.volumeAbsences)
+        beat.markedReadOnly = Set(
+            [message.volumes, message.changedVolumes].joined().filter(\.isMarkedReadOnly).map(\.id))
         for id in message.openingVolumes where beat.absences[id] == nil {
             beat.absences[id] = .opening
         }

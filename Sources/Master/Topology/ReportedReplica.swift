@@ -42,6 +42,9 @@ extension ServerNode {
             changes.significant.insert(id)
         }
         takeAbsences(beat, &changes)
+        if beat.volumes != nil { marked = [] }
+        marked.subtract(beat.changed.lazy.map(\.id))
+        marked.formUnion(beat.markedReadOnly)
         if let now = beat.held, now != held {
             changes.significant.formUnion(now.symmetricDifference(held))
             held = now
@@ -108,6 +111,15 @@ extension ServerNode {
             absences[id] = absence
             changes.significant.insert(id)
         }
+    }
+
+    /// Whether a replica is read-only only because an operator or a tool marked it.
+    func isMarkedReadOnly(_ info: VolumeInfo) -> Bool {
+        guard let reason = info.readOnlyReason else { return false }
+        guard !takesDirectives else { return marked.contains(info.id) }
+        // The first release gives only a reason. SeaweedFS gives none, and marks volumes as a matter of course.
+        return reason.hasPrefix("marked read") || reason.hasSuffix(" sets readOnly")
+            || reason == "reported read only by its server"
     }
 
     /// A short message about a volume, with what is known of its size.

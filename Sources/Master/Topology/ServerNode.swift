@@ -25,6 +25,8 @@ struct ServerNode {
     var drained: [DrainPlace] = []
     /// Ids of the directories that it puts no new volumes into, as it said last.
     private(set) var closed: Set<String> = []
+    /// The volumes that it reports as marked read-only.
+    var marked: Set<VolumeID> = []
     /// It is about to stop, and names no volumes whatever it has.
     private(set) var isLeaving = false
     /// Whether it carries out directives.
@@ -265,6 +267,7 @@ struct ServerNode {
         var replica = ObservedReplica(
             server: facts, directory: directory, info: reported.info, status: reported.status)
         (replica.isNew, replica.isHeld) = (reported.isNew, held.contains(id))
+        replica.isMarkedReadOnly = isMarkedReadOnly(reported.info)
         return replica
     }
 
