@@ -57,9 +57,12 @@ struct Checker<Map: ClusterMap> {
         if set.responsive.allSatisfy({ note.failing.contains($0.directory) }) { note.failing = [] }
         let isDegraded = set.isLive && (!set.isWhole || !note.failing.isEmpty)
         note.degradedSince = isDegraded ? note.degradedSince ?? now : nil
-        note.uniqueFiles = note.uniqueFiles.filter { id, _ in
-            set.unlisted.contains { $0.directory == id }
+        let sizes = Dictionary(set.unlisted.map { ($0.directory, $0.info.size) }) { one, _ in one }
+        // One that takes no directives, or that a tool writes to, may have got files since it was compared.
+        note.uniqueFiles = note.uniqueFiles.filter { [note] id, count in
+            sizes[id] != nil && (count > 0 || sizes[id] == note.unlistedSizes[id] ?? sizes[id])
         }
+        if running?.kind != .compare { note.unlistedSizes = sizes }
     }
 
     private mutating func noteObstacle(_ obstacle: Obstacle) {

@@ -52,6 +52,10 @@ package struct VolumeNote: Sendable {
     /// The last failure of each kind of job, until one succeeds.
     package internal(set) var errors: [Job.Kind: String] = [:]
 
+    /// The sizes of the unlisted replicas when they were last checked.
+    var unlistedSizes: [PlaceID: UInt64] = [:]
+    /// Servers to which a copy has failed, the latest last.
+    var failedTargets: [ServerKey] = []
     var backOffs: [Job.Kind: BackOff] = [:]
     /// Since when it has been adopted with all its replicas, been empty, or had joining entries without a job.
     var completeSince, emptySince, abandonedSince: Duration?
@@ -63,7 +67,7 @@ package struct VolumeNote: Sendable {
     /// Whether there is nothing to remember.
     var isEmpty: Bool {
         degradedSince == nil && obstacle.isEmpty && uniqueFiles.isEmpty && failing.isEmpty
-            && backOffs.isEmpty && completeSince == nil && emptySince == nil
+            && unlistedSizes.isEmpty && backOffs.isEmpty && completeSince == nil && emptySince == nil
             && abandonedSince == nil && nextComparison == nil && wakeAt == nil
     }
 

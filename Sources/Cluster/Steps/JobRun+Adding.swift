@@ -70,8 +70,13 @@ extension JobRun {
             if !lost.isEmpty { row.endEpoch() }
         }
         let isJoining = target.takesDirectives
-        try await call(.copy(id, from: source.server.address, isJoining: isJoining), on: target) {
-            [self] bytes in show { $0.copied = bytes }
+        do throws(StepError) {
+            try await call(.copy(id, from: source.server.address, isJoining: isJoining), on: target) {
+                [self] bytes in show { $0.copied = bytes }
+            }
+        } catch {
+            remember { $0.failedTargets = $0.failedTargets.filter { $0 != key } + [key] }
+            throw error
         }
         try await awaitReport { set in
             set.replica(on: key).map { $0.status != nil || !isJoining } ?? false

@@ -55,6 +55,8 @@ extension Reconfiguration {
             try requireSameMembers(row)
             // Nothing says that the others have all its files, so it is never overwritten.
             for directory in change.drop { row[directory] = nil }
+            // An adoption that went on would make it a member again.
+            if !change.drop.isEmpty, row.stage == .adopting { row.stage = .established }
             if let added { row[added.directory] = .member }
             if let replication = change.replication {
                 (row.replication, row.isResizing) = (

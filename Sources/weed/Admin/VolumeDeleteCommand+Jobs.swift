@@ -48,6 +48,13 @@ extension VolumeAdmin.Delete {
                     toDeleting: node, in: try await ReplicaSet(of: id, cluster), cluster)
             }
         }
+        // With a server that takes no directives the leader compares only indexes.
+        if own.role != "member", own.isOpen, !volume.members.isEmpty,
+            (volume.members + [own]).contains(where: { $0.state == "open" })
+        {
+            objection = try await self.objection(
+                toDeleting: node, in: try await ReplicaSet(of: id, including: node, cluster), cluster)
+        }
         do throws(JobFailure) {
             if let objection { throw JobFailure(objection, cause: "refused") }
             try await cluster.remove(id, on: node, isForced: false)
