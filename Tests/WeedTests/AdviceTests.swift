@@ -3,62 +3,6 @@ import Testing
 
 @testable import weed
 
-extension AdminCluster {
-    /// Waits until a message recommends a command that begins so; returns it without `weed` and `-master`.
-    fileprivate func advice(_ start: String, in message: () throws -> String) throws -> String {
-        var text = ""
-        for _ in 0..<600 {
-            text = try message()
-            if let range = text.range(of: "weed \(start)") {
-                let words = text[range.lowerBound...].prefix { !"`\n;<".contains($0) }.split(
-                    separator: " ")
-                return words.dropFirst().filter { !$0.hasPrefix("-master=") }.joined(separator: " ")
-            }
-            usleep(100_000)
-        }
-        throw ChildError(text: "nothing recommends weed \(start): \(text)")
-    }
-
-    /// The same for `weed cluster status`.
-    fileprivate func advice(_ start: String) throws -> String {
-        try advice(start) { try run("cluster status").output }
-    }
-
-    @discardableResult
-    fileprivate func succeed(_ line: String) throws -> String {
-        let result = try run(line)
-        try #require(result.code == 0, "weed \(line): \(result)")
-        return result.output
-    }
-
-    fileprivate func awaitHealth() throws {
-        try waitUntil("healthy", "cluster status") { $0.code == 0 }
-    }
-
-    fileprivate func kill(_ number: Int) {
-        servers[number].signal(SIGKILL)
-        _ = servers[number].wait()
-    }
-
-    /// Stores a file in a volume of its own, the cluster's first.
-    fileprivate func firstFile(_ replication: String) throws -> (fid: String, id: String) {
-        try succeed("volume grow -count=1 -replication=\(replication)")
-        let fid = try upload("unmistakable", "-replication=\(replication)")
-        try awaitHealth()
-        return (fid, String(fid.prefix { $0 != "," }))
-    }
-
-    fileprivate func put(_ text: String, _ path: String, on number: Int) throws {
-        _ = try Child.curl([
-            "-XPUT", "-HContent-Type: a/b", "-d", text, "http://\(try server(number))/\(path)",
-        ])
-    }
-
-    fileprivate func get(_ fid: String, on number: Int) throws -> String {
-        try Child.curl(["-L", "http://\(try server(number))/\(fid)"])
-    }
-}
-
 extension BlackBox {
     /// Each command is taken from the message that recommends it, and must end the problem.
     @Suite("Command line: recommended commands") struct AdviceTests {
@@ -87,11 +31,15 @@ extension BlackBox {
             "a replaced disk is repaired on request, and its running server is not to be restarted")
         func replacedDisk() throws {
             let cluster = try AdminCluster(servers: 2)
-            let (fid, _) = try cluster.firstFile("001")
+            let (fid, id) = try cluster.firstFile("001")
             let node = try cluster.server(1)
             cluster.kill(1)
             try cluster.waitUntil("missed", "cluster status") {
                 $0.output.contains("Restart \(node)")
+            }
+            for line in ["volume verify -all", "volume mark -writable \(id)"] {
+                let partial = try cluster.run(line)
+                #expect(partial.code == 1, "\(line) ignores the missing replica: \(partial)")
             }
             #expect(try cluster.run("volume repair -all").errors.contains("no eligible server"))
             try FileManager.default.removeItem(atPath: cluster.directory(1))
@@ -115,6 +63,9 @@ extension BlackBox {
             try cluster.put("only here", "\(fid)_1?type=replicate", on: 1)
             let all = try cluster.advice("volume merge")
             let one = try cluster.advice("volume merge") { cluster.master.errors }
+            #expect(
+                try cluster.advice("volume merge") { try cluster.run("volume verify \(id)").output }
+                    == one)
             for line in [all, one] {
                 let shown = try cluster.run(line)
                 #expect(
@@ -131,11 +82,7 @@ extension BlackBox {
             let cluster = try AdminCluster(servers: 1)
             let (fid, id) = try cluster.firstFile("000")
             if hasOwnFile { try cluster.put("only there", "\(fid)_1", on: 0) }
-            try FileManager.default.createDirectory(
-                atPath: cluster.directory(1), withIntermediateDirectories: true)
-            try FileManager.default.copyItem(
-                atPath: "\(cluster.directory(0))/\(id).dat",
-                toPath: "\(cluster.directory(1))/\(id).dat")
+            try cluster.plant("\(cluster.directory(0))/\(id).dat", as: id, on: 1)
             if hasOwnFile {
                 _ = try Child.curl(["-XDELETE", "http://\(try cluster.server(0))/\(fid)_1"])
                 try cluster.succeed("volume vacuum -garbage=0 \(id)")
@@ -231,17 +178,9 @@ extension BlackBox {
         func damage() throws {
             let cluster = try AdminCluster(servers: 1)
             let (fid, id) = try cluster.firstFile("000")
-            let file = try FileHandle(
-                forUpdating: URL(filePath: "\(cluster.directory(0))/\(id).dat"))
-            let place = try #require(
-                try file.readToEnd()?.firstRange(of: Data("unmistakable".utf8)))
-            try file.seek(toOffset: UInt64(place.lowerBound))
-            try file.write(contentsOf: Data("U".utf8))
-            try file.close()
+            try cluster.damage("unmistakable", in: id, on: 0)
             #expect(try cluster.run("volume verify \(id)").code == 1)
-            let own = try cluster.advice("volume verify") {
-                try Child.curl(["http://\(try cluster.server(0))/ui/index.html"])
-            }
+            let own = try cluster.advice("volume verify") { try cluster.page(of: 0) }
             for line in [try cluster.advice("volume verify"), own] {
                 #expect(try cluster.run(line).output.contains(fid))
             }

@@ -136,8 +136,8 @@ extension VolumeService {
             remedy += "Files that are intact on another replica are repaired from it automatically."
         } else if let first = copied.first {
             remedy +=
-                "Clients read these files from other replicas. Delete the damaged replica and the "
-                + "master creates a new one: `weed volume delete \(flags) \(first)`"
+                "Clients read these files from other replicas. Delete the damaged replica; a weed "
+                + "master replaces it unless the upgrade is held: `weed volume delete \(flags) \(first)`"
         } else {
             remedy += "These files have no other replica: upload them again."
         }

@@ -53,7 +53,8 @@ extension VolumeAdmin.Delete {
             (volume.members + [own]).contains(where: { $0.state == "open" })
         {
             objection = try await self.objection(
-                toDeleting: node, in: try await ReplicaSet(of: id, including: node, cluster), cluster)
+                toDeleting: node, in: try await ReplicaSet(of: id, including: node, cluster),
+                cluster)
         }
         do throws(JobFailure) {
             if let objection { throw JobFailure(objection, cause: "refused") }

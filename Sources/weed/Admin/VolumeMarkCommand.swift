@@ -43,7 +43,13 @@ extension VolumeAdmin {
             try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.exclusively("weed volume mark") {
                     () async throws(CommandFailure) in
-                    for volume in try await cluster.volumes(named: ids) {
+                    for volume in try await cluster.volumes(named: ids, includingLost: true) {
+                        if node == nil, let absence = volume.entry?.absence {
+                            outcomes.failed(
+                                volume.id,
+                                CommandFailure("\(absence): repeat this when the others are back"))
+                            if volume.copies.isEmpty { continue }
+                        }
                         for copy in try volume.copies(on: node) {
                             await outcomes.note(volume.id, on: copy.node) {
                                 () async throws(CommandFailure) in

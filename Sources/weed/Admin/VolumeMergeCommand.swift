@@ -23,6 +23,7 @@ extension VolumeAdmin {
         let isAll: Bool
         let node: PeerAddress?
         let isConfirmed: Bool
+        let isForced: Bool
         let numbers: VolumeNumbers
 
         init(_ flags: FlagReader) {
@@ -30,6 +31,7 @@ extension VolumeAdmin {
             isAll = flags.isOn("all", "All volumes whose replicas are known to differ.")
             node = flags.node("node", "Include the unlisted replica on this server (host:port).")
             isConfirmed = flags.isOn("yes", "Merge the replicas.")
+            isForced = flags.isOn("force", "Merge even if different files have the same key.")
             numbers = VolumeNumbers(flags, isRequired: false)
         }
 
@@ -124,6 +126,13 @@ extension VolumeAdmin {
             for other in sides.dropFirst() {
                 try Comparison(left: sides[0], right: other, progress: progress)
                     .compare(VolumeName(collection: volume.collection, id: volume.volume))
+            }
+            guard progress.collisions == 0 || isForced else {
+                throw CommandFailure(
+                    "different files have the same key (\(progress.collisions) in all), so these may be "
+                        + "different volumes with one id. A merge keeps one file of each key. To keep "
+                        + "all, serve one replica from a separate cluster; to merge anyway, pass -force"
+                )
             }
             return progress.counts.differences > 0
         }

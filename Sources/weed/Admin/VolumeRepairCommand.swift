@@ -50,16 +50,24 @@ extension VolumeAdmin {
             try outcomes.finish()
         }
 
+        /// Different failures after which a volume is given up.
+        private static let failureLimit = 3
+
         /// Each job adds one replica.
         private static func repair(_ id: VolumeID, _ cluster: Cluster) async throws(CommandFailure)
             -> String
         {
             var volume = try await cluster.client.requireVolume(id)
-            for _ in 0...volume.wanted where volume.absence != nil {
+            var failures: [String] = []
+            for _ in 0...volume.wanted + failureLimit where volume.absence != nil {
                 do throws(JobFailure) {
                     try await cluster.perform("repair", id)
                 } catch {
-                    throw CommandFailure("not repaired: \(error.text)")
+                    // After a failed copy the leader chooses another server, if there is one.
+                    guard !failures.contains(error.text), failures.count < failureLimit else {
+                        throw CommandFailure("not repaired: \(error.text)")
+                    }
+                    failures.append(error.text)
                 }
                 volume = try await cluster.client.requireVolume(id)
             }

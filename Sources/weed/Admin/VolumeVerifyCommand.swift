@@ -14,8 +14,8 @@ extension VolumeAdmin {
                 weed volume verify -all
 
                 Lists each damaged file with its volume and server, and exits with 1 if there is \
-                any, or if a volume is unavailable. Volumes stay online. A damaged file is read \
-                from another replica, and the masters repair it from there.
+                any, or if replicas are missing or known to differ. Volumes stay online. A damaged \
+                file is read from another replica, and the masters repair it from there.
                 """, Verify.init)
 
         let admin: AdminFlags
@@ -66,7 +66,13 @@ extension VolumeAdmin {
                 }
                 let total = work.values.joined().reduce(0) { $0 + $1.1 }
                 let progress = ComparisonProgress("verify", total: total)
-                var findings = Verify.unavailable(volumes, on: node)
+                var entries = volumes.compactMap(\.entry)
+                if try await cluster.client.hasJobs() {
+                    let others = Set(volumes.filter { $0.entry == nil }.map(\.id))
+                    entries += try await cluster.client.catalog([("issue", "diverged")])
+                        .filter { others.contains($0.volume) }
+                }
+                var findings = Verify.known(entries, on: node)
                 for finding in findings where format == .text {
                     progress.differs(Terminal.line("\(finding.node): \(finding.problems[0])"))
                 }
@@ -96,17 +102,27 @@ extension VolumeAdmin {
             try tell(findings)
         }
 
-        /// The missing members of volumes that have no other.
-        private static func unavailable(_ volumes: [ListedVolume], on node: PeerAddress?)
-            -> [Finding]
-        {
-            volumes.compactMap(\.entry).filter(\.isUnavailable).flatMap { entry in
-                entry.missing.filter { node == nil || $0.node == node?.http }.map {
-                    Finding(
-                        volume: entry.volume, node: $0.node,
-                        problems: ["volume \(entry.volume) is unavailable: \($0.state)"])
+        /// What the leader knows and no checksum shows: replicas that are missing, or that differ.
+        private static func known(_ entries: [CatalogVolume], on node: PeerAddress?) -> [Finding] {
+            var findings: [Finding] = []
+            for entry in entries {
+                func add(_ replicas: [CatalogVolume.Replica], _ problem: (String) -> String) {
+                    findings += replicas.filter { node == nil || $0.node == node?.http }.map {
+                        Finding(volume: entry.volume, node: $0.node, problems: [problem($0.state)])
+                    }
+                }
+                let what = entry.isUnavailable ? "is unavailable" : "was not verified here"
+                // With three replicas, one that is down is excluded as soon as a change waits for it.
+                let excluded = entry.replicas.filter { $0.role == "excluded" && !$0.isOpen }
+                add(entry.missing + (entry.has("underReplicated") ? excluded : [])) {
+                    "volume \(entry.volume) \(what): \($0)"
+                }
+                guard entry.has("diverged") else { continue }
+                add(entry.members) { _ in
+                    "the replicas differ: see `weed volume merge \(entry.volume)`"
                 }
             }
+            return findings
         }
 
         private static func verify(
@@ -150,8 +166,11 @@ extension VolumeAdmin {
                 Terminal.out(json.text)
             }
             guard broken.isEmpty else {
+                func count(_ findings: [Finding]) -> Int {
+                    Set(findings.map { "\($0.volume) \($0.node)" }).count
+                }
                 throw CommandFailure(
-                    "\(broken.count) of \(Quantity.count(findings.count, "replica")) are damaged "
+                    "\(count(broken)) of \(Quantity.count(count(findings), "replica")) are damaged "
                         + "or could not be read")
             }
             guard !findings.isEmpty else { throw CommandFailure("no matching volumes") }

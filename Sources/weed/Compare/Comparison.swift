@@ -47,6 +47,11 @@ struct Comparison {
                 }
                 guard lost == nil else { return }
                 if one == other { return progress.compared(one == .missing ? 0 : 1) }
+                if case .there(let cookie, _, 1...) = one, case .there(let theirs, _, 1...) = other,
+                    cookie != theirs
+                {
+                    progress.collide()
+                }
                 progress.differs(
                     Comparison.text(volume, key, (left.name, one), (right.name, other)))
             }

@@ -3,6 +3,7 @@ internal import Synchronization
 /// Prints and counts what a comparison finds, with a progress bar.
 final class ComparisonProgress: Sendable {
     private let found = Mutex((files: 0, differences: 0))
+    private let collided = Atomic(0)
     private let bar: ProgressBar
     private let format: OutputFormat
 
@@ -16,6 +17,12 @@ final class ComparisonProgress: Sendable {
 
     /// Files compared, and how many of them are not the same.
     var counts: (files: Int, differences: Int) { found.withLock { $0 } }
+
+    /// Keys under which the sides have different files, not versions of one: their cookies differ.
+    var collisions: Int { collided.load(ordering: .relaxed) }
+
+    /// Counts one of ``collisions``.
+    func collide() { collided.add(1, ordering: .relaxed) }
 
     /// Another part is done.
     func advance(_ bytes: UInt64) { bar.advance(bytes) }

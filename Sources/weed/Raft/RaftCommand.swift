@@ -238,7 +238,7 @@ extension RaftCommand {
             Terminal.out(
                 "node \(NodeName(id: node)) is the only master of cluster \(cluster), epoch "
                     + "\(identity.epoch). Start it with this -mdir, and other masters with an "
-                    + "empty -mdir and -peers=\(address)")
+                    + "empty -mdir and -peers=\(address). Drains are lost: start them again")
         }
 
         /// Fails when a master of the cluster answers, at the new address or a remembered one.

@@ -1,0 +1,99 @@
+import Foundation
+import Testing
+
+extension BlackBox {
+    /// Like ``AdviceTests``, for replicas that are one too many or have to go.
+    @Suite("Command line: recommended commands for unwanted replicas") struct SurplusAdviceTests {
+        @Test("the surplus of an over-replicated volume is deleted")
+        func overReplicated() throws {
+            let cluster = try AdminCluster(servers: 2, master: "-holdUpgrade")
+            let (fid, id) = try cluster.firstFile("001")
+            for number in 0..<2 { cluster.kill(number) }
+            for number in 0..<2 {
+                // The second byte of the superblock is the replication.
+                let file = try FileHandle(
+                    forUpdating: URL(filePath: "\(cluster.directory(number))/\(id).dat"))
+                try file.write(contentsOf: Data([3, 0]))
+                try file.close()
+                try cluster.start(number)
+            }
+            try cluster.succeed(try cluster.advice("volume replication"))
+            try cluster.awaitHealth()
+            #expect(try cluster.succeed("volume verify \(id)").hasPrefix("1 file in 1 replica"))
+            #expect(try cluster.get(fid, on: 2) == "unmistakable")
+        }
+
+        @Test("a replica of a deleted volume is brought back or deleted", arguments: [true, false])
+        func orphan(isKept: Bool) throws {
+            let cluster = try AdminCluster(servers: 1)
+            let (fid, id) = try cluster.firstFile("000")
+            try cluster.plant("\(cluster.directory(0))/\(id).dat", as: id, on: 1)
+            try cluster.succeed("volume delete -yes \(id)")
+            try cluster.start()
+            try cluster.succeed(try cluster.advice(isKept ? "volume accept" : "volume delete"))
+            try cluster.awaitHealth()
+            #expect((try? cluster.get(fid, on: 1)) == (isKept ? "unmistakable" : nil))
+            let path = "\(cluster.directory(1))/\(id).dat"
+            #expect(FileManager.default.fileExists(atPath: path) == isKept)
+        }
+
+        @Test("without a catalog, a server's page says to delete its damaged replica")
+        func damagedWithoutCatalog() throws {
+            let cluster = try AdminCluster(servers: 2, master: "-holdUpgrade")
+            let (fid, id) = try cluster.firstFile("001")
+            try cluster.damage("unmistakable", in: id, on: 0)
+            #expect(try cluster.run("volume verify \(id)").code == 1)
+            try cluster.succeed(try cluster.advice("volume delete") { try cluster.page(of: 0) })
+            #expect(!FileManager.default.fileExists(atPath: "\(cluster.directory(0))/\(id).dat"))
+            #expect(try cluster.get(fid, on: 1) == "unmistakable")
+        }
+
+        @Test("the loss of a part of a volume is accepted as the server's page says")
+        func lostPart() throws {
+            let cluster = try AdminCluster(servers: 1)
+            let (_, id) = try cluster.firstFile("000")
+            cluster.servers[0].signal(SIGTERM)
+            _ = cluster.servers[0].wait()
+            let file = try FileHandle(
+                forUpdating: URL(filePath: "\(cluster.directory(0))/\(id).dat"))
+            try file.truncate(atOffset: 8)
+            try file.close()
+            try cluster.start(0)
+            let accept = try cluster.advice("volume mark") { try cluster.page(of: 1) }
+            try cluster.waitUntil("accepted", accept) { $0.code == 0 }
+            #expect(try !cluster.page(of: 1).contains("weed volume mark"))
+        }
+
+        @Test("an unlisted replica that takes a write of its own is no longer redundant")
+        func writtenAfterComparison() throws {
+            let cluster = try AdminCluster(servers: 1, master: "-holdUpgrade")
+            let (fid, id) = try cluster.firstFile("000")
+            try cluster.plant("\(cluster.directory(0))/\(id).dat", as: id, on: 1)
+            try cluster.start()
+            try cluster.waitUntil("compared", "cluster status") {
+                $0.output.contains("nothing needs")
+            }
+            let delete = try cluster.advice("volume delete")
+            try cluster.put("a later version", fid, on: 1)
+            let refused = try cluster.run(delete)
+            #expect(refused.code == 1 && refused.errors.contains(fid), "\(refused)")
+            try cluster.waitUntil("compared again", "cluster status") {
+                $0.code == 1 && $0.output.contains("1 file only on")
+            }
+        }
+
+        @Test("another volume with the same id is merged only by force")
+        func collision() throws {
+            let (cluster, other) = (try AdminCluster(servers: 1), try AdminCluster(servers: 1))
+            let (fid, id) = try cluster.firstFile("000")
+            let (_, otherID) = try other.firstFile("000")
+            try cluster.plant("\(other.directory(0))/\(otherID).dat", as: id, on: 1)
+            try cluster.start()
+            let merge = try cluster.advice("volume merge -node") + " -yes"
+            let refused = try cluster.run(merge)
+            #expect(refused.code == 1 && refused.errors.contains("-force"), "\(refused)")
+            #expect(try cluster.get(fid, on: 0) == "unmistakable")
+            try cluster.succeed(merge + " -force")
+        }
+    }
+}
