@@ -89,6 +89,14 @@ private struct FixedMap: ClusterMap {
 }
 
 @Suite("Health is the difference between catalog and observation") struct HealthTests {
+    @Test func anExcludedReplicaIsMissedUntilItIsReplaced() throws {
+        var map = try FixedMap()
+        let away = map.open[1].directory
+        map.disconnect(1)
+        try map.edit { $0[away] = .excluded }
+        #expect(map.health.absentServers.map(\.members) == [1])
+    }
+
     @Test func aLostVolumeStaysAFault() throws {
         var map = try FixedMap()
         #expect(map.health.isHealthy && map.issues.isEmpty)

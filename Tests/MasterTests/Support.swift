@@ -88,6 +88,7 @@ extension Heartbeat {
         (takesDirectives, statuses, absences) = (
             report.takesDirectives, report.statuses, report.absences
         )
+        markedReadOnly = report.markedReadOnly
         largestKey =
             report.volumes.map(\.maxKey).filter { $0 < ServerReport.masterKeyLimit }.max() ?? 0
     }

@@ -41,7 +41,7 @@ package struct Health: Sendable {
             guard let set = ReplicaSet(id, in: map) else { continue }
             let volume = VolumeHealth(set, map, scheduler, conditions)
             count(volume)
-            for member in set.missing where set.isLive {
+            for member in set.awaited where set.isLive {
                 missing[member.directory, default: 0] += 1
             }
             visit(volume)
@@ -87,7 +87,7 @@ package struct AbsentServer: Sendable {
     package let url: String
     /// By path.
     package let directories: [DirectoryRow]
-    /// Replicas in them that are still members.
+    /// Replicas in them that their volumes miss.
     package let members: Int
     /// A server is connected at the address, without these directories: a disk failed or was replaced.
     package let isRunning: Bool

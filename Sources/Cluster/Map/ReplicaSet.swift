@@ -107,6 +107,13 @@ package struct ReplicaSet: Sendable {
 
     /// The members that are not open on a connected server.
     package var missing: [Replica] { replicas.filter { $0.role == .member && $0.observed == nil } }
+    /// The absent replicas whose return would help: members, and excluded ones while their places are open.
+    package var awaited: [Replica] {
+        let hasOpenPlace = !members.isEmpty && row.members.count < wanted
+        return missing
+            + replicas.filter { hasOpenPlace && $0.role == .excluded && $0.server == nil }
+    }
+
     /// Whether it has all the members it should, and they are connected.
     package var isWhole: Bool { members.count >= wanted && missing.isEmpty }
 

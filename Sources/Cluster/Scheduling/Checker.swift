@@ -109,6 +109,8 @@ struct Checker<Map: ClusterMap> {
         guard set.isManaged, set.row.stage != .creating else { return [:] }
         var notices: [PlaceID: Standby] = [:]
         for replica in set.replicas {
+            // A notice would use up the epoch in which it is about to be fenced.
+            if case .remove(replica.directory, _) = running?.step { continue }
             guard let observed = replica.observed, let status = observed.status,
                 !observed.server.isSilent, observed.server.key != running?.target?.key,
                 let notice = notice(for: observed, status, isMember: replica.role == .member),
@@ -182,7 +184,7 @@ struct Checker<Map: ClusterMap> {
         {
             return job
         }
-        guard set.isManaged else { return expiry() }
+        guard set.isManaged else { return comparison() ?? expiry() }
         if set.row.mode == .compatibility, set.takesDirectives, set.members.count > 1,
             set.members.contains(where: { $0.status?.hasFingerprints == false }),
             let job = job(.prepare, [.prepare, .heal], load: .scan)
@@ -203,14 +205,16 @@ struct Checker<Map: ClusterMap> {
             job?.source = leftover.server
             if let job { return job }
         }
-        if !set.members.isEmpty,
+        return comparison() ?? expiry()
+    }
+
+    private mutating func comparison() -> Job? {
+        guard !set.members.isEmpty,
             let unknown = set.unlisted.first(where: { note.uniqueFiles[$0.directory] == nil })
-        {
-            var job = job(.compare, [.compare(unknown.directory)], load: .scan)
-            job?.source = unknown.server
-            if let job { return job }
-        }
-        return expiry()
+        else { return nil }
+        var job = job(.compare, [.compare(unknown.directory)], load: .scan)
+        job?.source = unknown.server
+        return job
     }
 
     /// A volume with a TTL goes when its last file expires; one that never had a file would stay for ever.

@@ -67,7 +67,8 @@ package struct VolumeNote: Sendable {
     /// Whether there is nothing to remember.
     var isEmpty: Bool {
         degradedSince == nil && obstacle.isEmpty && uniqueFiles.isEmpty && failing.isEmpty
-            && unlistedSizes.isEmpty && backOffs.isEmpty && completeSince == nil && emptySince == nil
+            && unlistedSizes.isEmpty && backOffs.isEmpty && completeSince == nil
+            && emptySince == nil
             && abandonedSince == nil && nextComparison == nil && wakeAt == nil
     }
 

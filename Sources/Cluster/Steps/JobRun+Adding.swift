@@ -71,7 +71,8 @@ extension JobRun {
         }
         let isJoining = target.takesDirectives
         do throws(StepError) {
-            try await call(.copy(id, from: source.server.address, isJoining: isJoining), on: target) {
+            try await call(.copy(id, from: source.server.address, isJoining: isJoining), on: target)
+            {
                 [self] bytes in show { $0.copied = bytes }
             }
         } catch {

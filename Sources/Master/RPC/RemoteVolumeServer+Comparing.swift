@@ -5,7 +5,7 @@ import WireMessages
 
 extension RemoteVolumeServer {
     /// Files of two replicas whose cookies are compared.
-    private static let samples = 3
+    private static let samples = 16
     /// How long one index may travel.
     private static let indexTimeout = Duration.seconds(120)
     /// Files of the replica in question that are held in memory.
@@ -35,13 +35,8 @@ extension RemoteVolumeServer {
             try await channels.readIndex(of: name, on: other, timeout: Self.indexTimeout) { row in
                 if sizes[row.key] != nil { theirs[row.key] = row.isDelete ? -1 : Int(row.size) }
             }
-            let common = Array(theirs.lazy.filter { $0.value >= 0 }.prefix(Self.samples))
-            var isSame = !common.isEmpty
-            for (key, _) in common where isSame {
-                let own = try await status(of: key, id, on: address)
-                isSame = try await status(of: key, id, on: other).cookie == own.cookie
-            }
-            guard isSame else { continue }
+            let common = theirs.lazy.filter { $0.value >= 0 }.prefix(Self.samples).map(\.key)
+            guard try await haveSameCookies(Array(common), id, on: other) else { continue }
             var budget = Self.versionLimit
             for (key, size) in theirs where unique.contains(key) {
                 if size >= 0, size != sizes[key] {
@@ -54,24 +49,46 @@ extension RemoteVolumeServer {
         return UInt64(unique.count)
     }
 
-    /// Whether a file here is the same as on another server, or was stored earlier.
+    /// Whether there are such files, and none has another cookie on the other server.
+    private func haveSameCookies(
+        _ keys: [NeedleKey], _ id: VolumeID, on other: PeerAddress
+    ) async throws(PeerError) -> Bool {
+        for key in keys {
+            guard let own = try await status(of: key, id, on: address) else { continue }
+            guard try await status(of: key, id, on: other)?.cookie == own.cookie else {
+                return false
+            }
+        }
+        return !keys.isEmpty
+    }
+
+    /// Whether the other server has a file too, or a later version, or it is of no use here.
     private func isSuperseded(
         _ key: NeedleKey, _ id: VolumeID, on other: PeerAddress
     ) async throws(PeerError) -> Bool {
-        let own = try await status(of: key, id, on: address)
-        let theirs = try await status(of: key, id, on: other)
+        guard let own = try await status(of: key, id, on: address) else { return true }
+        guard let theirs = try await status(of: key, id, on: other) else { return false }
         return own.cookie == theirs.cookie
             && (own.crc == theirs.crc || own.lastModified < theirs.lastModified)
     }
 
+    /// `nil` for a file that is damaged or has expired.
     private func status(
         of key: NeedleKey, _ id: VolumeID, on server: PeerAddress
-    ) async throws(PeerError) -> VolumeServerPb_VolumeNeedleStatusResponse {
-        try await channels.call(
-            server, timeout: Self.indexTimeout, VolumeServerPb_VolumeServer.volumeNeedleStatus,
-            .with {
-                $0.volumeID = id
-                $0.needleID = key
-            })
+    ) async throws(PeerError) -> VolumeServerPb_VolumeNeedleStatusResponse? {
+        do throws(PeerError) {
+            return try await channels.call(
+                server, timeout: Self.indexTimeout, VolumeServerPb_VolumeServer.volumeNeedleStatus,
+                .with {
+                    $0.volumeID = id
+                    $0.needleID = key
+                })
+        } catch {
+            // A volume that is gone says nothing about the file.
+            if error.kind == .unreachable || error.description.contains("volume not found") {
+                throw error
+            }
+            return nil
+        }
     }
 }
