@@ -3,6 +3,7 @@ import Model
 import Synchronization
 import Testing
 import Wire
+import WireMessages
 
 @testable import Master
 
@@ -44,6 +45,18 @@ import Wire
         let copies = servers.flatMap { $0.report.volumes }
         #expect(Set(copies.map(\.id)) == Set(1...VolumeID(volumes)))
         #expect(copies.count == volumes * (try ReplicaPlacement(parsing: replication).copies))
+    }
+
+    @Test func aClientThatWouldWriteToEveryReplicaIsToldOfOne() async throws {
+        let core = try await makeCore()
+        let servers = (0..<2).map { FakeServer("s\($0):1", slots: ["": 20]) }
+        for server in servers { try await core.report(server.report, from: server) }
+        var request = try wish(replication: "001")
+        #expect(MasterPb_AssignResponse(try await core.assign(request)).replicas.count == 1)
+        request.fileBytes = 4096
+        let response = MasterPb_AssignResponse(try await core.assign(request))
+        #expect(response.replicas.isEmpty && !response.location.url.isEmpty)
+        await settled(core)
     }
 
     /// Waits until no growth is under way.

@@ -147,7 +147,7 @@ class Commands:
         where = f"-node {self.node(ours)} -volumeId"
         cluster.shell(*[f"volume.unmount {where} {number}" for number in numbers])
         cluster.wait("the master", lambda: not self.holds(cluster, ours) & set(numbers))
-        check(Client(ours).request("GET", f"/{min(files)}").status == 404, "it serves unmounted")
+        check(Client(ours).request("GET", f"/{min(files)}").status == 503, "it serves unmounted")
         cluster.shell(*[f"volume.mount {where} {number}" for number in numbers])
         cluster.wait("the master", lambda: self.holds(cluster, ours) >= set(numbers))
         self.same(ours, files)

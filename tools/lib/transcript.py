@@ -30,8 +30,7 @@ volume.vacuum.enable
 volume.balance -collection single
 volume.balance -collection single -apply
 volume.fix.replication
-volume.configure.replication -volumeId 2 -replication 001
-volume.fix.replication -apply
+volume.configure.replication -volumeId 2 -replication 001; sleep 1; volume.fix.replication -apply
 volume.check.disk -volumeId 1 -apply
 volume.delete -node {b} -volumeId 1
 volume.fix.replication -apply
@@ -107,7 +106,8 @@ class Transcript:
                 # the original counts no files in a copy that was just mounted, until its next full report
                 cluster.wait("both copies counted", lambda: self.counted(master, 1) == [10, 10])
             try:
-                words = cluster.shell(command.format(a=a, b=b))
+                # under one lock, because our leader adds a missing replica itself as soon as that is released
+                words = cluster.shell(*command.format(a=a, b=b).split("; "))
             except Fault as fault:
                 words = f"fails: {str(fault).partition('exit ')[2]}"
             told.append(self.plain(words, a, b, cluster.address))

@@ -25,7 +25,7 @@ struct Assigned: Sendable {
     let fid: FileID
     let count: UInt64
     let target: AssignTarget
-    /// Every copy, `target` among them.
+    /// The replicas that the client is told of, besides `target` or including it.
     let copies: [AssignTarget]
     /// Needle keys should be fetched.
     var needsKeys = false
@@ -98,10 +98,13 @@ extension MasterShared {
         let (volume, copies, wantsRoom) = topology.layouts[layout].assign(
             position, count: request.count, bytes: request.fileBytes)
         assigned &+= 1
+        // SeaweedFS filers and S3 gateways, which state a size, write to every replica they are told of by
+        // themselves. Such a write has no epoch, and would keep the volume in compatibility mode.
+        let named = request.fileBytes > 0 ? [] : copies
         return .assigned(
             Assigned(
                 fid: FileID(volume: volume, key: key, cookie: cookies.next()),
-                count: request.count, target: copies[choice], copies: copies,
+                count: request.count, target: copies[choice], copies: named,
                 needsKeys: leader?.keys.startRefill() ?? false,
                 needsVolumes: wantsRoom))
     }

@@ -259,6 +259,9 @@ extension VolumeRPCService {
         }.get()
         let damaged = try await run { _ in try incoming.check(copied.origin) }
         try await heal(damaged, of: incoming, status, copiedFrom: source)
+        if order.asksToJoin, let replaced = service.store.volume(status.volumeID) {
+            try await awaitRole(of: replaced)
+        }
         let volume = try await run { _ in
             try incoming.finish(info: info.isEmpty ? nil : info, hold: order.hold) {
                 replica, copy throws(NeedleError) in

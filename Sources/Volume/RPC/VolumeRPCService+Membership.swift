@@ -120,22 +120,27 @@ extension VolumeRPCService {
     /// Writing the source's records again would put old versions over newer ones.
     func isInSync(_ volume: Volume, with source: PeerAddress) async throws -> Bool {
         guard case .catalog = service.replicas.masters else { return false }
+        let hasJoined = joined[volume.id] == source
+        if !hasJoined { try await awaitRole(of: volume) }
+        switch service.replicas.role(of: volume) {
+        case .compatibility, .outsider: return false
+        case .member(let peers): return hasJoined || peers.contains(source.http)
+        case .undecided:
+            if hasJoined { return true }
+            throw RPCError(
+                code: .unavailable,
+                message: "volume \(volume.id) is waiting for the masters to reconcile its "
+                    + "replicas: try again")
+        }
+    }
+
+    /// Waits, as long as a write would, for the end of a reconfiguration.
+    ///
+    /// A tool's previous step often starts one, for example by replacing another replica.
+    func awaitRole(of volume: Volume) async throws {
         let deadline = ContinuousClock.now + ReplicaHost.changeTimeout
-        while true {
-            switch service.replicas.role(of: volume) {
-            case .compatibility, .outsider: return false
-            case .member(let peers):
-                return peers.contains(source.http) || joined[volume.id] == source
-            case .undecided:
-                if joined[volume.id] == source { return true }
-                guard ContinuousClock.now < deadline else {
-                    throw RPCError(
-                        code: .unavailable,
-                        message: "volume \(volume.id) is waiting for the masters to reconcile its "
-                            + "replicas: try again")
-                }
-                try await Task.sleep(for: .milliseconds(10))
-            }
+        while service.replicas.role(of: volume) == .undecided, .now < deadline {
+            try await Task.sleep(for: .milliseconds(10))
         }
     }
 }
