@@ -165,7 +165,8 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
     func vacuumCommit(
         _ id: VolumeID
     ) async throws(PeerError) -> (isReadOnly: Bool, size: UInt64) {
-        update { state in
+        // Without a heartbeat, as in SeaweedFS.
+        state.withLock { state in
             state.calls.append("commit \(id)")
             state.garbage[id] = 0
             state.volumes[id]?.size = 100

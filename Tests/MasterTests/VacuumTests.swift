@@ -38,6 +38,8 @@ extension MasterCore {
         #expect(try await core.compacted() == 2)
         #expect(servers[0].calls.sorted() == ["commit 2", "commit 3", "compact 2", "compact 3"])
         #expect(core.topology.volumes[2]?.reason == nil)
+        let replicas = try #require(core.topology.servers.values.first).volumes
+        #expect((1...3).map { replicas[$0]?.info.size } == [5000, 100, 100])
     }
 
     @Test func volumesThatTakeDeletesAloneAreCompacted() async throws {

@@ -48,7 +48,7 @@ extension LeaderEnvironment {
                     id, collection: collection, others: others)
             case .measureGarbage(let id): result.garbage = try await peer.vacuumCheck(id)
             case .compact(let id): try await peer.vacuumCompact(id)
-            case .commitCompaction(let id): _ = try await peer.vacuumCommit(id)
+            case .commitCompaction(let id): try await commitCompaction(of: id, on: server.key, peer)
             case .discardCompaction(let id):
                 // In a task of its own, since a job that was stopped has to clean up too.
                 try await Task {
@@ -61,6 +61,24 @@ extension LeaderEnvironment {
             throw StepError(error)
         }
         return result
+    }
+
+    /// Records the new size at once, since a SeaweedFS server reports it only seconds later.
+    private func commitCompaction(
+        of id: VolumeID, on key: ServerKey, _ peer: any VolumeServerPeer
+    ) async throws(PeerError) {
+        let revision = try? change { $0.topology.servers[key]?.volumes[id]?.info.compactRevision }
+        let size = try await peer.vacuumCommit(id).size
+        _ = try? change { shared in
+            shared.topology.withServer(key) { server in
+                server.withReplica(of: id) { replica in
+                    guard replica.info.compactRevision == revision else { return }
+                    replica.info.compactRevision &+= 1
+                    (replica.info.size, replica.info.deletedByteCount) = (size, 0)
+                }
+            }
+            shared.topology.refresh(id)
+        }
     }
 
     private static func allocate(
