@@ -61,6 +61,18 @@ groups:
         annotations:
           summary: "p99 sync latency exceeds 1 s on {{ $labels.instance }}"
           action: Uploads are slow. Look for other load on the disk, or replace it.
+      - alert: WeedFilesDamaged
+        expr: weed_damaged_files > 0
+        for: 15m
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} damaged files that were not repaired"
+          action: "`weed cluster status` names them. Restore them from a backup, and check the disk."
+      - alert: WeedScrubOverdue
+        expr: weed_scrub_overdue_volumes > 0
+        for: 6h
+        annotations:
+          summary: "{{ $value }} volumes on {{ $labels.instance }} were not scrubbed within the period"
+          action: Check its log, or raise -maintenanceMBps or -scrubPeriodSeconds.
       - alert: WeedCopiesDiffer
         expr: weed_files_owed_oldest_seconds > 600
         annotations:

@@ -16,6 +16,7 @@ package struct Executor: Sendable {
     /// The owner has marked every row of the catalog dirty, and marks a volume again whenever a replica changes.
     package func run() async {
         await withDiscardingTaskGroup { group in
+            group.addTask { try? await auditPeriodically() }
             group.addTask { try? await keepDirectories() }
             group.addTask { try? await vacuumPeriodically() }
             while !Task.isCancelled {

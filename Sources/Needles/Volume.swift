@@ -152,6 +152,8 @@ public final class Volume: Sendable {
     let held = Atomic(VolumeHold.none.rawValue)
     /// Whether ``damagedFiles`` may have entries; spares reads a lock.
     let mayListDamage: Atomic<Bool>
+    /// See ``scrubStatus``.
+    let scrubState = Mutex(ScrubState())
     /// Memory for the next batch; see ``CommitBatch``.
     let spare = Mutex(ByteBuffer())
     /// Held while a checkpoint or a repair works: they exclude one another.

@@ -47,6 +47,10 @@ extension VolumeServerPb_ReadReplicaRequest {
             query = 3
             keys = wanted
             offset = start
+        case .changing(let wanted, let active):
+            query = 4
+            keys = wanted
+            epoch = active
         }
     }
 
@@ -63,6 +67,7 @@ extension VolumeServerPb_ReadReplicaRequest {
         case 1: asked = .differences(digests)
         case 2 where digests.count == 1: asked = .keys(digests[0].keys)
         case 3: asked = .records(keys, offset: offset)
+        case 4: asked = .changing(keys, in: epoch)
         default:
             throw StepError(
                 .refused, "volume \(volumeID): unknown query \(query) with \(ranges.count) ranges")

@@ -24,6 +24,9 @@ package struct Directive: Sendable, Hashable {
         case heal(from: [ReplicaPeer], readsAll: Bool)
         /// Count the live files that none of these replicas has with the same content. In any epoch.
         case compare(with: [ReplicaPeer])
+        /// Reply with the digest, and count files that these other members lack or have in another version,
+        /// although nothing explains it. With peers, all must be active in the same epoch.
+        case audit(with: [ReplicaPeer])
         /// Delete the replica. Needs the fence of the same epoch.
         case remove
 
@@ -31,6 +34,7 @@ package struct Directive: Sendable, Hashable {
         package var isLong: Bool {
             switch self {
             case .reconcile, .prepare, .heal, .compare, .remove: true
+            case .audit(let peers): !peers.isEmpty
             case .fence, .activate, .standBy: false
             }
         }
@@ -136,7 +140,7 @@ package struct Reconciliation: Sendable, Hashable {
 /// What a replica answers to a directive that it carried out.
 package struct DirectiveReply: Sendable, Hashable {
     package var status: ReplicaStatus
-    /// After a fence, if it has fingerprints.
+    /// After a fence or an audit, if it has fingerprints.
     package var digest: ReplicaDigest?
     /// Files that were reconciled or healed, or that a comparison found nowhere else.
     package var files: UInt64 = 0

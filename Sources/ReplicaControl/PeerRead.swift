@@ -11,6 +11,10 @@ package struct PeerRead: Sendable, Hashable {
         ///
         /// The reply ends at ``PeerRead/byteLimit``, if necessary within a record.
         case records([NeedleKey], offset: UInt64)
+        /// Of which of at most ``PeerRead/keyLimit`` keys the server is coordinating a change.
+        ///
+        /// Refused unless the replica is active in that epoch.
+        case changing([NeedleKey], in: Epoch)
     }
 
     /// Ranges in one query.
@@ -100,7 +104,7 @@ package struct PeerReadReply: Sendable, Hashable {
 
     /// The replica may lack files, or have outdated ones; see ``ReplicaStatus/isIncomplete``.
     package var isIncomplete = false
-    /// Positions, in the query, of the ranges that differ.
+    /// Positions, in the query, of the ranges that differ or the keys that are changing.
     package var differences: [UInt32] = []
     package var keys: [Key] = []
     /// One for each of the first keys of the query; only the last may end before its record does.

@@ -49,6 +49,10 @@ package struct ReplicaStatus: Sendable, Hashable {
     package var configured: ReplicaPlacement?
     /// The ``Standby/id`` of the notice in effect; 0 without one.
     package var standby: UInt64 = 0
+    /// When its last complete scrub began, in unix seconds; 0 before the first.
+    package var scrubbedAt: UInt64 = 0
+    /// Some record was not read within its server's scrub period.
+    package var isScrubOverdue = false
 
     package init(openID: OpenID) { self.openID = openID }
 }

@@ -29,6 +29,9 @@ final class KeyQueues: Sendable {
         return ahead <= KeyQueues.limit
     }
 
+    /// Whether a change of a key has its turn.
+    func contains(_ ref: KeyRef) -> Bool { waiting.withLock { $0[ref] != nil } }
+
     /// Ends a turn.
     ///
     /// The next one starts from the environment, or a run of quick failures would fill the stack.

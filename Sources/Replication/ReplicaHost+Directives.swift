@@ -32,6 +32,9 @@ extension ReplicaHost {
                 .heal(from: peers, readsAll: readsAll)
         case .compare(let peers):
             reply.files = try await reconciler(replica, fencedBy: nil).compare(with: peers)
+        case .audit(let peers):
+            reply.digest = replica.volume.digest.map { ReplicaDigest(sum: $0.sum, files: $0.files) }
+            reply.files = try await audit(replica, against: peers, in: directive.epoch)
         case .remove:
             try await remove(replica, directive)
             return reply
@@ -49,6 +52,12 @@ extension ReplicaHost {
                 throw StepError(.stale, "volume \(read.volume) is not fenced in epoch \(epoch)")
             }
             return replica.volume
+        }
+        if case .changing(let keys, let epoch) = read.query {
+            var reply = PeerReadReply()
+            reply.differences = try changing(
+                keys, of: addressed(read.volume, read.openID), in: epoch)
+            return reply
         }
         let volume = try source()
         let reply = try await environment.run(isLong: false) {

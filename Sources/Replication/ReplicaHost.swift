@@ -323,6 +323,8 @@ package final class ReplicaHost: Sendable {
         status.hasFingerprints = volume.digest != nil
         status.isIncomplete = volume.isIncomplete
         status.damagedFiles = UInt32(clamping: volume.damagedFileCount)
+        let scrub = volume.scrubStatus
+        (status.scrubbedAt, status.isScrubOverdue) = (scrub.scrubbedAt ?? 0, scrub.isOverdue)
         status.hints = UInt32(clamping: environment.hints(of: volume.id))
         return status
     }

@@ -53,6 +53,8 @@ public struct VolumeConfiguration: Sendable {
     public var pulseSeconds = 5
     /// Seconds between looks for files whose copies on other servers may differ.
     public var mendSeconds = 1.0
+    /// Seconds within which every record is read from the disk and verified; 0 disables that.
+    public var scrubPeriodSeconds = 14 * 86_400
     /// The version that headers and pages tell.
     public var version = "0.1"
     /// Threads that may wait for the disk on behalf of reads and uploads.

@@ -27,6 +27,7 @@ extension VolumeService {
         writeVolumes(to: &text)
         writeDirectories(to: &text)
         writeCopies(to: &text)
+        ScrubSummary(self).write(to: &text)
         text.counter(
             "SeaweedFS_volumeServer_file_write_failures", "Uploads and deletes that failed."
         ) { $0.add(counters.failures.load(ordering: .relaxed)) }

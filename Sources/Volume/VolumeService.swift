@@ -59,6 +59,7 @@ public final class VolumeService: Sendable {
         var publicServer: HTTPServer?
         var reporter: Reporter?
         var replayer: HintReplayer?
+        var scrub: BackgroundScrub?
         var isStopping = false
         /// Volumes are being checked for damage.
         var isScrubbing = false
@@ -121,6 +122,7 @@ public final class VolumeService: Sendable {
             store.maintenance.giveWay { [counters = service.counters] in counters.requests }
             service.beginReports()
             service.beginReplay()
+            service.beginScrub()
             return service
         } catch {
             await diskPool.end()
@@ -222,6 +224,8 @@ public final class VolumeService: Sendable {
         await replicaEnvironment.channels.close()
         await parts.replayer?.finish()
         state.withLock { $0.replayer = nil }
+        await parts.scrub?.stop()
+        await parts.scrub?.pool.end()
         let store = store
         await diskPool.end()
         try? await adminPool.run { store.close() }
@@ -231,6 +235,9 @@ public final class VolumeService: Sendable {
 
     /// Connections to the gRPC ports of other volume servers.
     var peerChannels: PeerChannels { replicaEnvironment.channels }
+
+    /// Threads for work that reads a whole volume.
+    var scanPool: WorkerPool { replicaEnvironment.scanPool }
 
     /// The port requests are answered on.
     public var port: Int { state.withLock { $0.server?.port } ?? configuration.port }

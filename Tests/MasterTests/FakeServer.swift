@@ -250,7 +250,7 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
         case .reconcile: volume.fileCount = sources.first?.fileCount ?? volume.fileCount
         case .compare: files = volume.files - min(volume.files, sources.map(\.files).max() ?? 0)
         case .remove: state.calls.append("delete \(id)")
-        case .prepare, .heal: break
+        case .prepare, .heal, .audit: break
         }
         state.statuses[id] = status
         state.volumes[id] = directive.action == .remove ? nil : volume

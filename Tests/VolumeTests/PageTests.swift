@@ -56,7 +56,10 @@ struct PageTests {
             #expect(told.contains("<h2>1 file is damaged on this server</h2>"))
             #expect(told.contains("found &lt;noise&gt;</li>"))
             let problems = server.service.makeReport().directoryProblems
-            #expect(problems == ["volumes in \(server.directory)": "volume 3 has 1 damaged file"])
+            #expect(
+                problems == [
+                    "volumes in \(server.directory)": "volume 3 has 1 damaged file (3,01637037d6)"
+                ])
             try await VolumePeer(service: server.service).deleteVolume(3)
             #expect(server.service.makeReport().directoryProblems.isEmpty)
             #expect(try await !page(server).contains("damaged on this server"))

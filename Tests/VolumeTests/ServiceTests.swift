@@ -33,7 +33,7 @@ import Wire
             _ = try await server.post("/3,01637037d6", [1, 2, 3])
             let answer = try await server.send("GET", "/status")
             let json = try JSONSerialization.jsonObject(with: Data(answer.body)) as? [String: Any]
-            #expect(json?.keys.sorted() == ["DiskStatuses", "Version", "Volumes"])
+            #expect(json?.keys.sorted() == ["DiskStatuses", "Scrub", "Version", "Volumes"])
             let volume = try #require((json?["Volumes"] as? [[String: Any]])?.first)
             #expect(volume["Id"] as? Int == 3)
             #expect(volume["FileCount"] as? Int == 1)

@@ -96,6 +96,7 @@ package struct VolumeHealth: Sendable {
         if let status = member.status {
             if status.damagedFiles > 0 { add(.damaged, member, count: UInt64(status.damagedFiles)) }
             if status.isIncomplete { add(.incomplete, member) }
+            if status.isScrubOverdue { add(.scrubOverdue, member) }
             if status.hints > 0 { add(.hints, member, count: UInt64(status.hints)) }
         }
         if member.server.isSilent {

@@ -61,6 +61,8 @@ package struct VolumeIssue: Sendable, Hashable {
         case stale
         /// An operator marked a member read-only.
         case marked
+        /// A member was not scrubbed within its server's period.
+        case scrubOverdue
         case compatibility
         /// Its TTL has run out.
         case expired
@@ -74,7 +76,7 @@ package struct VolumeIssue: Sendable, Hashable {
             case .silent, .inactive, .unverified, .misplaced, .overReplicated, .settingsDiffer,
                 .notAdopted, .readOnly, .uniqueFiles, .uncompared, .orphan:
                 .attention
-            case .stale, .marked, .compatibility, .expired: .note
+            case .stale, .marked, .scrubOverdue, .compatibility, .expired: .note
             }
         }
     }

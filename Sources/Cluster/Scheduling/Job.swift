@@ -25,6 +25,8 @@ package enum JobRequest: Sendable, Hashable {
     case forget
     /// Compacts it if a replica has more than this share of garbage.
     case vacuum(threshold: Double, isAutomatic: Bool)
+    /// Compares the members, and reports them if they differ.
+    case audit
 }
 
 /// What allows deleting a replica.
@@ -69,6 +71,8 @@ package enum Step: Sendable, Hashable {
     case prepare
     /// Replaces the members' damaged files.
     case heal
+    /// Compares the members while they take changes.
+    case audit
     /// Counts the files that only an unlisted replica has.
     case compare(PlaceID)
     /// Proves that the volume can do without these replicas.
@@ -93,7 +97,7 @@ package struct Job: Sendable {
     package enum Kind: String, Sendable, CaseIterable {
         case record, reconfigure, notify
         case create, repair, rejoin, join, move, drain, balance, placement, replication
-        case prepare, heal, compare, merge, accept, forget
+        case prepare, heal, audit, compare, merge, accept, forget
         case cleanup, remove, delete, expire, vacuum
 
         /// It keeps a volume running, so it may run beside another job of that volume, and is not listed.
@@ -154,7 +158,7 @@ package struct Job: Sendable {
     package var isStoppable: Bool {
         switch step {
         case nil: state == .waiting
-        case .copy, .catchUp, .prepare, .heal, .compare, .compact, .pause: true
+        case .copy, .catchUp, .prepare, .heal, .audit, .compare, .compact, .pause: true
         default: false
         }
     }

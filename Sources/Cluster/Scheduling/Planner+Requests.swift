@@ -16,6 +16,7 @@ extension JobRequest {
         case .accept: .accept
         case .forget: .forget
         case .vacuum: .vacuum
+        case .audit: .audit
         }
     }
 }
@@ -56,6 +57,7 @@ extension Planner {
         case .join(let server): return try join(server, set)
         case .merge(let server): return try merge(set, including: server)
         case .vacuum(let threshold, _): return try vacuum(set, threshold)
+        case .audit: return Job(.audit, set, [.audit], load: .differences)
         case .repair:
             guard !set.isWhole else { return Job(.repair, set, []) }
             if set.responsive.count >= set.wanted {

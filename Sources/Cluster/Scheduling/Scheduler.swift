@@ -322,7 +322,8 @@ package struct Scheduler: Sendable {
         (job.ended, job.endedAt) = (conditions.wallSeconds, conditions.now)
         if awaited[job.id] != nil { awaited[job.id] = job }
         // Routine work would push everything else out of the list.
-        let isRoutine = job.kind == .create || job.kind == .vacuum && !job.hasCompacted
+        let isRoutine =
+            [.create, .audit].contains(job.kind) || job.kind == .vacuum && !job.hasCompacted
         guard job.state != .done || !isRoutine else { return job }
         if ended.count >= Scheduler.endedLimit { ended.removeFirst() }
         ended.append(job)

@@ -9,6 +9,8 @@ package struct SchedulerSettings: Sendable {
     package var balanceInterval: Duration?
     /// How often volumes are vacuumed; `nil` only on request.
     package var vacuumInterval: Duration?
+    /// How often the members of each volume are compared; `nil` never.
+    package var auditInterval: Duration?
     package var garbageThreshold = 0.3
 
     package init(repairDelay: Duration?, balanceInterval: Duration?, vacuumInterval: Duration?) {

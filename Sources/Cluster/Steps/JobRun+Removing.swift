@@ -10,6 +10,8 @@ extension JobRun {
         for member in set.responsive where member.status?.damagedFiles ?? 0 > 0 {
             let reply = try await heal(member, in: set, readsAll: false)
             guard reply.files > 0 else { continue }
+            // Only damage that stays is worth a longer pause.
+            remember { $0.backOffs[.heal] = nil }
             environment.log(
                 .info, "volume \(id): repaired \(reply.files) damaged files on \(member.server.url)"
             )

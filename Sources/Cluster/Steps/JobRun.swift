@@ -24,7 +24,7 @@ struct JobRun: Sendable {
             (job.source.map { " from \($0.url)" } ?? "")
             + (job.target.map { " to \($0.url)" } ?? "")
         let name = "\(job.kind.rawValue) of volume \(job.volume)\(route)"
-        let isRoutine = job.kind.isControl || [.create, .vacuum, .heal].contains(job.kind)
+        let isRoutine = job.kind.isControl || [.create, .vacuum, .heal, .audit].contains(job.kind)
         if job.load == .transfer { environment.log(.info, "\(name) started") }
         if !job.remark.isEmpty { environment.log(.warning, "\(name): \(job.remark)") }
         do throws(StepError) {
@@ -72,6 +72,7 @@ struct JobRun: Sendable {
         case .notify(let notices): try await notify(notices)
         case .prepare: try await prepare(try look().members)
         case .heal: try await heal()
+        case .audit: try await audit()
         case .compare(let directory): try await compare(directory)
         case .verify(let directories): try await verify(without: directories)
         case .remove(let directory, let rule): try await remove(directory, rule)

@@ -2,6 +2,7 @@ import Allocation
 import Cluster
 import Model
 import Pages
+import ReplicaControl
 import Synchronization
 import Wire
 
@@ -88,6 +89,9 @@ extension ServerNode {
             $0.field("maxVolumes", slots.max)
             $0.field("diskBytes", diskSpace.values.reduce(UInt64(0)) { $0.addingOrMost($1.total) })
             $0.field("freeBytes", diskSpace.values.reduce(UInt64(0)) { $0.addingOrMost($1.free) })
+            let times = volumes.values.compactMap(\.status?.scrubbedAt)
+            if let oldest = times.filter({ $0 > 0 }).min() { $0.field("scrubbedAt", oldest) }
+            $0.field("volumesNeverScrubbed", times.count { $0 == 0 })
         }
     }
 }

@@ -109,6 +109,7 @@ extension MasterConfiguration {
             balanceInterval: interval(balanceIntervalSeconds),
             vacuumInterval: interval(vacuumIntervalSeconds))
         settings.garbageThreshold = garbageThreshold
+        settings.auditInterval = interval(auditIntervalSeconds)
         return settings
     }
 }

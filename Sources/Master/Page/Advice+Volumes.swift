@@ -9,7 +9,8 @@ extension Advice {
     var volumes: [Trouble] {
         [
             lost, onlyStale, underReplicated, diverged, unsynchronized, misplaced, overReplicated,
-            unwritable, uniqueFiles, uncompared, orphans, stale, marked, compatibility,
+            unwritable, uniqueFiles, uncompared, orphans, stale, marked, scrubOverdue,
+            compatibility,
         ].compactMap(\.self)
     }
 

@@ -41,6 +41,8 @@ public struct MasterConfiguration: Sendable {
     /// Seconds between two looks whether servers use clearly different shares of their disks, whose volumes are then
     /// spread evenly; 0 switches that off.
     public var balanceIntervalSeconds = 10 * 60
+    /// Seconds between comparisons of the members of each volume; 0 disables them.
+    public var auditIntervalSeconds = 6 * 3600
     /// Where the cluster's servers send their metrics; volume servers are told.
     public var metricsGateway: MetricsGateway?
     /// Seconds after a start in which volume servers may still be missing.

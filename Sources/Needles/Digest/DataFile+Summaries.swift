@@ -42,7 +42,8 @@ extension DataFile {
         }
     }
 
-    private func summary(of frame: RecordFrame) throws(NeedleError) -> RecordSummary? {
+    /// The summary that a frame gives, which is right if the frame is intact.
+    func summary(of frame: RecordFrame) throws(NeedleError) -> RecordSummary? {
         if frame.isEnvelope || version == 1, let lost = try lostFingerprint(in: frame) {
             return RecordSummary(fingerprint: lost, stamp: frame.appendedAt)
         }
@@ -84,7 +85,16 @@ extension DataFile {
         }
         return .damaged(
             Recovery.DamagedFile(
-                cookie: try cookie(key, entry), offset: entry.offset, found: reason)
-        )
+                cookie: try originalCookie(key, entry), offset: entry.offset, found: reason))
+    }
+
+    /// The cookie of a damaged record, with a changed byte of its header corrected by the seal.
+    private func originalCookie(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError)
+        -> UInt32?
+    {
+        guard let fault = try sealFault(entry), fault.changedByte != nil,
+            let header = try header(at: entry.offset).map(fault.corrected), header.id == key
+        else { return try cookie(key, entry) }
+        return header.cookie
     }
 }

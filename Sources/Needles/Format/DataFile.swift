@@ -71,7 +71,8 @@ final class DataFile: Sendable {
         return try decode(try readBuffer(file, at: entry.offset, count: count), id, entry)
     }
 
-    private func decode(
+    /// Verifies the bytes of a whole record.
+    func decode(
         _ record: ByteBuffer, _ id: NeedleKey, _ entry: IndexEntry
     ) throws(NeedleError) -> StoredNeedle {
         try StoredNeedle(
@@ -118,8 +119,9 @@ final class DataFile: Sendable {
         guard count > 0, count <= Record.longestFields + 20 else { return nil }
         let rest = try readBuffer(file, at: entry.offset + start, count: count)
         guard rest.readableBytes == count else { return nil }
-        return SealFault(
-            head: head.readableBytesSpan, rest: rest, size: entry.size, version: version)
+        return SealFault.check(
+            head: head.readableBytesSpan, rest: rest, size: entry.size, version: version
+        ).fault
     }
 
     /// Reads the fields of a large needle, and verifies its data unless its block checksums are known.
@@ -155,12 +157,12 @@ final class DataFile: Sendable {
                 found: "fields that run past it")
         }
         // a last record may lack padding
-        let fault =
+        let seal =
             rest.readableBytes < restLength
-            ? nil
-            : SealFault(
+            ? .unknown
+            : SealFault.check(
                 head: head.readableBytesSpan, rest: rest, size: entry.size, version: version)
-        guard fault?.changedByte == nil else {
+        guard seal.fault?.changedByte == nil else {
             throw .damaged(
                 volume, offset: entry.offset, expected: "needle \(hex(id))", found: SealFault.text)
         }
@@ -174,7 +176,7 @@ final class DataFile: Sendable {
         let time = version == 3 ? rest.getInteger(at: fieldsLength + 4, as: UInt64.self) ?? 0 : 0
         return StoredNeedle(
             header: header, body: .file(FileBody(body)), fields: fields, checksum: body.checksum,
-            appendedAt: time, fault: fault)
+            appendedAt: time, seal: seal)
     }
 
     private func verifiedBody(at record: UInt64) -> VerifiedBody? {

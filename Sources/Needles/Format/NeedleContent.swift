@@ -132,6 +132,8 @@ public struct StoredNeedle: Sendable {
     public let appendedAtNanoseconds: UInt64
     /// See ``Record/Flags/expiresFromLastModified``.
     var expiresFromLastModified = false
+    /// Whether a seal of at least two bytes confirms its header and fields.
+    var isSealed = false
     /// The cookie for which a broken seal would be right: a reader who has it asks for this needle.
     var sealedCookie: UInt32?
     /// Whether the seal shows that bytes of the cookie were lost, so that its owner cannot read it.

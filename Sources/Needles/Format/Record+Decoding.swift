@@ -110,9 +110,9 @@ extension StoredNeedle {
                 volume, offset: offset, expected: "checksum \(hex(stored)) of needle \(hex(id))",
                 found: hex(crc))
         }
-        let fault = SealFault(
+        let seal = SealFault.check(
             record: record, size: size, dataLength: data.readableBytes, version: version)
-        guard fault?.changedByte == nil else {
+        guard seal.fault?.changedByte == nil else {
             throw .damaged(
                 volume, offset: offset, expected: "needle \(hex(id))", found: SealFault.text)
         }
@@ -121,18 +121,18 @@ extension StoredNeedle {
             empty.size = 0
             self.init(
                 header: empty, body: .bytes(ByteBuffer()), fields: RecordFields(), checksum: 0,
-                appendedAt: time, fault: fault)
+                appendedAt: time, seal: seal)
             return
         }
         self.init(
             header: header, body: .bytes(data), fields: fields, checksum: crc, appendedAt: time,
-            fault: fault)
+            seal: seal)
     }
 
     /// Puts the parts of a needle together.
     init(
         header: RecordHeader, body: Body, fields: RecordFields, checksum: UInt32,
-        appendedAt: UInt64, fault: SealFault? = nil
+        appendedAt: UInt64, seal: SealFault.Check = .unknown
     ) {
         id = header.id
         cookie = header.cookie
@@ -148,7 +148,16 @@ extension StoredNeedle {
         self.checksum = checksum
         appendedAtNanoseconds = appendedAt
         expiresFromLastModified = fields.flags.contains(.expiresFromLastModified)
-        sealedCookie = fault.map { header.cookie ^ $0.cookieChange }
+        sealedCookie = seal.fault.map { header.cookie ^ $0.cookieChange }
+        if case .confirmed = seal { isSealed = true }
+    }
+
+    /// The header and fields of a file, with an empty body; `nil` for an envelope or damaged fields.
+    init?(withoutData frame: RecordFrame) {
+        guard !frame.isEnvelope, let fields = frame.fields else { return nil }
+        self.init(
+            header: frame.header, body: .bytes(ByteBuffer()), fields: fields,
+            checksum: frame.checksum, appendedAt: frame.appendedAt)
     }
 
     /// The data and the fields of a record with its header in front.

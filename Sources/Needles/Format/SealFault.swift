@@ -36,30 +36,50 @@ struct SealFault {
         cookieChange = change.byteSwapped
     }
 
+    /// What the seal of a file's record says of its header and fields.
+    enum Check {
+        /// Two or more bytes of it match.
+        case confirmed
+        /// It is SeaweedFS's padding, or too short to tell.
+        case unknown
+        case broken(SealFault)
+
+        var fault: SealFault? { if case .broken(let fault) = self { fault } else { nil } }
+    }
+
     /// Checks the seal of a file's record: `head` is what precedes its data, `rest` what follows, padding
     /// included.
-    init?(head: RawSpan, rest: ByteBuffer, size: UInt32, version: UInt8) {
-        let covered = RecordHeader.length + Int(size) + Record.footerLength(version)
-        let padding = 8 - covered % 8
+    static func check(head: RawSpan, rest: ByteBuffer, size: UInt32, version: UInt8) -> Check {
+        let padding = Record.padding(size: size, version: version)
         let length = rest.readableBytes - padding
-        guard version == 3, padding >= 4, length >= Record.footerLength(version),
-            let seal = rest.getInteger(at: rest.readerIndex + length, as: UInt32.self)
-        else { return nil }
+        guard version == 3, padding >= 2, length >= Record.footerLength(version) else {
+            return .unknown
+        }
         let crc = CRC32C.checksum(
             rest.readableBytesSpan.extracting(0..<length), continuing: CRC32C.checksum(head))
-        self.init(seal: seal, expected: crc, length: head.byteCount + length, size: size)
+        guard padding >= 4 else {
+            // the last four bytes, of which the seal is the lower two or three
+            let stored = rest.getInteger(at: rest.writerIndex - 4, as: UInt32.self) ?? 0
+            let spare = UInt32(32 - 8 * padding)
+            let seal = Record.seal(crc: crc, isDelete: false, room: padding)
+            return stored & (.max >> spare) == seal >> spare ? .confirmed : .unknown
+        }
+        let seal = rest.getInteger(at: rest.readerIndex + length, as: UInt32.self) ?? 0
+        guard seal != crc else { return .confirmed }
+        return SealFault(seal: seal, expected: crc, length: head.byteCount + length, size: size)
+            .map(Check.broken) ?? .unknown
     }
 
     /// Checks the seal of the whole record that `record` begins with, whose data has `dataLength` bytes.
-    init?(record: ByteBuffer, size: UInt32, dataLength: Int, version: UInt8) {
+    static func check(record: ByteBuffer, size: UInt32, dataLength: Int, version: UInt8) -> Check {
         let headLength = RecordHeader.length + (size > 0 ? 4 : 0)
         let start = headLength + dataLength
         guard version == 3,
             let rest = record.getSlice(
                 at: record.readerIndex + start,
                 length: Int(Record.length(size: size, version: version)) - start)
-        else { return nil }
-        self.init(
+        else { return .unknown }
+        return check(
             head: record.readableBytesSpan.extracting(0..<headLength), rest: rest, size: size,
             version: version)
     }

@@ -58,50 +58,51 @@ extension Volume {
     }
 
     /// Stops listing a file whose record was read intact: the fault was transient, or its bytes were restored.
-    func noteIntact(_ key: NeedleKey, at offset: UInt64) {
+    func noteIntact(_ key: NeedleKey, at offset: UInt64, isFromDisk: Bool = false) {
         let wasListed = state.withLock { state in
-            guard state.damagedFiles[key]?.offset == offset else { return false }
+            guard let file = state.damagedFiles[key], file.offset == offset,
+                isFromDisk || !file.isIntactInCache
+            else { return false }
             state.damagedFiles[key] = nil
             return true
         }
         if wasListed { environment.onChange() }
     }
 
-    /// Reads every live record and updates ``damagedKeys``.
+    /// Reads all of a record, from `view` if there is one, and checks it against its fingerprint if it has one.
     ///
-    /// Blocks, at the pace of maintenance. Files that are written meanwhile may be left out.
-    package func verifyRecords() throws(NeedleError) {
-        var pacer = makePacer()
-        var next: NeedleKey? = 0
-        while let first = next {
-            let (generation, entries) = try repairingIndex { () throws(NeedleError) in
-                try summarizedPage(first...NeedleKey.max, limit: 4096)
-            }
-            for (key, entry) in entries where !entry.isDeleted {
-                try verifyRecord(key, entry, in: generation.data)
-                try pace(&pacer, generation.data.length(size: entry.size))
-            }
-            next = entries.last.flatMap {
-                entries.count < 4096 || $0.key == .max ? nil : $0.key + 1
-            }
-            // what was read says nothing about the copies that a compaction has made
-            if state.withLock({ $0.generation.data !== generation.data }) { next = 0 }
+    /// A record that the disk cannot read is damaged.
+    func verdict(
+        _ key: NeedleKey, _ entry: IndexEntry, in data: DataFile, through view: DataFile? = nil
+    ) throws(NeedleError) -> DataFile.Verdict {
+        var found = Volume.fingerprintFault
+        do throws(NeedleError) {
+            let verdict = try (view ?? data).verify(key, entry)
+            guard case .intact(let needle) = verdict,
+                !matchesIndex(key, entry, in: data, data.summary(of: needle))
+            else { return verdict }
+        } catch .io(let reason) {
+            found = reason
         }
+        let cookie = try? (view ?? data).cookie(key, entry)
+        return .damaged(Recovery.DamagedFile(cookie: cookie, offset: entry.offset, found: found))
     }
 
-    /// Reads one record and updates ``damagedKeys``; one that the disk cannot read is damaged.
-    func verifyRecord(
-        _ key: NeedleKey, _ entry: IndexEntry, in data: DataFile
-    ) throws(NeedleError) {
-        do throws(NeedleError) {
-            switch try data.verify(key, entry) {
-            case .intact: noteIntact(key, at: entry.offset)
-            case .damaged(let file): noteDamage(key, file, in: data)
-            }
-        } catch .io(let reason) {
-            let file = Recovery.DamagedFile(cookie: nil, offset: entry.offset, found: reason)
-            noteDamage(key, file, in: data)
-        }
+    /// What is found in a record that fails ``matchesIndex(_:_:in:_:)``, for messages.
+    static let fingerprintFault = "a header or field that does not match the fingerprint"
+
+    /// Whether a record has the fingerprint and append time that the index has for it, or the index has none.
+    ///
+    /// Without a seal, as in SeaweedFS's records, nothing else shows damage to the cookie or the fields.
+    func matchesIndex(
+        _ key: NeedleKey, _ entry: IndexEntry, in data: DataFile,
+        _ summary: @autoclosure () -> RecordSummary?
+    ) -> Bool {
+        guard !entry.isDeleted, state.withLock({ $0.tally != nil }),
+            let newest = try? summarizedEntry(key), newest.isSameRecord(as: entry),
+            let indexed = newest.summary, indexed.fingerprint != KeyState.unknownFingerprint
+        else { return true }
+        return summary() == indexed || state.withLock { $0.generation.data !== data }
     }
 
     /// Whether the index was rebuilt over a gap of unknown content, so that files may be missing or outdated.

@@ -47,12 +47,20 @@ extension Volume {
                 == true,
             let header = RecordHeader(buffer, at: headroom), header.id == key,
             header.cookie == cookie, header.size == entry.size,
-            let ranges = NeedleRanges(buffer, size: Int(entry.size)),
-            SealFault(
-                record: buffer, size: entry.size, dataLength: ranges.data.count,
-                version: generation.data.version) == nil
+            let ranges = NeedleRanges(buffer, size: Int(entry.size))
         else { return nil }
-        return ranges
+        let data = generation.data
+        switch SealFault.check(
+            record: buffer, size: entry.size, dataLength: ranges.data.count, version: data.version)
+        {
+        case .confirmed: return ranges
+        case .broken: return nil
+        case .unknown:
+            let summary = { [buffer] in
+                (try? data.decode(buffer, key, entry)).map { data.summary(of: $0) }
+            }
+            return matchesIndex(key, entry, in: data, summary()) ? ranges : nil
+        }
     }
 }
 

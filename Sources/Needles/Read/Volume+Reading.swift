@@ -23,7 +23,8 @@ extension Volume {
             guard let needle = try generation.data.readCached(key, entry) else {
                 return .wouldBlock
             }
-            return try isReadable(needle, cookie, entry) ? .found(needle) : .notFound
+            return try isReadable(needle, cookie, entry, in: generation.data)
+                ? .found(needle) : .notFound
         } catch {
             throw noted(error, key, cookie, in: generation.data)
         }
@@ -41,7 +42,7 @@ extension Volume {
         else { return nil }
         do throws(NeedleError) {
             let needle = try generation.data.read(key, entry)
-            return try isReadable(needle, cookie, entry) ? needle : nil
+            return try isReadable(needle, cookie, entry, in: generation.data) ? needle : nil
         } catch {
             throw noted(error, key, cookie, in: generation.data)
         }
@@ -58,13 +59,19 @@ extension Volume {
         return error
     }
 
-    private func isReadable(_ needle: StoredNeedle, _ cookie: UInt32, _ entry: IndexEntry)
-        throws(NeedleError) -> Bool
-    {
+    private func isReadable(
+        _ needle: StoredNeedle, _ cookie: UInt32, _ entry: IndexEntry, in data: DataFile
+    ) throws(NeedleError) -> Bool {
         if needle.sealedCookie == cookie {
             throw .damaged(
                 id, offset: entry.offset, expected: "needle \(hex(needle.id))",
                 found: SealFault.text)
+        }
+        guard needle.isSealed || matchesIndex(needle.id, entry, in: data, data.summary(of: needle))
+        else {
+            throw .damaged(
+                id, offset: entry.offset, expected: "needle \(hex(needle.id))",
+                found: Volume.fingerprintFault)
         }
         if needle.sealedCookie == nil, mayListDamage.load(ordering: .relaxed) {
             noteIntact(needle.id, at: entry.offset)

@@ -83,6 +83,8 @@ extension Recovery {
         let cookie: UInt32?
         let offset: UInt64
         let found: String
+        /// Only the disk has it wrong, so a read that succeeds proves nothing.
+        var isIntactInCache = false
     }
 
     /// Which part of a data file is walked.

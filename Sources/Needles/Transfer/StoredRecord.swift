@@ -55,22 +55,34 @@ extension Volume {
     package func storedRecord(_ key: NeedleKey) throws(NeedleError) -> StoredRecord.Lookup {
         guard var record = try unverifiedRecord(key) else { return .absent }
         let (data, entry) = (record.data, record.entry)
-        let damage: Recovery.DamagedFile
-        do throws(NeedleError) {
-            switch try data.verify(key, entry) {
-            case .intact(let needle) where try hasIndexedFingerprint(needle, record):
-                (record.stamp, record.checksum) = (needle.appendedAtNanoseconds, needle.checksum)
-                return isExpired(needle) ? .absent : .intact(record)
-            case .intact:
-                damage = .init(cookie: nil, offset: entry.offset, found: "another fingerprint")
-            case .damaged(let file): damage = file
-            }
-        } catch .io(let reason) {
-            damage = .init(cookie: nil, offset: entry.offset, found: reason)
+        switch try verdict(key, entry, in: data) {
+        case .intact(let needle):
+            (record.stamp, record.checksum) = (needle.appendedAtNanoseconds, needle.checksum)
+            return isExpired(needle) ? .absent : .intact(record)
+        case .damaged(let damage):
+            noteDamage(key, damage, in: data)
+            let remains = try? data.remains(of: entry)
+            return .damaged(remains ?? RecordRemains(checksums: [], length: record.length))
         }
-        noteDamage(key, damage, in: data)
-        return .damaged(
-            (try? data.remains(of: entry)) ?? RecordRemains(checksums: [], length: record.length))
+    }
+
+    /// Whether the record of a file, which was appended at `stamp`, is intact and outlives the next `seconds`.
+    ///
+    /// Blocks.
+    package func outlives(_ key: NeedleKey, stamp: UInt64, seconds: UInt64) throws(NeedleError)
+        -> Bool
+    {
+        let then = wallSeconds + seconds
+        guard !isPastVolumeTTL(stamp: stamp, at: then), let record = try unverifiedRecord(key),
+            case .intact(let needle) = try verdict(key, record.entry, in: record.data)
+        else { return false }
+        return !needle.isExpired(at: then)
+    }
+
+    /// Whether the volume's TTL, counted from an append time, is over at a time in unix seconds.
+    func isPastVolumeTTL(stamp: UInt64, at time: UInt64) -> Bool {
+        let ttl = state.withLock { $0.generation.data.superBlock.ttl }
+        return !ttl.isNone && stamp > 0 && time > stamp / 1_000_000_000 + ttl.seconds
     }
 
     /// Whether there is a file of that key whose time to live is not known to be over.
@@ -87,17 +99,5 @@ extension Volume {
 
     private func isExpired(_ needle: StoredNeedle) -> Bool {
         !needle.ttl.isNone && needle.isExpired(at: environment.now() / 1_000_000_000)
-    }
-
-    /// Without a seal, as in SeaweedFS's records, nothing else shows damage to the cookie or the fields.
-    private func hasIndexedFingerprint(
-        _ needle: StoredNeedle, _ record: StoredRecord
-    ) throws(NeedleError) -> Bool {
-        let entry = try repairingIndex { () throws(NeedleError) in try summarizedEntry(needle.id) }
-        guard let entry, entry.isSameRecord(as: record.entry),
-            state.withLock({ $0.generation.data === record.data }),
-            let indexed = entry.summary?.fingerprint, indexed != KeyState.unknownFingerprint
-        else { return true }
-        return record.data.summary(of: needle).fingerprint == indexed
     }
 }

@@ -24,6 +24,9 @@ extension CommitBatch {
             case .delete(let key):
                 guard let old, !old.entry.isDeleted else { continue }
                 try appendDelete(key, cookie: oldCookie, of: old.entry)
+            case .repeatedDelete(let key):
+                guard old?.entry.isDeleted == true else { continue }
+                try appendDelete(key, cookie: oldCookie, of: nil)
             case .lost(let key, let fingerprint):
                 try appendLost(key, cookie: oldCookie, fingerprint, replacing: old?.entry)
                 lostEnd = position

@@ -7,13 +7,17 @@ package enum ReconciledChange: Sendable {
     case write(NeedleKey, cookie: UInt32, content: NeedleContent, stamp: UInt64)
     /// Deletes a file; does nothing if there is none.
     case delete(NeedleKey)
+    /// Appends another tombstone for a file that is deleted; does nothing for any other.
+    case repeatedDelete(NeedleKey)
     /// Records that a file exists, but that no replica can read it: reading it is an error.
     case lost(NeedleKey, fingerprint: UInt64)
 
     /// The key that it changes.
     package var key: NeedleKey {
         switch self {
-        case .write(let key, _, _, _), .delete(let key), .lost(let key, _): key
+        case .write(let key, _, _, _), .delete(let key), .repeatedDelete(let key),
+            .lost(let key, _):
+            key
         }
     }
 }

@@ -6,7 +6,7 @@ package import WireMessages
 extension Directive {
     private enum Code: UInt32 {
         case fence = 1
-        case activate, standBy, reconcile, prepare, heal, compare, remove
+        case activate, standBy, reconcile, prepare, heal, compare, remove, audit
     }
 
     /// Refuses values that it does not know: a guess could overwrite or delete a replica.
@@ -45,6 +45,7 @@ extension Directive {
         case .heal: action = .heal(from: sources, readsAll: message.readsAll)
         case .compare: action = .compare(with: sources)
         case .remove: action = .remove
+        case .audit: action = .audit(with: sources)
         }
         self.init(
             volume: message.volumeID, openID: message.openID, epoch: message.epoch, action: action)
@@ -73,6 +74,7 @@ extension Directive {
             (code, sources, message.readsAll) = (.heal, peers, readsAll)
         case .compare(let peers): (code, sources) = (.compare, peers)
         case .remove: code = .remove
+        case .audit(let peers): (code, sources) = (.audit, peers)
         }
         message.action = code.rawValue
         message.sources = sources.map { source in

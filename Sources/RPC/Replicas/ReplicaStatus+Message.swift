@@ -19,6 +19,7 @@ extension ReplicaStatus {
             configured = ReplicaPlacement(stored: UInt8(clamping: message.configured))
         }
         standby = message.standby
+        (scrubbedAt, isScrubOverdue) = (message.scrubbedAt, message.scrubOverdue)
     }
 
     package var message: VolumeServerPb_ReplicaStatus {
@@ -34,6 +35,8 @@ extension ReplicaStatus {
             $0.hints = hints
             if let configured { $0.configured = UInt32(configured.stored) }
             $0.standby = standby
+            $0.scrubbedAt = scrubbedAt
+            $0.scrubOverdue = isScrubOverdue
         }
     }
 }

@@ -22,6 +22,8 @@ struct ReplicaSource {
         case .records(let keys, let offset):
             try check(keys.count, atMost: PeerRead.keyLimit, "keys")
             reply.pieces = try pieces(of: keys, from: offset)
+        case .changing:
+            throw .invalid("volume \(volume.id): only its server knows the changes under way")
         }
         // a read may have rebuilt the index
         if volume.isIncomplete { reply.isIncomplete = true }

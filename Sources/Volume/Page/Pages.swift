@@ -55,6 +55,8 @@ extension VolumeService {
                     for volume in lossy { StatusJSON.write(lossOf: volume, to: &json) }
                 }
             }
+            $0.key("Scrub")
+            ScrubSummary(self).write(to: &$0)
             $0.field("Version", configuration.version)
             $0.array("Volumes") { json in
                 for volume in StatusJSON.sorted(store.volumes) {

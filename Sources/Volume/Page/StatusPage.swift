@@ -15,9 +15,11 @@ enum StatusPage {
     static func html(_ service: VolumeService, _ address: PageAddress) -> HTML {
         let volumes = StatusJSON.sorted(service.store.volumes)
         let directories = DirectoryRow.rows(service, volumes)
+        let scrub = ScrubSummary(service)
         var page = Page(
             "weed volume server \(service.url)",
-            troubles: service.missingVolumeTroubles + service.troubles(directories, volumes),
+            troubles: service.missingVolumeTroubles + service.troubles(directories, volumes)
+                + [scrub.trouble].compactMap(\.self),
             verdict: volumes.isEmpty
                 ? "No volumes yet" : "All volumes are healthy",
             summary: masters(service), sections: [],
@@ -33,6 +35,7 @@ enum StatusPage {
             ("Stored", Quantity.size(sum(\.size))),
             ("Garbage", Quantity.size(sum(\.deletedByteCount))),
             ("Volumes", HTML.number(volumes.count)),
+            ("Oldest scrub", scrub.fact),
             ("Reads since startup", requests(service.counters.reads)),
             ("Writes since startup", requests(service.counters.writes)),
         ]

@@ -35,8 +35,9 @@ extension VolumeService {
             guard let volume = store.volume(id) else { continue }
             let directory = configuration.store.directories[Int(volume.info.diskID)].path
             let place = ProblemPlace.volumes(in: directory)
+            let ids = files.sorted { $0.key < $1.key }.listed(8, separator: " ")
             lines[place, default: []].append(
-                "volume \(id) has \(Quantity.count(files.count, "damaged file"))")
+                "volume \(id) has \(Quantity.count(files.count, "damaged file")) (\(ids))")
         }
         for (volume, text) in gaps {
             let directory = configuration.store.directories[Int(volume.info.diskID)].path

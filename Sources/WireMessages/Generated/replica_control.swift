@@ -20,6 +20,8 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
     public mutating func clearConfigured() { _configured = nil }
     private var _configured: UInt32?
     public var standby: UInt64 = 0
+    public var scrubbedAt: UInt64 = 0
+    public var scrubOverdue = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -35,6 +37,8 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         case 9: try reader.read(&hints)
         case 10: try reader.read(&_configured)
         case 11: try reader.read(&standby)
+        case 14: try reader.read(&scrubbedAt)
+        case 15: try reader.read(&scrubOverdue)
         default: reader.keep()
         }
     }
@@ -50,6 +54,8 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         writer.write(9, hints)
         writer.write(10, _configured)
         writer.write(11, standby)
+        writer.write(14, scrubbedAt)
+        writer.write(15, scrubOverdue)
     }
 }
 
@@ -85,7 +91,7 @@ public struct VolumeServerPb_DirectResponse: WireMessage {
     }
 }
 
-/// action: 1 fence, 2 activate, 3 stand by, 4 reconcile, 5 prepare, 6 heal, 7 compare, 8 remove.
+/// action: 1 fence, 2 activate, 3 stand by, 4 reconcile, 5 prepare, 6 heal, 7 compare, 8 remove, 9 audit.
 public struct VolumeServerPb_Directive: WireMessage {
     public var volumeID: UInt32 = 0
     public var openID: UInt64 = 0

@@ -9,7 +9,8 @@ public enum VolumeServerPb_ReplicaReads {
 }
 
 /// query: 1 which of the ranges have other live files than sum and files say, 2 the files and tombstones of the one
-/// range, 3 the newest records of the keys, the first from offset on. With fence, the replica must be fenced in that epoch.
+/// range, 3 the newest records of the keys, the first from offset on, 4 which of the keys are being changed; the replica
+/// must be active in epoch. With fence, the replica must be fenced in that epoch.
 public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
     public struct KeyRange: WireMessage {
         public var first: UInt64 = 0
@@ -48,6 +49,7 @@ public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
     public var ranges: [VolumeServerPb_ReadReplicaRequest.KeyRange] = []
     public var keys: [UInt64] = []
     public var offset: UInt64 = 0
+    public var epoch: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -59,6 +61,7 @@ public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
         case 5: try reader.read(&ranges)
         case 6: try reader.read(&keys)
         case 7: try reader.read(&offset)
+        case 8: try reader.read(&epoch)
         default: reader.keep()
         }
     }
@@ -70,6 +73,7 @@ public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
         writer.write(5, ranges)
         writer.write(6, keys)
         writer.write(7, offset)
+        writer.write(8, epoch)
     }
 }
 

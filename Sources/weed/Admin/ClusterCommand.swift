@@ -93,6 +93,8 @@ struct ClusterReport: Decodable {
         var maxVolumes: Int
         var diskBytes: UInt64
         var freeBytes: UInt64
+        /// When the least recently scrubbed volume was, in unix seconds.
+        var scrubbedAt: Int64?
     }
 
     /// A server, or disks of one, that the catalog knows and that are not connected.
@@ -109,6 +111,12 @@ struct ClusterReport: Decodable {
     var volumes: Int?
     var servers: [Server]?
     var absentServers: [AbsentServer]?
+
+    /// How long ago a time in unix seconds was; empty without one.
+    private static func ago(_ time: Int64?) -> String {
+        guard let time else { return "" }
+        return "\(Quantity.time(max(0, Int64(clamping: WallClock.seconds) - max(0, time)))) ago"
+    }
 
     /// The report for people.
     var text: String {
@@ -129,22 +137,20 @@ struct ClusterReport: Decodable {
         }
         parts.append(members.text)
         var table = TextTable(
-            "VOLUME SERVER", "DATA CENTER", "RACK", "VOLUMES#", "MAX#", "FREE#", "CAPACITY#")
+            "VOLUME SERVER", "DATA CENTER", "RACK", "VOLUMES#", "MAX#", "FREE#", "CAPACITY#",
+            "OLDEST SCRUB")
         for server in servers ?? [] {
             table.add(
                 server.address, server.dataCenter, server.rack, "\(server.volumes)",
                 "\(server.maxVolumes)", Quantity.size(server.freeBytes),
-                Quantity.size(server.diskBytes))
+                Quantity.size(server.diskBytes), ClusterReport.ago(server.scrubbedAt))
         }
         if !table.isEmpty { parts.append(table.text) }
         var absent = TextTable("DISCONNECTED", "DIRECTORIES", "REPLICAS MISSED#", "LAST SEEN")
         for server in absentServers ?? [] {
-            let seconds = server.lastSeen.map {
-                max(0, Int64(clamping: WallClock.seconds) - max(0, $0))
-            }
             absent.add(
                 server.address, server.directories.joined(separator: ", "), "\(server.replicas)",
-                seconds.map { "\(Quantity.time($0)) ago" } ?? "")
+                ClusterReport.ago(server.lastSeen))
         }
         if !absent.isEmpty { parts.append(absent.text) }
         return parts.joined(separator: "\n\n")

@@ -169,6 +169,7 @@ extension MasterConfiguration {
         vacuumIntervalSeconds = settings.vacuumIntervalSeconds
         repairAfterSeconds = settings.repairAfterSeconds
         balanceIntervalSeconds = settings.balanceIntervalSeconds
+        auditIntervalSeconds = settings.auditIntervalSeconds
         whiteList = process.whiteList
         isInsecure = process.isInsecure
         disableHTTP = settings.isHTTPDisabled

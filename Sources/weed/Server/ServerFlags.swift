@@ -91,10 +91,16 @@ struct MasterFlags {
     let vacuumIntervalSeconds: Int
     let repairAfterSeconds: Int
     let balanceIntervalSeconds: Int
+    let auditIntervalSeconds: Int
     let isHTTPDisabled: Bool
     let fileSizeLimitMB: Int?
     let metricsAddress: String
     let metricsIntervalSeconds: Int
+
+    private static let balanceHelp =
+        "Interval in seconds between checks that balance disk usage across servers; 0 disables them."
+    private static let auditHelp =
+        "Interval in seconds between comparisons of each volume's replicas; 0 disables them."
 
     init(_ flags: FlagReader, prefix: String) {
         self.prefix = prefix
@@ -136,11 +142,9 @@ struct MasterFlags {
             disables repair.
             """)
         balanceIntervalSeconds = flags.value(
-            prefix + "balanceIntervalSeconds", default: 600,
-            """
-            Interval in seconds between checks that balance disk usage across servers; 0 disables \
-            them.
-            """)
+            prefix + "balanceIntervalSeconds", default: 600, MasterFlags.balanceHelp)
+        auditIntervalSeconds = flags.value(
+            prefix + "auditIntervalSeconds", default: 21_600, MasterFlags.auditHelp)
         isHTTPDisabled = flags.isOn(
             "disableHttp",
             "Serve only health and cluster routes over HTTP\(isPart ? " on the master" : "").")
@@ -173,11 +177,18 @@ struct VolumeFlags {
     let fileSizeLimitMB: Int
     let compactionMBps: Int
     let maintenanceMBps: Int
+    let scrubPeriodSeconds: Int
     let cachedUploadMBps: Int
     let preStopSeconds: Int
     let minFreeSpace: FreeSpaceChoice?
     let minFreeSpacePercent: FreeSpaceChoice?
 
+    private static let maintenanceHelp = """
+        Combined rate limit in MB/s for compaction, volume copies, verification and the scrub, \
+        reduced to a quarter while serving clients; 0 is unlimited.
+        """
+    private static let scrubHelp =
+        "Seconds within which every record is read from disk and verified; 0 disables the scrub."
     private static let minFreeSpaceHelp = """
         Free space below which a directory takes no writes: percent, or 10GiB; one value, or one per \
         directory. Default: 1% plus the room to vacuum the largest volume.
@@ -220,11 +231,9 @@ struct VolumeFlags {
             prefix + "compactionMBps", default: 0,
             "Compaction rate limit in MB/s; 0 is unlimited.")
         maintenanceMBps = flags.value(
-            prefix + "maintenanceMBps", default: 0,
-            """
-            Combined rate limit in MB/s for compaction, volume copies and verification, reduced to \
-            a quarter while serving clients; 0 is unlimited.
-            """)
+            prefix + "maintenanceMBps", default: 0, VolumeFlags.maintenanceHelp)
+        scrubPeriodSeconds = flags.value(
+            prefix + "scrubPeriodSeconds", default: 1_209_600, VolumeFlags.scrubHelp)
         cachedUploadMBps = flags.value(
             prefix + "cachedUploadMBps", default: 200,
             """

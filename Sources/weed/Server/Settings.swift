@@ -68,6 +68,8 @@ struct MasterSettings: Sendable {
     var repairAfterSeconds: Int
     /// Seconds between two looks whether servers differ; 0 is never.
     var balanceIntervalSeconds: Int
+    /// Seconds between comparisons of replicas; 0 is never.
+    var auditIntervalSeconds: Int
     /// Whether it answers only health and cluster paths.
     var isHTTPDisabled: Bool
     /// Largest file that it passes on, in bytes; `nil` leaves it to the volume servers.
@@ -113,6 +115,8 @@ struct MasterSettings: Sendable {
             _ = try Checked.seconds(
                 repairAfterSeconds, "\(prefix)repairAfterSeconds", 60...31_536_000)
         }
+        auditIntervalSeconds = try Checked.seconds(
+            flags.auditIntervalSeconds, "\(prefix)auditIntervalSeconds", 0...31_536_000)
         balanceIntervalSeconds = try Checked.seconds(
             flags.balanceIntervalSeconds, "\(prefix)balanceIntervalSeconds", 0...31_536_000)
         isHTTPDisabled = flags.isHTTPDisabled
@@ -157,6 +161,8 @@ struct VolumeSettings: Sendable {
     var compactionBytesPerSecond: Int
     /// The same for all maintenance together.
     var maintenanceBytesPerSecond: Int
+    /// Seconds within which every record is verified; 0 is never.
+    var scrubPeriodSeconds: Int
     /// Bytes a second above which large uploads are written past the page cache; 0 is no limit.
     var cachedBytesPerSecond: Int
     /// What happens to reads of volumes elsewhere.
@@ -207,6 +213,8 @@ struct VolumeSettings: Sendable {
             flags.compactionMBps, "\(prefix)compactionMBps")
         maintenanceBytesPerSecond = try VolumeSettings.pace(
             flags.maintenanceMBps, "\(prefix)maintenanceMBps")
+        scrubPeriodSeconds = try Checked.seconds(
+            flags.scrubPeriodSeconds, "\(prefix)scrubPeriodSeconds", 0...31_536_000)
         cachedBytesPerSecond = try VolumeSettings.pace(
             flags.cachedUploadMBps, "\(prefix)cachedUploadMBps")
         readMode = flags.readMode

@@ -191,6 +191,7 @@ extension VolumeConfiguration {
         grpcPort = settings.ports.grpc
         dataCenter = settings.dataCenter
         rack = settings.rack
+        scrubPeriodSeconds = settings.scrubPeriodSeconds
         fileSizeLimit = settings.fileSizeLimit
         readMode = MissingVolumeMode(settings.readMode)
         whiteList = process.whiteList

@@ -1,6 +1,4 @@
-internal import Bytes
 public import Model
-internal import Platform
 internal import Synchronization
 
 /// What a check of a volume found.
@@ -36,45 +34,57 @@ extension Volume {
         )
     }
 
+    /// Reads every record from the disk, past the page cache, and updates ``damagedKeys``.
+    ///
+    /// Blocks, at the pace of maintenance. Files that are written meanwhile are left out.
+    package func verifyRecords() throws(NeedleError) { _ = try countDamagedFiles() }
+
+    /// ``verifyRecords()``; returns how many files are damaged, which may be more than are listed.
+    func countDamagedFiles() throws(NeedleError) -> Int {
+        var pass = ScrubPass(self, pacer: makePacer())
+        while try !pass.advance(bytes: RecordCursor.bytesPerBatch) {
+            if pass.isOutdated { pass = ScrubPass(self, pacer: makePacer()) }
+        }
+        return pass.damagedFiles
+    }
+
     /// Checks that the index names a record for every file, and with `isReading` that every byte of those is
     /// what was written.
     ///
     /// Blocks, and reads no faster than compaction may copy. Reads go on, and writes too: what came meanwhile
     /// is left out.
     public func scrub(isReading: Bool) throws(NeedleError) -> ScrubResult {
-        let (generation, recent, end, isClosed) = state.withLock { state in
-            let recent = state.unindexed
-            return (state.generation, recent, state.end, state.isClosed)
+        let damagedCount = isReading ? try countDamagedFiles() : 0
+        let (generation, recent, end, damaged, isClosed) = state.withLock {
+            ($0.generation, $0.unindexed, $0.end, $0.damagedFiles, $0.isClosed)
         }
         if isClosed { throw .closed(id) }
-        let damages = isReading ? try damages(generation.data, upTo: end) : []
         var reader = HeaderReader(data: generation.data, length: end)
         var result = ScrubResult()
-        let listed = Set(damagedKeys)
         func check(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
             // an entry behind the last record is that of a file that was cut off
             guard !entry.isDeleted, entry.offset < end || entry.offset >= state.withLock({ $0.end })
             else { return }
             result.files += 1
-            let header = try reader.header(at: entry.offset)
-            guard let header, header.id == key, header.size == entry.size else {
-                let found =
-                    header.map { "needle \(hex($0.id)) of size \($0.size)" }
-                    ?? "the end of the file"
-                try verifyRecord(key, entry, in: generation.data)
+            if isReading {
+                guard let damage = damaged[key] else { return }
+                let name =
+                    damage.cookie.map { "file \(FileID(volume: id, key: key, cookie: $0))" }
+                    ?? "needle \(hex(key))"
                 return result.add(
-                    "volume \(id): needle \(hex(key)) is damaged: expected it with size \(entry.size) "
-                        + "at offset \(entry.offset), found \(found)")
+                    "volume \(id): \(name) is damaged: at offset \(entry.offset) expected a needle, "
+                        + "found \(damage.found)")
             }
-            let damage = Volume.damage(at: entry.offset, damages)
-            if damage != nil || isReading && listed.contains(key) {
-                try verifyRecord(key, entry, in: generation.data)
+            let header = try reader.header(at: entry.offset)
+            guard header?.id != key || header?.size != entry.size else { return }
+            let found =
+                header.map { "needle \(hex($0.id)) of size \($0.size)" } ?? "the end of the file"
+            if case .damaged(let file) = try verdict(key, entry, in: generation.data) {
+                noteDamage(key, file, in: generation.data)
             }
-            guard let damage else { return }
-            let file = FileID(volume: id, key: key, cookie: header.cookie)
             result.add(
-                "volume \(id): file \(file) is damaged: at offset \(entry.offset) expected a needle, "
-                    + "found \(damage)")
+                "volume \(id): needle \(hex(key)) is damaged: expected it with size \(entry.size) "
+                    + "at offset \(entry.offset), found \(found)")
         }
         try generation.index.forEach { (key, entry) throws(NeedleError) in
             guard recent[key] == nil else { return }
@@ -84,6 +94,9 @@ extension Volume {
                     + "the next read of that file rebuilds the index")
         }
         for (key, entry) in recent.entries { try check(key, entry) }
+        if damaged.count >= Volume.listedDamagedFiles {
+            result.problemCount = max(result.problemCount, damagedCount)
+        }
         if let last = damagedLastFile {
             result.add("volume \(id): file \(last.id) is damaged: \(last.reason)")
         }
@@ -93,46 +106,5 @@ extension Volume {
                     + "overwritten or deleted there may be missing or outdated")
         }
         return result
-    }
-
-    private typealias Damage = (range: Range<UInt64>, reason: String)
-
-    /// Reads the whole data file; what is no record, in the order of places.
-    private func damages(
-        _ data: DataFile, upTo end: UInt64
-    ) throws(NeedleError) -> [Damage] {
-        var found: [Damage] = []
-        var cursor = RecordCursor(data, to: end, of: self)
-        var pacer = makePacer()
-        let isOver = { [self] in state.withLock { $0.isClosed } }
-        while let step = try cursor.next() {
-            switch step {
-            case .record(let record):
-                let cookie = record.header.cookie
-                if SealFault.isZeroed(cookie, of: cookie ^ (record.fault?.cookieChange ?? 0)) {
-                    found.append((record.offset..<record.end, SealFault.text))
-                }
-                pacer.pay(Int(clamping: record.length), unless: isOver)
-            case .damage(let damage):
-                found.append((damage.range, damage.reason))
-                data.forgetVerified(in: damage.range)
-            }
-        }
-        return found
-    }
-
-    private static func damage(at offset: UInt64, _ damages: [Damage]) -> String? {
-        var low = 0
-        var high = damages.count
-        while low < high {
-            let middle = (low + high) / 2
-            if damages[middle].range.upperBound <= offset {
-                low = middle + 1
-            } else {
-                high = middle
-            }
-        }
-        guard low < damages.count, damages[low].range.contains(offset) else { return nil }
-        return damages[low].reason
     }
 }

@@ -1,0 +1,58 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Anti-entropy: members that should be equal are compared, without a pause.
+extension JobRun {
+    /// Marks the volume as diverged if its members differ for no known reason; none of them is overwritten.
+    func audit() async throws(StepError) {
+        guard try look().isAuditable else { return }
+        try await prepare(try look().members)
+        let set = try look()
+        do throws(StepError) {
+            guard set.isAuditable, try await membersDiffer(set) else { return }
+            try await update { row throws(StepError) in
+                guard row.mode == .epochs, row.epoch == set.row.epoch else {
+                    throw StepError(.stale, "volume \(id) has a newer epoch")
+                }
+                (row.mode, row.hasDiverged) = (.compatibility, true)
+                row.endEpoch()
+            }
+        } catch {
+            // A reconfiguration has compared them meanwhile, or is about to.
+            if error.kind == .stale { return }
+            throw error
+        }
+        environment.log(
+            .error,
+            "the replicas of volume \(id) on \(set.urls) differ, although none is damaged and no change "
+                + "failed; all stay readable: see weed volume merge \(id)")
+    }
+
+    private func membersDiffer(_ set: ReplicaSet) async throws(StepError) -> Bool {
+        let epoch = set.row.memberEpoch
+        var digests = Set<ReplicaDigest?>()
+        for result in await set.members.inParallel({ member throws(StepError) in
+            try await direct(member, .audit(with: []), epoch: epoch)
+        }) {
+            digests.insert(try result.get().digest)
+        }
+        // Digests also differ over changes under way, and over expired and damaged files.
+        guard digests.count > 1 else { return false }
+        for member in set.members {
+            let peers = set.members.filter { $0.directory != member.directory }.compactMap {
+                $0.peer()
+            }
+            if try await direct(member, .audit(with: peers), epoch: epoch).files > 0 { return true }
+        }
+        return false
+    }
+}
+
+extension ReplicaSet {
+    /// Whether it has several members, which all take changes in one epoch and so should be equal.
+    var isAuditable: Bool {
+        isLive && row.mode == .epochs && members.count > 1 && isActive
+            && members.allSatisfy { $0.status?.isIncomplete == false && !$0.server.isSilent }
+    }
+}

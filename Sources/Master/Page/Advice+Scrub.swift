@@ -1,0 +1,16 @@
+import Cluster
+import Model
+import Pages
+
+extension Advice {
+    var scrubOverdue: Trouble? {
+        let found = replicas(.scrubOverdue)
+        guard !found.isEmpty else { return nil }
+        return Trouble(
+            .note,
+            "The scrub of \(Quantity.count(health.count(.scrubOverdue), "volume")) is overdue",
+            reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),
+            remedy: "It catches up by itself after a downtime. Otherwise see the volume server's "
+                + "log, and raise its `-maintenanceMBps` or `-scrubPeriodSeconds`.")
+    }
+}

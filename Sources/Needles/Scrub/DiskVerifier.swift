@@ -1,0 +1,149 @@
+internal import Bytes
+internal import Log
+internal import Model
+internal import Platform
+internal import Synchronization
+
+/// Verifies parts of a data file as the disk has them, and repairs those that need no other replica.
+struct DiskVerifier {
+    private let volume: Volume
+    let data: DataFile
+    /// The same file past the page cache.
+    let view: DataFile
+    private let file: UncachedFile
+    private let pacer: Pacer
+    let isOver: @Sendable () -> Bool
+
+    /// Sees the file up to `end`.
+    init(
+        _ volume: Volume, _ data: DataFile, end: UInt64, pacer: Pacer,
+        isStopped: @escaping @Sendable () -> Bool
+    ) {
+        (self.volume, self.data, self.pacer) = (volume, data, pacer)
+        isOver = { isStopped() || volume.queue.withLock { $0.isClosed } }
+        file = UncachedFile(data.file, end: end, pacer: pacer, isOver: isOver)
+        view = DataFile(volume: volume.id, file: file, superBlock: data.superBlock)
+    }
+
+    private var isWritable: Bool {
+        volume.state.withLock { $0.restrictions.againstReconciling == nil }
+    }
+
+    /// Verifies the rest of a file whose data a scan has found intact; returns whether it is intact.
+    func verify(_ record: ScannedRecord, _ entry: IndexEntry) throws(NeedleError) -> Bool {
+        let key = record.header.id
+        guard try isConfirmed(record, entry) else { return try verify(key, entry) }
+        if volume.mayListDamage.load(ordering: .relaxed) {
+            volume.noteIntact(key, at: entry.offset, isFromDisk: true)
+        }
+        return true
+    }
+
+    /// Whether a full seal, or else the fingerprint, vouches for header and fields.
+    private func isConfirmed(_ record: ScannedRecord, _ entry: IndexEntry) throws(NeedleError)
+        -> Bool
+    {
+        if record.seal == .own, Record.padding(size: entry.size, version: data.version) >= 4 {
+            return true
+        }
+        guard record.fault == nil, let frame = try view.frame(at: entry.offset),
+            let summary = try view.summary(of: frame)
+        else { return false }
+        return volume.matchesIndex(record.header.id, entry, in: data, summary)
+    }
+
+    /// Reads a file and lists it if it is damaged; returns whether it is intact, repaired or expired.
+    func verify(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Bool {
+        guard var damage = try findDamage(key, entry), try !hasExpired(key, entry) else {
+            volume.noteIntact(key, at: entry.offset, isFromDisk: true)
+            return true
+        }
+        data.forgetVerified(in: entry.offset..<entry.offset + 1)
+        if case .intact = try volume.verdict(key, entry, in: data) {
+            if try rewrite(key, entry) {
+                volume.noteIntact(key, at: entry.offset, isFromDisk: true)
+                return true
+            }
+            damage.isIntactInCache = true
+        }
+        volume.noteDamage(key, damage, in: data)
+        return false
+    }
+
+    private func findDamage(
+        _ key: NeedleKey, _ entry: IndexEntry
+    ) throws(NeedleError) -> Recovery.DamagedFile? {
+        let verdict = try volume.verdict(key, entry, in: data, through: view)
+        // a read that was stopped says nothing about the file
+        if isOver() { throw .closed(volume.id) }
+        return if case .damaged(let file) = verdict { file } else { nil }
+    }
+
+    /// No replica would send an expired file, and nobody can read it.
+    private func hasExpired(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Bool {
+        let now = volume.wallSeconds
+        if let frame = try view.sealedFrame(of: key, entry),
+            let needle = StoredNeedle(withoutData: frame)
+        {
+            return needle.isExpired(at: now)
+        }
+        return volume.isPastVolumeTTL(stamp: entry.summary?.stamp ?? 0, at: now)
+    }
+
+    /// Writes a record back in place that the page cache still has intact; returns whether the disk has it now.
+    private func rewrite(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Bool {
+        guard isWritable else { return false }
+        let end = entry.offset + data.length(size: entry.size)
+        for start in stride(from: entry.offset, to: end, by: DataFile.verifyPiece) {
+            let count = min(DataFile.verifyPiece, Int(end - start))
+            guard let bytes = try? readBuffer(data.file, at: start, count: count),
+                (try? data.file.write(bytes.readableBytesSpan, at: start)) != nil
+            else { return false }
+        }
+        try volume.sync(data)
+        file.forget()
+        guard try findDamage(key, entry) == nil else { return false }
+        report("needle \(hex(key)) was damaged on the disk, and was restored from memory")
+        return true
+    }
+
+    /// Writes the superblock again if it is not the one that the volume was opened with.
+    func repairSuperBlock() throws(NeedleError) {
+        file.forget()
+        let found = try readBuffer(file, at: 0, count: SuperBlock.length)
+        guard Array(found.readableBytesView) != data.superBlock.bytes else { return }
+        guard isWritable else {
+            return report("its superblock is damaged, and cannot be written; move the volume")
+        }
+        try disk { () throws(DiskError) in
+            try unsafe data.file.write(data.superBlock.bytes.span.bytes, at: 0)
+        }
+        try volume.sync(data)
+        report("its superblock was damaged, and was restored from memory")
+    }
+
+    /// Appends a tombstone for each deleted file that has none behind this offset of its record.
+    ///
+    /// A rebuilt index would otherwise bring the file back.
+    func repairTombstones(of deleted: [NeedleKey: UInt64]) throws(NeedleError) {
+        guard let first = deleted.values.min(), isWritable,
+            let end = volume.state.withLock({ $0.generation.data === data ? $0.end : nil })
+        else { return }
+        let whole = DiskVerifier(volume, data, end: end, pacer: pacer, isStopped: isOver)
+        var cursor = RecordCursor(whole.view, from: first, to: end, of: volume)
+        var missing = deleted
+        while !missing.isEmpty, let step = try cursor.next() {
+            guard case .record(let record) = step, record.header.size == 0, !record.isMarkedEmpty,
+                missing[record.header.id] ?? .max <= record.offset
+            else { continue }
+            missing[record.header.id] = nil
+        }
+        guard !missing.isEmpty else { return }
+        try volume.reconcile(missing.keys.sorted().map(ReconciledChange.repeatedDelete))
+        report("wrote \(Quantity.count(missing.count, "damaged tombstone")) again")
+    }
+
+    private func report(_ text: String) {
+        volume.environment.logger.warning("volume \(volume.id): scrub: \(text)")
+    }
+}

@@ -1,0 +1,76 @@
+internal import Model
+internal import Synchronization
+
+/// When a volume was scrubbed, and how far the next pass has come; times are unix seconds.
+struct ScrubState: Equatable {
+    /// When the ``Scrubber`` first saw the volume; `nil` until it has.
+    var firstSeen: UInt64?
+    /// When the last complete pass began: every record has been read or written since.
+    var completed: UInt64?
+    var progress: ScrubPass.Progress?
+    /// The scrub period, which is not stored; 0 without one.
+    var period: UInt64 = 0
+
+    /// Since when some record may not have been read.
+    var uncheckedSince: UInt64? { completed ?? firstSeen }
+}
+
+/// The lines of a directory's `scrub.progress` (`docs/reference/format.md`, files).
+extension ScrubState {
+    func line(of id: VolumeID) -> String {
+        var fields = [UInt64(id), firstSeen ?? 0, completed ?? 0]
+        if let progress {
+            fields += [
+                progress.began, UInt64(progress.revision), progress.position, progress.gapEnd,
+            ]
+        }
+        return fields.map { "\($0)" }.joined(separator: " ") + "\n"
+    }
+
+    /// Skips lines that it does not understand: their volumes are scrubbed anew.
+    static func parse(_ bytes: [UInt8]) -> [VolumeID: ScrubState] {
+        var states: [VolumeID: ScrubState] = [:]
+        for line in String(decoding: bytes, as: UTF8.self).split(separator: "\n") {
+            let words = line.split(separator: " ")
+            let fields = words.compactMap { UInt64($0) }
+            guard fields.count == words.count, fields.count >= 3,
+                let id = VolumeID(exactly: fields[0])
+            else { continue }
+            var state = ScrubState(
+                firstSeen: fields[1], completed: fields[2] == 0 ? nil : fields[2])
+            if fields.count >= 7, let revision = UInt16(exactly: fields[4]) {
+                state.progress = ScrubPass.Progress(
+                    revision: revision, position: fields[5], gapEnd: fields[6], began: fields[3])
+            }
+            states[id] = state
+        }
+        return states
+    }
+}
+
+/// What status and metrics say of a volume's scrub.
+package struct ScrubStatus: Sendable, Equatable {
+    /// When the last complete scrub began, in unix seconds; `nil` before the first.
+    package var scrubbedAt: UInt64?
+    /// Seconds since then or, before the first, since the volume came to its directory.
+    package var age: UInt64
+    /// Whether that is longer than the scrub period.
+    package var isOverdue: Bool
+    /// Bytes that the pass under way has read; `nil` without one.
+    package var position: UInt64?
+}
+
+extension Volume {
+    /// When it was last scrubbed.
+    package var scrubStatus: ScrubStatus {
+        let (state, now) = (scrubState.withLock { $0 }, wallSeconds)
+        let age = now - min(state.uncheckedSince ?? now, now)
+        return ScrubStatus(
+            scrubbedAt: state.completed, age: age,
+            isOverdue: state.period > 0 && age > state.period,
+            position: state.progress?.position)
+    }
+
+    /// Unix seconds.
+    var wallSeconds: UInt64 { environment.now() / 1_000_000_000 }
+}

@@ -1,0 +1,210 @@
+internal import Log
+internal import Model
+internal import Platform
+internal import Synchronization
+
+/// Scrubs the volumes of one directory in turn, each within a period, and keeps its progress in a file there.
+///
+/// It has no thread: its owner calls ``step(_:)`` again and again, from one thread at a time.
+package final class Scrubber: Sendable {
+    static let fileName = "scrub.progress"
+    /// Bytes of one step.
+    private static let stepBytes: UInt64 = 1 << 20
+    /// Bytes a second below which it never slows down.
+    private static let leastRate: UInt64 = 4 << 20
+    /// Seconds after which a volume that was never scrubbed is due.
+    private static let firstDelay: UInt64 = 600
+    /// Seconds for which saved progress waits for its volume to open.
+    private static let openingTime: UInt64 = 3600
+
+    private struct State {
+        /// What the file says of volumes that have not opened yet; `nil` until it was read.
+        var unopened: [VolumeID: ScrubState]?
+        var startedAt: UInt64 = 0
+        var pass: ScrubPass?
+        /// The volumes that were due at `plannedAt`, the most urgent one last, and the rate that they need.
+        var queue: [Volume] = []
+        var rate = 0
+        var plannedAt: UInt64 = 0
+        /// When volumes whose pass failed are tried again.
+        var retries: [VolumeID: UInt64] = [:]
+        var saved = ""
+        var savedAt: UInt64 = 0
+        var hasWarned = false
+    }
+
+    /// Seconds within which every record is read.
+    private let period: UInt64
+    private let state = Mutex(State())
+    private let isStopped = Atomic(false)
+    private let counted = Atomic<UInt64>(0)
+
+    /// `periodSeconds` is above 0.
+    package init(periodSeconds: UInt64) { period = periodSeconds }
+
+    /// Does a bounded piece of work, and returns how long to wait before the next call.
+    ///
+    /// Blocks, at the pace that the period needs and the maintenance budget allows. `volumes` lists the open volumes of
+    /// the directory.
+    package func step(_ volumes: () -> [Volume]) -> Duration {
+        state.withLock { state in
+            if state.pass == nil { begin(&state, volumes) }
+            guard let volume = state.pass?.volume else {
+                save(&state, volumes(), isForced: false)
+                return .milliseconds(min(period * 50, 5000))
+            }
+            advance(&state)
+            if isSaveDue(state, volume.wallSeconds) {
+                let open = volumes()
+                adopt(open, &state)
+                save(&state, open, isForced: false)
+            }
+            return .zero
+        }
+    }
+
+    /// Bytes of data files that it has scrubbed.
+    package var bytesRead: UInt64 { counted.load(ordering: .relaxed) }
+
+    /// Has the step under way end soon, and later ones do nothing.
+    package func interrupt() { isStopped.store(true, ordering: .relaxed) }
+
+    /// Saves the progress after the last step.
+    ///
+    /// Blocks.
+    package func finish(_ volumes: [Volume]) {
+        state.withLock { state in
+            (state.pass, state.queue) = (nil, [])
+            adopt(volumes, &state)
+            save(&state, volumes, isForced: true)
+        }
+    }
+
+    private func advance(_ state: inout State) {
+        guard var pass = state.pass.take() else { return }
+        let (volume, known, start) = (pass.volume, pass.damagedFiles, pass.progress.position)
+        do throws(NeedleError) {
+            let isDone = try pass.advance(bytes: Scrubber.stepBytes)
+            counted.add(pass.progress.position - start, ordering: .relaxed)
+            if pass.damagedFiles > known {
+                let found = Quantity.count(pass.damagedFiles - known, "damaged file")
+                volume.environment.logger.error("volume \(volume.id): scrub found \(found)")
+            }
+            guard !isDone else { return }
+            let progress = pass.isOutdated ? nil : pass.progress
+            volume.scrubState.withLock { $0.progress = progress }
+            if progress == nil { state.queue.append(volume) } else { state.pass = pass }
+        } catch {
+            if case .closed = error { return }
+            state.retries[volume.id] = volume.wallSeconds + max(1, min(period / 20, 3600))
+            volume.environment.logger.error(
+                "volume \(volume.id): scrub failed, will retry: \(error)")
+        }
+    }
+
+    // MARK: The schedule
+
+    private func begin(_ state: inout State, _ volumes: () -> [Volume]) {
+        guard !isStopped.load(ordering: .relaxed) else { return }
+        let isRecent = state.queue.last.map {
+            $0.wallSeconds &- state.plannedAt < min(period / 10, 60)
+        }
+        if isRecent != true { plan(volumes(), &state) }
+        guard let volume = state.queue.popLast() else { return }
+        state.pass = ScrubPass(
+            volume, from: volume.scrubState.withLock { $0.progress },
+            pacer: Pacer(volume.environment.maintenance, bytesPerSecond: state.rate)
+        ) { [weak self] in self?.isStopped.load(ordering: .relaxed) ?? true }
+    }
+
+    /// Queues the volumes that are due, oldest first, at the lowest rate at which all volumes are done in time.
+    ///
+    /// A volume is due after half of the period, and should be done after four fifths: the rest is for restarts and for
+    /// other maintenance.
+    private func plan(_ volumes: [Volume], _ state: inout State) {
+        state.queue = []
+        guard let now = volumes.first?.wallSeconds else { return }
+        adopt(volumes, &state)
+        state.retries = state.retries.filter { $0.value > now }
+        let states = volumes.map { volume in (volume, volume.scrubState.withLock { $0 }) }
+            .sorted { ($0.1.uncheckedSince ?? 0, $0.0.id) < ($1.1.uncheckedSince ?? 0, $1.0.id) }
+        var (bytes, rate) = (UInt64(0), Scrubber.leastRate)
+        for (volume, scrub) in states where state.retries[volume.id] == nil {
+            let age = now - min(scrub.uncheckedSince ?? now, now)
+            let size = volume.state.withLock { $0.end }
+            bytes += size - min(scrub.progress?.position ?? 0, size)
+            let left = period * 4 / 5 - min(age, period * 4 / 5)
+            rate = max(rate, bytes / max(left, period / 10, 1))
+            let delay = scrub.completed == nil ? min(period / 2, Scrubber.firstDelay) : period / 2
+            if age >= max(delay, 1) || scrub.progress != nil { state.queue.append(volume) }
+        }
+        state.queue.reverse()
+        (state.rate, state.plannedAt) = (Int(clamping: rate), now)
+    }
+
+    // MARK: The file
+
+    private static func path(beside volume: Volume) -> String {
+        "\(volume.paths.directory)/\(fileName)"
+    }
+
+    /// Gives volumes that have just opened what the file says of them.
+    private func adopt(_ volumes: [Volume], _ state: inout State) {
+        guard let first = volumes.first else { return }
+        let now = first.wallSeconds
+        if state.unopened == nil {
+            let bytes = try? first.environment.disk.readFile(
+                Scrubber.path(beside: first), limit: 256 << 20)
+            state.unopened = ScrubState.parse(bytes ?? [])
+            (state.startedAt, state.savedAt) = (now, now)
+        }
+        for volume in volumes {
+            let saved = state.unopened?.removeValue(forKey: volume.id)
+            volume.scrubState.withLock { scrub in
+                if scrub.firstSeen == nil {
+                    scrub.completed = scrub.completed ?? saved?.completed
+                    (scrub.progress, scrub.period) = (saved?.progress, period)
+                }
+                // a clock that was ahead must not put the next pass off
+                scrub.firstSeen = min(scrub.firstSeen ?? saved?.firstSeen ?? now, now)
+                if scrub.completed ?? 0 > now + period / 10 { scrub.completed = nil }
+            }
+        }
+        if now &- state.startedAt > Scrubber.openingTime { state.unopened = [:] }
+    }
+
+    private func isSaveDue(_ state: State, _ now: UInt64) -> Bool {
+        now &- state.savedAt >= max(1, min(period / 10, 30))
+    }
+
+    private func save(_ state: inout State, _ volumes: [Volume], isForced: Bool) {
+        guard let first = volumes.first, isForced || isSaveDue(state, first.wallSeconds) else {
+            return
+        }
+        state.savedAt = first.wallSeconds
+        var states = state.unopened ?? [:]
+        for volume in volumes { states[volume.id] = volume.scrubState.withLock { $0 } }
+        guard states.values.contains(where: { $0.completed != nil || $0.progress != nil }) else {
+            return
+        }
+        let text = states.sorted { $0.key < $1.key }.map { $1.line(of: $0) }.joined()
+        guard text != state.saved else { return }
+        do throws(DiskError) {
+            try first.environment.disk.replaceFile(
+                Scrubber.path(beside: first), in: first.paths.directory, with: Array(text.utf8))
+            (state.saved, state.hasWarned) = (text, false)
+        } catch {
+            guard !state.hasWarned else { return }
+            state.hasWarned = true
+            first.environment.logger.warning(
+                "cannot save the progress of the scrub, so a restart repeats it: \(error)")
+        }
+    }
+}
+
+extension VolumeStore {
+    /// The open volumes of one of its directories.
+    package func volumes(inDirectory number: Int) -> [Volume] {
+        volumes.filter { $0.diskID == number }
+    }
+}

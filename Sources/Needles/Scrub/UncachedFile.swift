@@ -1,0 +1,144 @@
+internal import Glibc
+internal import Platform
+internal import Synchronization
+
+/// A read-only view of a file that gets its bytes from the disk, and leaves the page cache as it is.
+///
+/// It has a fixed length: what was cut off reads as zeros, and a sector that the disk cannot read as filler, so both
+/// fail verification like any other damage. Without `O_DIRECT` it reads through the cache.
+final class UncachedFile: DiskFile {
+    /// Bytes of one request to the disk.
+    private static let blockBytes: UInt64 = 256 << 10
+    /// Blocks that are kept, because a scan reads the footer of a record before its data.
+    private static let keptBlocks = 32
+    /// What `O_DIRECT` needs offsets, lengths and addresses to be multiples of.
+    private static let alignment = 4096
+    private static let filler: UInt8 = 0xa5
+
+    private struct State {
+        var pacer: Pacer
+        var blocks: [(start: UInt64, bytes: [UInt8])] = []
+        var scratch: [UInt8] = []
+    }
+
+    private let source: any DiskFile
+    private let end: UInt64
+    private let isOver: @Sendable () -> Bool
+    /// Opened with `O_DIRECT`; negative without.
+    private let descriptor: CInt
+    private let state: Mutex<State>
+
+    /// Reads pause as `pacer` says, and fail once `isOver` holds.
+    init(_ source: any DiskFile, end: UInt64, pacer: Pacer, isOver: @escaping @Sendable () -> Bool)
+    {
+        (self.source, self.end, self.isOver) = (source, end, isOver)
+        state = Mutex(State(pacer: pacer))
+        // not by its name, which compaction gives to another file
+        let path = source.systemDescriptor.map { "/proc/self/fd/\($0)" }
+        descriptor = path.map { unsafe open($0, O_RDONLY | O_CLOEXEC | __O_DIRECT) } ?? -1
+    }
+
+    deinit { if descriptor >= 0 { close(descriptor) } }
+
+    var path: String { source.path }
+
+    func length() -> UInt64 { end }
+
+    /// Has the next read go to the disk again.
+    func forget() { state.withLock { $0.blocks = [] } }
+
+    func read(
+        into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
+    ) throws(DiskError) -> Int {
+        let total = Int(min(UInt64(buffer.count), end - min(offset, end)))
+        var done = 0
+        while done < total {
+            let position = offset + UInt64(done)
+            let skipped = Int(position % UncachedFile.blockBytes)
+            let bytes = try block(at: position - UInt64(skipped))
+            let count = min(total - done, bytes.count - skipped)
+            unsafe bytes.withUnsafeBytes { block in
+                unsafe UnsafeMutableRawBufferPointer(rebasing: buffer[done...]).copyMemory(
+                    from: UnsafeRawBufferPointer(rebasing: block[skipped..<skipped + count]))
+            }
+            done += count
+        }
+        return total
+    }
+
+    private func block(at start: UInt64) throws(DiskError) -> [UInt8] {
+        let known = state.withLock { state in state.blocks.last { $0.start == start }?.bytes }
+        if let known { return known }
+        guard !isOver() else { throw DiskError(call: "scrub", path: path, code: ECANCELED) }
+        let count = Int(min(UncachedFile.blockBytes, end - start))
+        var bytes = try fetch(at: start, count: count) ?? []
+        while bytes.count < count {
+            let length = min(UncachedFile.alignment, count - bytes.count)
+            bytes +=
+                try fetch(at: start + UInt64(bytes.count), count: length)
+                ?? Array(repeating: UncachedFile.filler, count: length)
+        }
+        state.withLock { [bytes] state in
+            if state.blocks.count == UncachedFile.keptBlocks { state.blocks.removeFirst() }
+            state.blocks.append((start, bytes))
+            state.pacer.pay(count, unless: isOver)
+        }
+        return bytes
+    }
+
+    /// Exactly `count` bytes; `nil` if the disk cannot read one of them.
+    private func fetch(at offset: UInt64, count: Int) throws(DiskError) -> [UInt8]? {
+        let unit = UncachedFile.alignment
+        let rounded = (count + unit - 1) / unit * unit
+        var memory: [UInt8] = state.withLock { state in
+            defer { state.scratch = [] }
+            return state.scratch
+        }
+        if memory.count < rounded + unit { memory = Array(repeating: 0, count: rounded + unit) }
+        defer { state.withLock { [memory] in $0.scratch = memory } }
+        var bytes: [UInt8] = []
+        do throws(DiskError) {
+            try unsafe memory.withUnsafeMutableBufferPointer { all throws(DiskError) in
+                let raw = UnsafeMutableRawBufferPointer(all)
+                let first = -Int(bitPattern: raw.baseAddress) & (unit - 1)
+                let part = unsafe UnsafeMutableRawBufferPointer(
+                    rebasing: raw[first..<first + rounded])
+                let read = try unsafe readDirectly(into: part, at: offset)
+                bytes = unsafe Array(UnsafeRawBufferPointer(rebasing: part[..<min(read, count)]))
+            }
+        } catch {
+            // file systems with checksums of their own have other codes for a bad block
+            guard [EIO, EBADMSG, ENODATA, EILSEQ, EUCLEAN].contains(error.code) else { throw error }
+            return nil
+        }
+        return bytes.count == count ? bytes : bytes + repeatElement(0, count: count - bytes.count)
+    }
+
+    private func readDirectly(
+        into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
+    ) throws(DiskError) -> Int {
+        while descriptor >= 0 {
+            let count = unsafe pread(descriptor, buffer.baseAddress, buffer.count, off_t(offset))
+            if count >= 0 { return count }
+            if errno == EINTR { continue }
+            guard errno == EINVAL else { throw DiskError(call: "pread", path: path, code: errno) }
+            // a disk with larger blocks
+            break
+        }
+        return try unsafe source.read(into: buffer, at: offset)
+    }
+
+    func readCached(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) -> Int? { nil }
+
+    private var refusal: DiskError { DiskError(call: "write", path: path, code: EBADF) }
+
+    func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) { throw refusal }
+    func sync() throws(DiskError) { throw refusal }
+    func truncate(to length: UInt64) throws(DiskError) { throw refusal }
+    func reserve(at offset: UInt64, length: UInt64) throws(DiskError) { throw refusal }
+    func startWriteback(at offset: UInt64, length: UInt64) {}
+
+    func copy(
+        from source: any DiskFile, at sourceOffset: UInt64, to offset: UInt64, length: UInt64
+    ) throws(DiskError) { throw refusal }
+}

@@ -1,0 +1,96 @@
+internal import Model
+internal import Needles
+internal import ReplicaControl
+internal import Synchronization
+
+/// Compares the members of an epoch while they take changes, and changes nothing.
+///
+/// A difference counts if it is the same before and after a moment at which each member was active and coordinated no
+/// change of that key. A change that had reached only some members would have ended by then, on all of them or by
+/// suspending its coordinator.
+extension ReplicaHost {
+    /// Differences of one page that are looked at again.
+    private static let auditedKeys = 64
+    /// Seconds that a file must still live: another member's clock may have let it expire.
+    private static let expirySlack: UInt64 = 3600
+
+    /// Counts intact files that some peer lacks or has in another version; stops at the first page that has any.
+    func audit(
+        _ replica: Replica, against peers: [ReplicaPeer], in epoch: Epoch
+    ) async throws(StepError) -> UInt64 {
+        guard !peers.isEmpty else { return 0 }
+        let access = ReplicaAccess(volume: replica.volume, environment: environment)
+        var diff = ReplicaDiff(access, peers: peers)
+        while let rows = try await diff.next() {
+            guard !diff.hasIncompletePeer, !replica.volume.isIncomplete else { return 0 }
+            let suspects = try await access.run { volume in
+                var suspects: [ReplicaDiff.Row] = []
+                for row in rows where row.differsWithoutDamage && suspects.count < Self.auditedKeys
+                {
+                    guard let stamp = row.own?.stamp,
+                        try volume.outlives(row.key, stamp: stamp, seconds: Self.expirySlack)
+                    else { continue }
+                    suspects.append(row)
+                }
+                return suspects
+            }
+            guard !suspects.isEmpty else { continue }
+            let keys = suspects.map(\.key)
+            var busy = Set(try changing(keys, of: replica, in: epoch))
+            for peer in peers {
+                busy.formUnion(
+                    try await access.read(.changing(keys, in: epoch), from: peer).differences)
+            }
+            var count: UInt64 = 0
+            for (position, row) in suspects.enumerated() where !busy.contains(UInt32(position)) {
+                if try await isUnchanged(row, access, peers) { count += 1 }
+            }
+            if count > 0 { return count }
+        }
+        return 0
+    }
+
+    /// The positions of the keys whose change this server is coordinating; throws unless the replica is active.
+    func changing(
+        _ keys: [NeedleKey], of replica: Replica, in epoch: Epoch
+    ) throws(StepError) -> [UInt32] {
+        let id = replica.volume.id
+        guard keys.count <= PeerRead.keyLimit else {
+            throw StepError(
+                .refused, "volume \(id): expected at most \(PeerRead.keyLimit) keys in a read")
+        }
+        // First: a change that fails suspends the replica before it leaves its queue.
+        let positions = keys.indices.filter {
+            coordinated.contains(KeyRef(volume: id, key: keys[$0]))
+        }
+        let status = replica.state.withLock { $0.status }
+        guard status.phase == .active, status.epoch == epoch, !status.hasUnreplicatedChanges else {
+            throw StepError(.stale, "volume \(id) is not active in epoch \(epoch)")
+        }
+        return positions.map { UInt32($0) }
+    }
+
+    private func isUnchanged(
+        _ row: ReplicaDiff.Row, _ access: ReplicaAccess, _ peers: [ReplicaPeer]
+    ) async throws(StepError) -> Bool {
+        let range = row.key...row.key
+        for (peer, before) in zip(peers, row.others) {
+            guard try await access.read(.keys(range), from: peer).keys.first == before else {
+                return false
+            }
+        }
+        return try await access.run { try ReplicaSource(volume: $0).keys(in: range).first }
+            == row.own
+    }
+}
+
+extension ReplicaDiff.Row {
+    /// Whether this replica has a file that a peer lacks or has otherwise, and no damage explains that.
+    fileprivate var differsWithoutDamage: Bool {
+        func isDamaged(_ key: PeerReadReply.Key?) -> Bool {
+            key?.isDamaged == true || key?.content == KeyState.unknownFingerprint
+        }
+        guard let content = own?.content, !isDamaged(own) else { return false }
+        return others.contains { $0?.content != content && !isDamaged($0) }
+    }
+}

@@ -1,0 +1,53 @@
+import Needles
+import Platform
+import Synchronization
+
+/// Runs a ``Scrubber`` for each directory of a store, so that disks are read side by side.
+final class BackgroundScrub: Sendable {
+    /// Directories that are read at the same time.
+    private static let threadLimit = 16
+
+    let pool: WorkerPool
+    private let store: VolumeStore
+    private let scrubbers: [Scrubber]
+    private let tasks: [Task<Void, Never>]
+
+    init(_ store: VolumeStore, directories: Int, periodSeconds: UInt64) {
+        let pool = WorkerPool(name: "scrub", count: min(directories, BackgroundScrub.threadLimit))
+        (self.store, self.pool) = (store, pool)
+        scrubbers = (0..<directories).map { _ in Scrubber(periodSeconds: periodSeconds) }
+        tasks = scrubbers.enumerated().map { number, scrubber in
+            Task {
+                while !Task.isCancelled {
+                    let step = { @Sendable in scrubber.step { store.volumes(inDirectory: number) } }
+                    guard let pause = try? await pool.run(step) else { return }
+                    if pause > .zero { try? await Task.sleep(for: pause) }
+                }
+            }
+        }
+    }
+
+    /// Bytes of data files that were scrubbed since the start.
+    var bytesRead: UInt64 { scrubbers.reduce(0) { $0 + $1.bytesRead } }
+
+    /// Returns when nothing is read any more and the progress is saved.
+    func stop() async {
+        for scrubber in scrubbers { scrubber.interrupt() }
+        for task in tasks { task.cancel() }
+        for (number, scrubber) in scrubbers.enumerated() {
+            await tasks[number].value
+            try? await pool.run { [store] in scrubber.finish(store.volumes(inDirectory: number)) }
+        }
+    }
+}
+
+extension VolumeService {
+    /// Starts the scrub, unless it is disabled.
+    func beginScrub() {
+        guard configuration.scrubPeriodSeconds > 0 else { return }
+        let scrub = BackgroundScrub(
+            store, directories: configuration.store.directories.count,
+            periodSeconds: UInt64(configuration.scrubPeriodSeconds))
+        state.withLock { $0.scrub = scrub }
+    }
+}

@@ -1,0 +1,88 @@
+import Metrics
+import Model
+import Needles
+import Pages
+import Synchronization
+import Wire
+
+/// The state of the scrub on one server, for `/status`, the page and metrics.
+struct ScrubSummary {
+    /// 0 if the scrub is disabled.
+    private let period: Int
+    private let bytesRead: UInt64
+    /// By id.
+    private let volumes: [(volume: Volume, status: ScrubStatus)]
+
+    init(_ service: VolumeService) {
+        period = service.configuration.scrubPeriodSeconds
+        bytesRead = service.state.withLock { $0.scrub }?.bytesRead ?? 0
+        volumes = service.store.volumes.sorted { $0.id < $1.id }.map { ($0, $0.scrubStatus) }
+    }
+
+    /// Seconds for which some record may not have been read.
+    private var age: UInt64 { volumes.map(\.status.age).max() ?? 0 }
+    private var overdue: [(volume: Volume, status: ScrubStatus)] {
+        volumes.filter(\.status.isOverdue)
+    }
+
+    func write(to json: inout JSONWriter) {
+        json.object {
+            $0.field("PeriodSeconds", period)
+            $0.field("AgeSeconds", age)
+            $0.field("BytesRead", bytesRead)
+            $0.array("Volumes") { json in
+                for (volume, status) in volumes {
+                    json.object {
+                        $0.field("Id", UInt64(volume.id))
+                        if let time = status.scrubbedAt { $0.field("ScrubbedAt", time) }
+                        if let position = status.position { $0.field("Position", position) }
+                        let damaged = volume.damagedFiles.keys.sorted { $0.key < $1.key }
+                        guard !damaged.isEmpty else { return }
+                        $0.array("DamagedFiles") { for id in damaged { $0.value(id.description) } }
+                    }
+                }
+            }
+        }
+    }
+
+    func write(to text: inout MetricsText) {
+        text.gauge("weed_scrub_period_seconds", "The scrub period; 0 if the scrub is disabled.") {
+            $0.add(period)
+        }
+        text.gauge(
+            "weed_scrub_age_seconds",
+            "Time since the last scrub of the least recently scrubbed volume."
+        ) { $0.add(age) }
+        text.gauge(
+            "weed_scrub_overdue_volumes", "Volumes that were not scrubbed within the period."
+        ) {
+            $0.add(overdue.count)
+        }
+        text.counter("weed_scrub_bytes_total", "Bytes of data files that were scrubbed.") {
+            $0.add(bytesRead)
+        }
+        text.gauge(
+            "weed_damaged_files", "Files that are known to be damaged and are not repaired yet."
+        ) {
+            $0.add(volumes.reduce(0) { $0 + $1.volume.damagedFileCount })
+        }
+    }
+
+    /// The age of the oldest scrub, for the page.
+    var fact: String {
+        guard period > 0 else { return "disabled" }
+        let ages = volumes.map(\.status).filter { $0.scrubbedAt != nil }.map(\.age)
+        return ages.max().map { "\(Quantity.time(Int64(clamping: $0))) ago" } ?? "none yet"
+    }
+
+    var trouble: Trouble? {
+        guard case let overdue = overdue, !overdue.isEmpty else { return nil }
+        return Trouble(
+            .note, "The scrub of \(Quantity.count(overdue.count, "volume")) is overdue",
+            reasons: overdue.map {
+                "volume \($0.volume.id): not verified for \(Quantity.time(Int64(clamping: $0.status.age)))"
+            }.limited,
+            remedy: "It catches up by itself after a downtime. Otherwise see the log, and raise "
+                + "`-maintenanceMBps` or `-scrubPeriodSeconds`.")
+    }
+}
