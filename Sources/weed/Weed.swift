@@ -23,6 +23,7 @@ enum Weed {
         commands: [
             ServerCommand.command, MasterCommand.command, VolumeCommand.command,
             UploadCommand.command, DownloadCommand.command, DeleteCommand.command,
+            UndeleteCommand.command,
             CompareCommand.command, BenchmarkCommand.command, CompactCommand.command,
             IndexCommand.command,
             ClusterCommand.command, CollectionCommand.command, DrainCommand.command,

@@ -22,6 +22,8 @@ extension VolumeService {
         case "/stats/memory": statistics(request, exchange, "Memory") { self.memory(&$0) }
         case "/stats/counter": statistics(request, exchange, "Counters") { self.counts(&$0) }
         case "/delete": batchDelete(request, exchange)
+        case "/deleted": listDeleted(request, exchange)
+        case "/undelete": undelete(request, exchange)
         default:
             guard request.path.hasPrefix("/seaweedfsstatic/") else { return false }
             respondEmpty(exchange, to: request, 404)

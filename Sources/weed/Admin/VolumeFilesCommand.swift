@@ -12,6 +12,7 @@ extension VolumeAdmin {
             details: """
                 weed volume files 3
                 weed volume files 3 | cut -f1 | xargs weed download -dir=/backup
+                weed volume files -deleted -within=2h 3 | cut -f1 | xargs weed undelete
 
                 Prints one tab-separated line per file: id, size in bytes and name. The server \
                 reads the whole volume from its disk; file contents are not transferred.
@@ -19,29 +20,51 @@ extension VolumeAdmin {
 
         let admin: AdminFlags
         let node: PeerAddress?
+        let isDeleted: Bool
+        let within: String?
         let numbers: VolumeNumbers
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             node = flags.node("node", "Read the replica on this volume server (host:port).")
+            isDeleted = flags.isOn(
+                "deleted", "List the deleted files that `weed undelete` can restore.")
+            within = flags.optional(
+                "within", "With -deleted, only files deleted within this time: 30m, 2h or 7d.")
             numbers = VolumeNumbers(flags)
         }
 
-        func check() throws { _ = try numbers.ids() }
+        func check() throws { _ = (try numbers.ids(), try withinSeconds()) }
+
+        /// 0 without a limit.
+        private func withinSeconds() throws -> UInt64 {
+            guard let within else { return 0 }
+            guard isDeleted else { throw UsageError("-within needs -deleted") }
+            guard let time = try? TimeToLive(parsing: within), !time.isNone else {
+                throw UsageError("-within: \"\(within)\" is not a time such as 30m, 2h or 7d")
+            }
+            return time.seconds
+        }
 
         func run() throws {
             let (ids, node, format) = (try numbers.ids(), node, admin.format)
+            let (isDeleted, seconds) = (isDeleted, try withinSeconds())
             try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
                 var count = 0
+                func show(_ line: @autoclosure () -> String, _ json: @autoclosure () -> String) {
+                    Terminal.out(format == .json ? (count == 0 ? "[" : ",") + json() : line())
+                    count += 1
+                }
                 for volume in try await cluster.volumes(named: ids) {
-                    guard let copy = try volume.copies(on: node).first else { continue }
-                    try await cluster.files(of: volume.id, on: copy.node) { file in
-                        if format == .json {
-                            Terminal.out((count == 0 ? "[" : ",") + Files.json(file))
-                        } else {
-                            Terminal.out(Files.line(file))
+                    guard let node = try volume.copies(on: node).first?.node else { continue }
+                    if isDeleted {
+                        try await cluster.deletedFiles(of: volume.id, on: node, within: seconds) {
+                            show($0.line, $0.json)
                         }
-                        count += 1
+                    } else {
+                        try await cluster.files(of: volume.id, on: node) {
+                            show(Files.line($0), Files.json($0))
+                        }
                     }
                 }
                 if format == .json { Terminal.out(count == 0 ? "[]" : "]") }

@@ -1,0 +1,90 @@
+internal import Bytes
+package import Model
+internal import Synchronization
+
+/// A deleted file whose record no compaction has dropped yet.
+package struct DeletedFile: Sendable, Equatable {
+    package let id: FileID
+    /// Bytes of its data as stored.
+    package let size: UInt64
+    package let name: String
+    package let isChunkManifest: Bool
+    /// Unix seconds; `nil` unless the volume has fingerprints and its format has times.
+    package let deletedAt: UInt64?
+}
+
+extension Volume {
+    /// The deleted files among `limit` keys from `first` on, and the key at which to go on.
+    ///
+    /// Blocks, but reads no data. Leaves out expired files, and those whose header is damaged.
+    package func deletedFiles(
+        from first: NeedleKey, limit: Int
+    ) throws(NeedleError) -> (files: [DeletedFile], next: NeedleKey?) {
+        let (generation, entries) = try repairingIndex { () throws(NeedleError) in
+            try summarizedPage(first...NeedleKey.max, limit: limit)
+        }
+        var files: [DeletedFile] = []
+        for (key, entry) in entries where entry.isDeleted {
+            guard let (needle, size) = try generation.data.outline(key, entry),
+                !needle.isExpired(at: wallSeconds)
+            else { continue }
+            let stamp = entry.summary?.stamp ?? 0
+            files.append(
+                DeletedFile(
+                    id: FileID(volume: id, key: key, cookie: needle.cookie), size: size,
+                    name: needle.name.map { String(buffer: $0) } ?? "",
+                    isChunkManifest: needle.isChunkManifest,
+                    deletedAt: stamp == 0 ? nil : stamp / 1_000_000_000))
+        }
+        let next = entries.last.flatMap {
+            entries.count < limit || $0.key == .max ? nil : $0.key + 1
+        }
+        return (files, next)
+    }
+
+    /// The newest version of a file, even if it was deleted; `nil` if it is unknown, expired or has another cookie.
+    ///
+    /// Blocks. Throws if the record is damaged.
+    package func lastVersion(
+        _ key: NeedleKey, cookie: UInt32
+    ) throws(NeedleError) -> (needle: StoredNeedle, isDeleted: Bool)? {
+        if let live = try read(key, cookie: cookie) { return (live, false) }
+        return try read(key, cookie: cookie, includeDeleted: true).map { ($0, true) }
+    }
+
+    /// What a client would upload to store a needle of this volume again; a large body is copied to a spool.
+    ///
+    /// Blocks.
+    package func content(restoring needle: StoredNeedle) throws(NeedleError) -> NeedleContent {
+        let body: NeedleContent.Body
+        switch needle.body {
+        case .bytes(let bytes): body = .bytes(bytes)
+        case .file(let file):
+            let spool = try makeSpool()
+            for start in stride(from: 0, to: file.length, by: DataFile.verifyPiece) {
+                try spool.append(try file.read(at: start, count: DataFile.verifyPiece))
+            }
+            body = .spool(spool)
+        }
+        var content = NeedleContent(copying: needle, body: body)
+        // other replicas get the fields as text, and all must store the same
+        content.verbatim = nil
+        return content
+    }
+}
+
+extension DataFile {
+    /// A needle without its data, and the length of that; `nil` if header or fields are not those of the entry.
+    fileprivate func outline(
+        _ key: NeedleKey, _ entry: IndexEntry
+    ) throws(NeedleError) -> (needle: StoredNeedle, size: UInt64)? {
+        guard entry.size > Record.emptyFileSize else {
+            guard case .intact(let needle) = try verify(key, entry) else { return nil }
+            return (needle, needle.length)
+        }
+        guard let frame = try frame(at: entry.offset), frame.header.id == key,
+            frame.header.size == entry.size, let needle = StoredNeedle(withoutData: frame)
+        else { return nil }
+        return (needle, UInt64(frame.data.count))
+    }
+}

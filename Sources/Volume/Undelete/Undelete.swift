@@ -1,0 +1,194 @@
+import HTTPClient
+import Model
+import Needles
+import Platform
+import ReplicaControl
+import Replication
+
+/// Stores a deleted file again from its record, as a conditional upload.
+struct Undelete: Sendable {
+    /// What a replica has of the file, or what became of it.
+    struct Outcome: Sendable, Decodable {
+        enum Status: String, Sendable, Decodable {
+            /// It can be restored; only a dry run ends so.
+            case deleted
+            case restored
+            /// There is a file under its id, which was left as it is.
+            case exists
+        }
+
+        var status: Status
+        /// Bytes of its data as stored.
+        var size: UInt64
+        /// When that version was written on the replica that answers, in unix nanoseconds.
+        var appendedAt: UInt64
+        /// Chunks that were restored, or would be.
+        var chunks = 0
+    }
+
+    struct Failure: Error, Sendable {
+        /// The HTTP status.
+        let status: Int
+        let text: String
+    }
+
+    /// Chunks that are restored at a time.
+    private static let width = 8
+
+    let service: VolumeService
+    let id: FileID
+    var isDryRun = false
+    /// Takes the record of this server's replica, without asking the others.
+    var isLocal = false
+    var restoresChunks = true
+
+    func run() async throws(Failure) -> Outcome {
+        guard !isLocal, case let peers = try await peers(), !peers.isEmpty else {
+            return try await runHere()
+        }
+        var (probe, final) = (self, self)
+        (probe.isDryRun, probe.isLocal, probe.restoresChunks, final.isLocal) = (
+            true, true, false, true
+        )
+        // A replica that was away may have an earlier version under its tombstone, or none.
+        var best: (server: String?, outcome: Outcome)?
+        var failure: Failure?
+        for server in (service.store.volume(id.volume) == nil ? [] : [String?.none]) + peers {
+            do throws(Failure) {
+                let outcome = try await probe.run(on: server)
+                if best.map({ outcome.rank > $0.outcome.rank }) ?? true { best = (server, outcome) }
+            } catch {
+                if failure?.status ?? 404 == 404 { failure = error }
+            }
+        }
+        guard let best else { throw failure ?? unknown }
+        return isDryRun && !restoresChunks ? best.outcome : try await final.run(on: best.server)
+    }
+
+    private func run(on server: String?) async throws(Failure) -> Outcome {
+        guard let server else { return try await runHere() }
+        return try await send(to: server)
+    }
+
+    /// The other servers that have the volume.
+    private func peers() async throws(Failure) -> [String] {
+        let volume = service.store.volume(id.volume)
+        if let volume {
+            if service.replicas.phase(of: volume) == .single { return [] }
+            if let members = service.replicas.members(of: volume) { return members }
+        }
+        guard service.master != nil else { return [] }
+        switch await service.copies.holders.find(id.volume, copies: 1) {
+        case .success(let servers): return servers.filter { $0 != service.url }
+        case .failure(let error):
+            if await service.copies.holders.isUnknown(id.volume) { return [] }
+            throw Failure(status: 503, text: error.message(for: id.volume, copies: 1))
+        }
+    }
+
+    private var unknown: Failure {
+        Failure(
+            status: 404,
+            text:
+                "file \(id) cannot be restored: it never existed, has expired, or a vacuum has removed it"
+        )
+    }
+
+    private func runHere() async throws(Failure) -> Outcome {
+        guard let volume = service.store.volume(id.volume) else {
+            throw Failure(service.absence(of: id.volume))
+        }
+        if let error = await service.awaitCurrent(id, in: volume) { throw Failure(error) }
+        let found = try await onDisk { try volume.lastVersion(id.key, cookie: id.cookie) }
+        guard let (needle, isDeleted) = found else { throw unknown }
+        var outcome = Outcome(
+            status: isDeleted ? .deleted : .exists, size: needle.length,
+            appendedAt: needle.appendedAtNanoseconds)
+        // Also of a manifest that exists: a delete that failed halfway has removed some of its chunks.
+        if needle.isChunkManifest, restoresChunks {
+            outcome.chunks = try await restoreChunks(of: needle)
+        }
+        guard isDeleted, !isDryRun else { return outcome }
+        var mutation = Mutation(
+            .put(try await onDisk { try volume.content(restoring: needle) }), id)
+        mutation.conditions = ConditionalRequest()
+        mutation.conditions?.ifNoneMatch = "*"
+        switch await service.submit(mutation) {
+        case .success: outcome.status = .restored
+        case .failure(.local(.conditionFailed)): outcome.status = .exists
+        case .failure(.forwarded(_, let answer)) where answer.status == 412:
+            outcome.status = .exists
+        case .failure(let error): throw Failure(error)
+        }
+        return outcome
+    }
+
+    /// Restores none unless all can be; returns how many were deleted.
+    private func restoreChunks(of manifest: StoredNeedle) async throws(Failure) -> Int {
+        let ids = try await onDisk { try ManifestDeletion.parse(manifest).chunks }
+        let deleted = try await undelete(chunks: ids, isDryRun: true)
+        if !isDryRun { _ = try await undelete(chunks: deleted, isDryRun: false) }
+        return deleted.count
+    }
+
+    /// Returns those that were deleted; stops at the first failure.
+    private func undelete(chunks: [FileID], isDryRun: Bool) async throws(Failure) -> [FileID] {
+        var (rest, deleted, failure) = (chunks[...], [FileID](), Failure?.none)
+        await withTaskGroup(of: Result<FileID?, Failure>.self) { group in
+            var running = 0
+            while true {
+                while running < Undelete.width, failure == nil, let chunk = rest.popFirst() {
+                    running += 1
+                    let part = Undelete(
+                        service: service, id: chunk, isDryRun: isDryRun, restoresChunks: false)
+                    group.addTask {
+                        do throws(Failure) {
+                            return .success(try await part.run().status == .exists ? nil : chunk)
+                        } catch {
+                            return .failure(
+                                Failure(
+                                    status: error.status,
+                                    text: "chunk \(chunk) of \(id): \(error.text)"))
+                        }
+                    }
+                }
+                guard let result = await group.next() else { break }
+                running -= 1
+                switch result {
+                case .success(let chunk): if let chunk { deleted.append(chunk) }
+                case .failure(let error): failure = failure ?? error
+                }
+            }
+        }
+        if let failure { throw failure }
+        return deleted
+    }
+
+    private func onDisk<R: Sendable>(_ work: @escaping @Sendable () throws -> R)
+        async throws(Failure) -> R
+    {
+        do {
+            return try await service.diskPool.run(work)
+        } catch {
+            throw Failure(
+                status: 500, text: "file \(id) cannot be restored from \(service.url): \(error)")
+        }
+    }
+}
+
+extension Undelete.Outcome {
+    /// A file that exists on any replica is never replaced; otherwise the latest version counts.
+    fileprivate var rank: (Int, UInt64) { (status == .exists ? 1 : 0, appendedAt) }
+}
+
+extension Undelete.Failure {
+    fileprivate init(_ error: ChangeError) {
+        let status =
+            switch error {
+            case .local(.noVolume): 404
+            case .local(.overloaded), .local(.moving), .busy, .notMember: 503
+            default: 500
+            }
+        self.init(status: status, text: error.description)
+    }
+}

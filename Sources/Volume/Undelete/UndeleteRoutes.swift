@@ -1,0 +1,152 @@
+import Bytes
+import FoundationEssentials
+import HTTPClient
+import HTTPServer
+import Model
+import Needles
+import Platform
+import Wire
+
+extension VolumeService {
+    /// Keys that one page of `/deleted` covers.
+    private static let deletedPageKeys = 4096
+
+    /// Answers `POST /undelete?fid=…`.
+    func undelete(_ request: HTTPRequest, _ exchange: Exchange) {
+        guard request.method == .post else {
+            return respondEmpty(exchange, to: request, 405) { $0.add("Allow", "POST") }
+        }
+        let query = request.query
+        guard let id = try? FileID(query["fid"] ?? "") else {
+            return respond(
+                exchange, to: request, 400, error: "expected a file id such as fid=3,01637037d6")
+        }
+        guard allowsChange(request, exchange, .file(id, name: nil, isCommaForm: true)) else {
+            return
+        }
+        guard Undelete.switches.allSatisfy({ [nil, "true", "false"].contains(query[$0]) }) else {
+            let names = Undelete.switches.joined(separator: ", ")
+            return respond(exchange, to: request, 400, error: "\(names) must be true or false")
+        }
+        let undelete = Undelete(
+            service: self, id: id, isDryRun: query["dryRun"] == "true",
+            isLocal: query["local"] == "true", restoresChunks: query["chunks"] != "false")
+        answer(request, exchange) { json throws(Undelete.Failure) in
+            let outcome = try await undelete.run()
+            json.object {
+                $0.field("fid", id.description)
+                $0.field("status", outcome.status.rawValue)
+                $0.field("size", outcome.size)
+                $0.field("appendedAt", outcome.appendedAt)
+                $0.field("chunks", outcome.chunks)
+            }
+        }
+    }
+
+    /// Answers `GET /deleted?volume=…` with one page of this replica's deleted files.
+    func listDeleted(_ request: HTTPRequest, _ exchange: Exchange) {
+        guard allowsChange(request, exchange, nil) else { return }
+        let query = request.query
+        guard let id = VolumeID(query["volume"] ?? ""), let first = NeedleKey(query["from"] ?? "0"),
+            let within = UInt64(query["withinSeconds"] ?? "0")
+        else {
+            return respond(
+                exchange, to: request, 400,
+                error: "volume is required; it, from and withinSeconds are decimal numbers")
+        }
+        guard let volume = store.volume(id) else {
+            return respond(exchange, to: request, 404, error: absence(of: id).description)
+        }
+        let since = within == 0 ? 0 : WallClock.seconds - min(within, WallClock.seconds)
+        answer(request, exchange) { [self] json throws(Undelete.Failure) in
+            let page: (files: [DeletedFile], next: NeedleKey?)
+            do {
+                // The times of deletes are kept with the fingerprints.
+                if within > 0, volume.digest == nil {
+                    try await scanPool.run { try volume.prepareFingerprints() }
+                }
+                page = try await diskPool.run {
+                    try volume.deletedFiles(from: first, limit: VolumeService.deletedPageKeys)
+                }
+            } catch {
+                throw Undelete.Failure(status: 500, text: "\(error)")
+            }
+            json.object {
+                $0.array("files") { json in
+                    for file in page.files where file.deletedAt ?? .max >= since {
+                        file.write(to: &json)
+                    }
+                }
+                if let next = page.next { $0.field("next", "\(next)") }
+            }
+        }
+    }
+
+    private func answer(
+        _ request: HTTPRequest, _ exchange: Exchange,
+        _ body: @escaping @Sendable (inout JSONWriter) async throws(Undelete.Failure) -> Void
+    ) {
+        Task {
+            var json = JSONWriter(pretty: request.wantsPretty)
+            do throws(Undelete.Failure) {
+                try await body(&json)
+                exchange.hop { [json] in self.respond(exchange, to: request, 200, json: json) }
+            } catch {
+                exchange.hop {
+                    self.respond(
+                        exchange, to: request, HTTPStatus(error.status), error: error.text,
+                        retryAfter: error.status == 503 ? 1 : nil)
+                }
+            }
+        }
+    }
+}
+
+extension DeletedFile {
+    fileprivate func write(to json: inout JSONWriter) {
+        json.object {
+            $0.field("fid", id.description)
+            $0.field("size", size)
+            $0.field("name", name)
+            $0.field("isChunked", isChunkManifest)
+            if let deletedAt { $0.field("deleted", deletedAt) }
+        }
+    }
+}
+
+extension Undelete {
+    fileprivate static let switches = ["dryRun", "local", "chunks"]
+
+    /// Has another server carry it out.
+    func send(to server: String) async throws(Failure) -> Outcome {
+        let path =
+            "/undelete?fid=\(id)&dryRun=\(isDryRun)&local=\(isLocal)&chunks=\(restoresChunks)"
+        let token = service.changeToken(id).map { [("Authorization", "Bearer \($0)")] } ?? []
+        // Nothing is sent back while chunks are restored.
+        let timeout = Duration.seconds(restoresChunks ? 3600 : 120)
+        let result = await service.call { _ in
+            let head = ClientRequest.head(
+                "POST", path, to: server, headers: token + [("Content-Length", "0")])
+            var request = ClientRequest(address: server, head: head)
+            request.patience = timeout
+            return request
+        }
+        switch result {
+        case .failure(let error):
+            service.copies.holders.doubt(id.volume)
+            throw Failure(status: 503, text: error.description)
+        case .success(let answer):
+            let body = Data(answer.body.readableBytesView.prefix(4096))
+            if answer.status == 200,
+                let outcome = try? JSONDecoder().decode(Outcome.self, from: body)
+            {
+                return outcome
+            }
+            // Other releases take the path for a malformed file id.
+            let reason = answer.status == 400 ? "it has no undelete" : CopyMessage.reason(answer)
+            let status = [404, 503].contains(answer.status) ? answer.status : 500
+            if status == 404 { service.copies.holders.doubt(id.volume) }
+            throw Failure(status: status, text: "\(server): \(reason)")
+        }
+    }
+}

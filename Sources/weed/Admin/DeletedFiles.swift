@@ -1,0 +1,61 @@
+internal import Model
+internal import Wire
+
+/// A deleted file that can be restored, as a volume server lists it at `/deleted`.
+struct ListedDeletedFile: Decodable {
+    var fid: String
+    var size: UInt64
+    var name: String
+    var isChunked: Bool
+    /// Unix seconds, if the server knows them.
+    var deleted: UInt64?
+
+    /// Like that of a live file.
+    var line: String { "\(Terminal.line(fid))\t\(size)\t\(Terminal.line(name))" }
+
+    var json: String {
+        var json = JSONWriter()
+        json.object {
+            $0.field("fid", fid)
+            $0.field("size", size)
+            $0.field("name", name)
+            $0.field("isChunked", isChunked)
+            if let deleted { $0.field("deleted", deleted) }
+        }
+        return json.text
+    }
+}
+
+extension Cluster {
+    /// Hands on the files of one replica that were deleted within some seconds, or with 0 at any time.
+    func deletedFiles(
+        of id: VolumeID, on node: PeerAddress, within seconds: UInt64,
+        _ body: (ListedDeletedFile) -> Void
+    ) async throws(CommandFailure) {
+        struct Page: Decodable {
+            var files: [ListedDeletedFile]
+            var next: String?
+        }
+        var next: NeedleKey? = 0
+        while let first = next {
+            var request = ClusterRequest(
+                node.http, "/deleted?volume=\(id)&from=\(first)&withinSeconds=\(seconds)")
+            // The server may have to read the volume for the times.
+            if seconds > 0 { request.patience = .seconds(86_400) }
+            let answer: ClusterClient.Answer
+            do throws(ClusterError) {
+                answer = try await client.ask("listing deleted files", request)
+            } catch {
+                throw CommandFailure("volume \(id): \(error)")
+            }
+            guard answer.status == 200, let page = answer.decoded(Page.self) else {
+                let reason =
+                    answer.status == 400
+                    ? "it cannot list deleted files: upgrade it" : answer.complaint
+                throw CommandFailure("volume \(id) on \(node.http): \(reason)")
+            }
+            for file in page.files { body(file) }
+            next = page.next.flatMap { NeedleKey($0) }.flatMap { $0 > first ? $0 : nil }
+        }
+    }
+}
