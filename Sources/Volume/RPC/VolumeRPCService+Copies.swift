@@ -15,10 +15,6 @@ extension VolumeRPCService {
     static let anyRevision = UInt32.max
     /// Bytes of the longest `.vif` that is asked for.
     static let infoBytes: UInt64 = 1 << 20
-    /// How long the data of one volume may travel.
-    static let copyTimeout = Duration.seconds(24 * 3600)
-    /// How long another volume server may take to tell of a volume.
-    static let questionTimeout = Duration.seconds(10)
 
     /// Sends a file of a volume: `.dat` up to its last record now, `.idx` as the original would have
     /// it, or `.vif`.
@@ -57,7 +53,8 @@ extension VolumeRPCService {
             service.copies.beginCopy(id, to: receiver)
             defer { service.copies.endCopy(id, to: receiver) }
             let start = request.startOffset
-            var pacer = Pacer(budget(from: start))
+            // no budget for what was appended meanwhile: a slow copy would never catch up
+            var pacer = Pacer(start == 0 ? service.store.maintenance : nil)
             try await response.write(head)
             try await send(data, start..<max(start, min(request.stopOffset, data.length))) {
                 bytes in
@@ -234,10 +231,7 @@ extension VolumeRPCService {
         guard let channels, let source = PeerAddress(address) else {
             throw noServer(address)
         }
-        let status = try await channels.call(
-            source, timeout: VolumeRPCService.questionTimeout, Pb.readVolumeFileStatus,
-            .with { $0.volumeID = id })
-        return (source, status)
+        return (source, try await VolumeTransfer.status(of: id, at: source, channels))
     }
 
     /// Copies the files, verifies them, and opens the volume.
@@ -247,18 +241,23 @@ extension VolumeRPCService {
         _ order: CopyOrder
     ) async throws -> (volume: Volume, length: UInt64) {
         guard let channels else { throw CancellationError() }
-        let (copied, info) = try await channels.stream(
-            source, timeout: VolumeRPCService.copyTimeout
-        ) { client -> Result<(CopiedData, [UInt8]), RPCError> in
-            // what failed here is not the source's fault, and is not told as such
-            switch try await fetchDataAndIndex(status, from: source, client, to: incoming, order) {
-            case .failure(let problem): return .failure(problem)
-            case .success(let copied):
-                return try await fetchInfo(status, from: source, client).map { (copied, $0) }
-            }
+        var transfer = VolumeTransfer(from: source, channels, to: incoming) { work in
+            try await run(on: service.diskPool) { _ in try work() }
+        }
+        transfer.budget = service.store.maintenance
+        order.configure(&transfer, to: service.url)
+        let copied = try await transfer.fetchIndex(after: transfer.fetchData(status, from: 0))
+        let info = try await channels.stream(source, timeout: VolumeTransfer.timeout) {
+            try await fetchInfo(status, from: source, $0)
         }.get()
         let damaged = try await run { _ in try incoming.check(copied.origin) }
-        try await heal(damaged, of: incoming, status, copiedFrom: source)
+        if !damaged.isEmpty {
+            let places = (try? await service.master?.places(of: status.volumeID)) ?? []
+            try await transfer.heal(
+                damaged, of: VolumeName(collection: status.collection, id: status.volumeID),
+                from: places.filter { $0.url != service.url }.compactMap(\.address),
+                logger: service.logger)
+        }
         if order.asksToJoin, let replaced = service.store.volume(status.volumeID) {
             try await awaitRole(of: replaced)
         }
@@ -295,14 +294,8 @@ extension VolumeRPCService {
     }
 }
 
-extension VolumeServerPb_CopyFileRequest {
-    /// Asks for all of a file of a volume, unless that was compacted since `status`.
-    init(_ ext: String, of status: VolumeServerPb_ReadVolumeFileStatusResponse) {
-        self.init()
-        volumeID = status.volumeID
-        collection = status.collection
-        compactionRevision = status.compactionRevision
-        self.ext = ext
-        stopOffset = UInt64(Int64.max)
+extension VolumePlace {
+    fileprivate var address: PeerAddress? {
+        PeerAddress(url).map { PeerAddress(host: $0.host, port: $0.port, grpcPort: grpcPort) }
     }
 }

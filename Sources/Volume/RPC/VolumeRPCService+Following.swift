@@ -32,8 +32,7 @@ extension VolumeRPCService {
             $0.startOffset = request.startOffset
             $0.compactionRevision = request.compactionRevision
         }
-        let (count, end) = try await channels.stream(source, timeout: VolumeRPCService.copyTimeout)
-        {
+        let (count, end) = try await channels.stream(source, timeout: VolumeTransfer.timeout) {
             client -> Result<(Int, UInt64), RPCError> in
             try await client.serverStreaming(Pb.volumeTailSender, wanted) { pieces in
                 var follower = Follower(service: self, volume: volume, source: source)
@@ -62,7 +61,7 @@ extension VolumeRPCService {
         _ key: NeedleKey, in id: VolumeID, at source: PeerAddress
     ) async throws -> Bool {
         guard let channels else { throw CancellationError() }
-        return try await channels.call(source, timeout: VolumeRPCService.questionTimeout) {
+        return try await channels.call(source, timeout: VolumeTransfer.statusTimeout) {
             client in
             do {
                 _ = try await client.unary(

@@ -134,7 +134,7 @@ struct VolumeCopyRoundsTests {
             }
             #expect(
                 error?.description.contains("volume 3 changes faster than it is copied") == true)
-            #expect(source.ranges.count == VolumeRPCService.copyRounds)
+            #expect(source.ranges.count == VolumeTransfer.rounds)
             #expect(target.fixture.files == files)
             guard case .absent = target.fixture.service.store.lookup(3) else {
                 Issue.record("the number is still taken")
