@@ -226,8 +226,10 @@ final class DataFile: Sendable {
     /// CRC-32C of a range of the file, read in pieces.
     ///
     /// A range past the end gives the checksum of what is there.
-    func checksum(at start: UInt64, length: UInt64) throws(NeedleError) -> UInt32 {
-        var crc: UInt32 = 0
+    func checksum(
+        at start: UInt64, length: UInt64, continuing before: UInt32 = 0
+    ) throws(NeedleError) -> UInt32 {
+        var crc = before
         var done: UInt64 = 0
         var buffer = ByteBuffer(capacity: DataFile.verifyPiece)
         while done < length {

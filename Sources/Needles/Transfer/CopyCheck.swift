@@ -27,6 +27,8 @@ package struct CopyOrigin: Sendable {
     package var gaps: Gaps?
     /// The format version of the volume; 0 if the source does not say.
     package var version: UInt32 = 0
+    /// Whether the index that came can stay beside the copy; if not, the data file has to say everything.
+    var keepsIndex = true
 
     /// A source that says nothing.
     package init() {}
@@ -50,6 +52,8 @@ struct CopyCheck {
     private var endsDamaged: Bool
     /// The files that cannot be read.
     private(set) var damaged: [NeedleKey: IndexEntry] = [:]
+    /// Bytes of damage whose content is unknown.
+    var gapBytes: UInt64 { builder.counts.damagedBytes }
 
     /// Checks `file` against `rows`, the source's `.idx`.
     ///
@@ -75,7 +79,7 @@ struct CopyCheck {
         var builder = IndexBuilder(index: index, data: data, from: nil)
         var scan = try CopyScan(data, length: length, rows: rows, indexed: origin.indexedLength)
         try scan.run(into: &builder)
-        guard origin.indexedLength != nil || scan.skipped.all > 0 else {
+        guard origin.indexedLength != nil || scan.skipped.all > 0 || !origin.keepsIndex else {
             index.close()
             CopyCheck.discard(paths)
             return nil

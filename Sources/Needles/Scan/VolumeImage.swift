@@ -1,0 +1,144 @@
+internal import Bytes
+package import Model
+internal import Platform
+
+/// A volume as it was when its data file had some length. The file is only read, and no index of it is used.
+///
+/// Opening reads and verifies every record, and builds an index in a scratch folder. Every call blocks.
+package final class VolumeImage: Sendable {
+    /// The newest record of a file.
+    package struct File: Sendable {
+        package let key: NeedleKey
+        /// Where the record lies in the data file.
+        package let range: Range<UInt64>
+        /// `nil` if it is damaged.
+        package let needle: StoredNeedle?
+
+        /// Whether its TTL has run out.
+        package var isExpired: Bool { needle?.isExpired(at: WallClock.seconds) ?? false }
+    }
+
+    /// Damaged ranges that are remembered.
+    private static let gapLimit = 1 << 16
+
+    private let data: DataFile
+    private let index: NeedleIndex
+    private let scratch: String
+    /// Less than was asked for if the file is shorter.
+    package let length: UInt64
+    /// Files that are not deleted, expired and damaged ones included.
+    package let fileCount: UInt64
+    /// The files whose newest record is damaged, by key.
+    package let damaged: [FileID]
+    /// Damage that names no file, ascending.
+    package let gaps: [Range<UInt64>]
+
+    /// Reads the first `length` bytes of a data file; `scratch` is created, and removed with the image.
+    package init(
+        _ path: String, volume: VolumeID, length: UInt64, scratch: String,
+        progress: (UInt64) -> Void = { _ in }
+    ) throws(NeedleError) {
+        let file = try disk { () throws(DiskError) in try PosixDisk().open(path, .read) }
+        let data = try DataFile(volume: volume, opening: file)
+        let end = min(length, try disk { () throws(DiskError) in try file.length() })
+        try data.checkSuperBlock(length: end)
+        try VolumeStore.makeDirectories(scratch)
+        do throws(NeedleError) {
+            let index = try NeedleIndex(volume: volume, path: scratch + "/index")
+            var builder = IndexBuilder(index: index, data: data, from: nil)
+            (damaged, gaps) = try VolumeImage.scan(to: end, into: &builder, progress)
+            fileCount = builder.counts.files - builder.counts.deletes
+            (self.data, self.index, self.scratch, self.length) = (data, index, scratch, end)
+        } catch {
+            try? PosixDisk().remove(scratch)
+            throw error
+        }
+    }
+
+    deinit {
+        index.close()
+        try? PosixDisk().remove(scratch)
+    }
+
+    private static func scan(
+        to end: UInt64, into builder: inout IndexBuilder, _ progress: (UInt64) -> Void
+    ) throws(NeedleError) -> (damaged: [FileID], gaps: [Range<UInt64>]) {
+        var cursor = RecordCursor(builder.data, to: end)
+        var damaged: [NeedleKey: FileID] = [:]
+        var gaps: [Range<UInt64>] = []
+        while let step = try cursor.next() {
+            switch step {
+            case .record(let record):
+                try builder.apply(
+                    record, isDelete: record.header.size == 0 && !record.isMarkedEmpty)
+                if !damaged.isEmpty { damaged[record.header.id] = nil }
+                progress(record.length)
+            case .damage(let damage):
+                guard case .sealed(let frame) = damage.kind else {
+                    if gaps.count < gapLimit { gaps.append(damage.range) }
+                    continue
+                }
+                let record = ScannedRecord(
+                    offset: damage.range.lowerBound, header: frame.header,
+                    length: UInt64(damage.range.count), appendedAt: frame.appendedAt,
+                    isMarkedEmpty: false)
+                try builder.apply(record, isDelete: false)
+                damaged[frame.header.id] = FileID(
+                    volume: builder.data.volume, key: frame.header.id, cookie: frame.header.cookie)
+            }
+        }
+        try builder.flush(nil)
+        return (damaged.values.sorted { $0.key < $1.key }, gaps)
+    }
+
+    /// The format version of the data file.
+    package var version: UInt8 { data.version }
+    /// Where the superblock lies.
+    package var superBlock: Range<UInt64> { 0..<data.superBlock.firstRecord }
+
+    /// The largest key below a limit, of deleted files too; 0 when there is none.
+    package func largestKey(below limit: NeedleKey) throws(NeedleError) -> NeedleKey {
+        try index.largestKey(below: limit)
+    }
+
+    /// A file; `nil` if the key is unknown or deleted.
+    package func file(_ key: NeedleKey) throws(NeedleError) -> File? {
+        try file(key, try index.lookup(key))
+    }
+
+    /// The keys of the files among at most `limit` entries from `first` on, and the key to go on from.
+    package func keys(
+        from first: NeedleKey, limit: Int
+    ) throws(NeedleError) -> (keys: [NeedleKey], next: NeedleKey?) {
+        let page = try index.page(from: first, limit: limit)
+        let last = page.count == limit ? page[limit - 1].key : .max
+        return (
+            page.filter { $0.entry?.isDeleted != true }.map(\.key), last < .max ? last + 1 : nil
+        )
+    }
+
+    private func file(_ key: NeedleKey, _ entry: IndexEntry?) throws(NeedleError) -> File? {
+        guard let entry, !entry.isDeleted else { return nil }
+        let range = entry.offset..<min(entry.offset + data.length(size: entry.size), length)
+        do throws(NeedleError) {
+            return File(key: key, range: range, needle: try data.read(key, entry))
+        } catch .damaged {
+            return File(key: key, range: range, needle: nil)
+        }
+    }
+
+    /// Bytes of the data file.
+    package func bytes(_ range: Range<UInt64>) throws(NeedleError) -> [UInt8] {
+        try DataSnapshot(data, length: length).read(at: range.lowerBound, count: range.count)
+    }
+
+    /// The CRC-32C of a range of a data file, continuing from that of the bytes before it.
+    package static func checksum(
+        of path: String, _ range: Range<UInt64>, continuing crc: UInt32 = 0
+    ) throws(NeedleError) -> UInt32 {
+        let file = try disk { () throws(DiskError) in try PosixDisk().open(path, .read) }
+        let data = DataFile(
+            volume: 0, file: file, superBlock: SuperBlock(replication: .single, ttl: .none))
+        return try data.checksum(at: range.lowerBound, length: UInt64(range.count), continuing: crc)
+    }
+}

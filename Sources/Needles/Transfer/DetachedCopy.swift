@@ -1,0 +1,190 @@
+internal import Bytes
+internal import Glibc
+package import Model
+internal import Platform
+internal import Synchronization
+
+/// A volume's data file, or the end of it, on its way into a folder that no store serves.
+///
+/// Unlike an ``IncomingVolume`` it outlives its process, so an interrupted transfer can go on. Every call blocks.
+package final class DetachedCopy: Sendable {
+    /// What a copy lacks of its source.
+    package struct Loss: Sendable {
+        /// The files that cannot be read, by key; a cookie may be damaged too.
+        package var damaged: [FileID] = []
+        /// Bytes of damage whose content is unknown.
+        package var gapBytes: UInt64 = 0
+
+        package init() {}
+    }
+
+    private let paths: VolumePaths
+    private let file: any DiskFile
+    private let rows: any DiskFile
+    /// The offset, in the source's data file, of the first byte here.
+    private let start: UInt64
+    private let checked = Mutex<CopyCheck?>(nil)
+
+    /// Opens or creates the copy in `folder`, and keeps the first `kept` bytes that it has.
+    package init(
+        in folder: String, _ name: VolumeName, start: UInt64, keeping kept: UInt64
+    ) throws(NeedleError) {
+        try VolumeStore.makeDirectories(folder)
+        let paths = VolumePaths(directory: folder, indexDirectory: folder, name: name)
+        (self.paths, self.start) = (paths, start)
+        (file, rows) = try disk { () throws(DiskError) in
+            let real = PosixDisk()
+            let file = try real.open(paths.data, real.exists(paths.data) ? .readWrite : .create)
+            try file.truncate(to: min(kept, try file.length()))
+            return (file, try real.open(paths.incomingIndex, .createOrTruncate))
+        }
+    }
+
+    deinit {
+        checked.withLock { $0 = nil }
+        CopyCheck.discard(paths)
+    }
+
+    /// Where the bytes that are here end in the source's data file.
+    package func end() throws(NeedleError) -> UInt64 {
+        start + (try disk { () throws(DiskError) in try file.length() })
+    }
+
+    /// Writes a piece of the source's data file.
+    package func write(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
+        guard offset >= start else {
+            throw .invalid("volume \(paths.name.id): expected data from \(start), found \(offset)")
+        }
+        try disk { () throws(DiskError) in
+            try unsafe file.write(bytes.span.bytes, at: offset - start)
+        }
+    }
+
+    /// Writes a piece of the source's `.idx`.
+    package func writeIndex(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
+        try disk { () throws(DiskError) in try unsafe rows.write(bytes.span.bytes, at: offset) }
+    }
+
+    package func sync() throws(NeedleError) {
+        try disk { () throws(DiskError) in try file.sync() }
+    }
+
+    /// The last bytes that are here; at most `count`.
+    package func tail(_ count: Int) throws(NeedleError) -> [UInt8] {
+        let length = try end() - start
+        let count = min(UInt64(count), length)
+        return try DataSnapshot(file, length: length).read(at: length - count, count: Int(count))
+    }
+
+    /// Whether it has nothing but intact, sealed records, which mean the same without the source's index.
+    ///
+    /// `each` is given the key of every record that was read.
+    package func isSelfContained(
+        version: UInt32, each: (NeedleKey) -> Void = { _ in }
+    ) throws(NeedleError) -> Bool {
+        let id = paths.name.id
+        var superBlock = SuperBlock(replication: .single, ttl: .none)
+        if start == 0 {
+            superBlock = try DataFile(volume: id, opening: file).superBlock
+        } else if version > 0 {
+            superBlock.version = UInt8(clamping: version)
+        }
+        guard version == 0 || version == superBlock.version else { return false }
+        let (first, length) = (start == 0 ? superBlock.firstRecord : 0, try end() - start)
+        var scanner = RecordScanner(
+            DataFile(volume: id, file: file, superBlock: superBlock), from: first, to: length)
+        while case .record(let record) = try scanner.next() {
+            guard record.seal == .own else { return false }
+            each(record.header.id)
+        }
+        return scanner.position == length
+    }
+
+    /// Verifies a whole data file against the index that came, and appends what only that index knows.
+    /// - Returns: the keys of the damaged files.
+    package func check(_ origin: CopyOrigin) throws(NeedleError) -> Set<NeedleKey> {
+        var origin = origin
+        origin.keepsIndex = false
+        return try checked.withLock { (checked) throws(NeedleError) -> Set<NeedleKey> in
+            checked = try CopyCheck(
+                file, rows: rows, paths: paths, origin: origin, now: WallClock.nanoseconds)
+            guard let checked else {
+                throw .invalid(
+                    "volume \(paths.name.id): the source sent no usable index to verify its data with"
+                )
+            }
+            return Set(checked.damaged.keys)
+        }
+    }
+
+    /// See ``IncomingVolume/replace(_:with:)``.
+    package func replace(_ key: NeedleKey, with record: [UInt8]) throws(NeedleError) -> Bool {
+        try checked.withLock { (checked) throws(NeedleError) -> Bool in
+            try checked?.replace(key, with: record) ?? false
+        }
+    }
+
+    /// Makes a whole data file durable with these settings in its superblock, and moves it to `path`.
+    package func finish(
+        at path: String, replication: ReplicaPlacement, ttl: TimeToLive
+    ) throws(NeedleError) -> Loss {
+        let data = try DataFile(volume: paths.name.id, opening: file)
+        let loss = try checked.withLock { (checked) throws(NeedleError) -> Loss in
+            var loss = Loss()
+            for (key, entry) in (checked?.damaged ?? [:]).ascending {
+                let cookie = try data.header(at: entry.offset)?.cookie ?? 0
+                loss.damaged.append(FileID(volume: paths.name.id, key: key, cookie: cookie))
+            }
+            try checked?.complete()
+            loss.gapBytes = checked?.gapBytes ?? 0
+            return loss
+        }
+        var superBlock = data.superBlock
+        (superBlock.replication, superBlock.ttl) = (replication, ttl)
+        let bytes = superBlock.bytes
+        try disk { () throws(DiskError) in
+            try unsafe file.write(bytes.span.bytes, at: 0)
+            try file.sync()
+            try PosixDisk().rename(paths.data, to: path)
+        }
+        return loss
+    }
+
+    /// Puts what is here behind the first `length` bytes of the data file at `path`, durably.
+    package func append(to path: String, at length: UInt64) throws(NeedleError) {
+        try disk { () throws(DiskError) in
+            let target = try PosixDisk().open(path, .readWrite)
+            try target.truncate(to: length)
+            do throws(DiskError) {
+                try target.copy(from: file, at: 0, to: length, length: try file.length())
+                try target.sync()
+            } catch {
+                try? target.truncate(to: length)
+                throw error
+            }
+        }
+    }
+}
+
+extension DetachedCopy {
+    /// Makes the data file at `path` a volume of `directory`, by a hard link, in place of any that is there.
+    package static func link(
+        _ path: String, into directory: String, as name: VolumeName, replication: ReplicaPlacement
+    ) throws(NeedleError) {
+        let paths = VolumePaths(directory: directory, indexDirectory: directory, name: name)
+        let real = PosixDisk()
+        if real.exists(paths.data) || real.exists(paths.info) { try paths.removeFiles(real) }
+        try VolumeInfoFile.configure(paths, on: real, replication: "\(replication)")
+        guard unsafe Glibc.link(PathText.path(path), PathText.path(paths.data)) == 0 else {
+            throw NeedleError(
+                DiskError(call: "hard link to \(path)", path: paths.data, code: errno))
+        }
+        try disk { () throws(DiskError) in try real.syncDirectory(directory) }
+    }
+
+    /// Removes a volume from `directory`, with the files that a server has made for it.
+    package static func unlink(_ name: VolumeName, from directory: String) throws(NeedleError) {
+        try VolumePaths(directory: directory, indexDirectory: directory, name: name)
+            .removeFiles(PosixDisk())
+    }
+}
