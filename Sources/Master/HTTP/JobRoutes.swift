@@ -45,9 +45,9 @@ extension MasterHandler {
         let isWriting = method == .post || method == .put
         switch route {
         case .volumeAccept: break
-        case .moves, .drains, .jobs, .replicas:
+        case .moves, .drains, .jobs, .replicas, .placement:
             guard isReading else { return .methodNotAllowed("GET, HEAD") }
-        case .balance:
+        case .balance, .ids:
             guard isReading || isWriting else { return .methodNotAllowed("GET, HEAD, POST") }
         default:
             guard isWriting else { return .methodNotAllowed("POST") }
@@ -68,6 +68,8 @@ extension MasterHandler {
         case .jobStop: return .object("job", try core.stopJob(parameters), pretty: pretty)
         case .jobs: return .list("jobs", try core.jobs(parameters), pretty: pretty)
         case .replicas: return try core.requireLeader().replicas(parameters)
+        case .ids: return try await core.ids(parameters, isWriting: isWriting)
+        case .placement: return try core.placement(parameters)
         case .move: return .object("move", try core.move(parameters), 202, pretty: pretty)
         case .moveStop: return .object("move", try core.stopMove(parameters), pretty: pretty)
         case .moves: return .list("moves", try core.moves(parameters), pretty: pretty)

@@ -72,7 +72,7 @@ struct MasterHandler: RequestHandler {
                 administer(route, parameters, request, exchange)
             }
         case .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
-            .replicas, .forgetServer, .volumeAccept:
+            .replicas, .forgetServer, .volumeAccept, .ids, .placement:
             withParameters(request, exchange) { parameters in
                 Task {
                     let reply = await operate(route, parameters, request.method)

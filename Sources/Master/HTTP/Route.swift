@@ -8,6 +8,7 @@ enum Route: Sendable, Hashable {
     case directories
     case move, moveStop, moves, drain, drainStop, drains, balance
     case job, jobStop, jobs, replicas, forgetServer
+    case ids, placement
     case collectionDelete, collectionInfo
     case submit, delete
     case clusterStatus, clusterReport, clusterHealth, health, ready
@@ -33,7 +34,7 @@ enum Route: Sendable, Hashable {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .file, .page,
             .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
-            .replicas, .forgetServer:
+            .replicas, .forgetServer, .ids, .placement:
             .leader
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .ownPage, .favicon,
             .statsCounter, .statsMemory, .unclean, .unknown, .directories:
@@ -45,7 +46,7 @@ enum Route: Sendable, Hashable {
     var isRepeatable: Bool {
         switch self {
         case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .file, .page,
-            .moves, .drains, .jobs, .replicas:
+            .moves, .drains, .jobs, .replicas, .ids, .placement:
             true
         default: false
         }
@@ -57,7 +58,7 @@ enum Route: Sendable, Hashable {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .move, .moveStop,
             .moves, .drain, .drainStop, .drains, .balance, .directories, .job, .jobStop, .jobs,
-            .replicas, .forgetServer:
+            .replicas, .forgetServer, .ids, .placement:
             true
         default: false
         }
@@ -94,6 +95,7 @@ enum Route: Sendable, Hashable {
         ("/vol/drains", .drains), ("/vol/balance", .balance), ("/vol/directories", .directories),
         ("/vol/job", .job), ("/vol/job/stop", .jobStop), ("/vol/jobs", .jobs),
         ("/vol/replicas", .replicas), ("/vol/server/forget", .forgetServer),
+        ("/vol/ids", .ids), ("/vol/placement", .placement),
         ("/col/delete", .collectionDelete), ("/collection/info", .collectionInfo),
         ("/submit", .submit), ("/delete", .delete), ("/cluster/status", .clusterStatus),
         ("/cluster/report", .clusterReport),

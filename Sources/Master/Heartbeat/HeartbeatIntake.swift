@@ -80,14 +80,19 @@ extension MasterCore {
         if isForeign, reported > 0 {
             reported = min(reported + MasterCore.unknownKeys, MasterState.reportedKeyLimit - 1)
         }
-        if reported >= shared.withLock({ $0.keyCeiling }) {
-            let result = try await consensus.propose(.raiseKeyCeiling(reported))
+        try await raiseKeys(through: reported)
+    }
+
+    /// Makes sure that no key up to this one is issued any more, by any master.
+    func raiseKeys(through key: NeedleKey) async throws(ProposalError) {
+        if key >= shared.withLock({ $0.keyCeiling }) {
+            let result = try await consensus.propose(.raiseKeyCeiling(key))
             if case .keyCeiling(let ceiling) = result {
                 shared.withLock { $0.keyCeiling = max($0.keyCeiling, ceiling) }
             }
         }
         let needsKeys = shared.withLock { shared in
-            shared.leader?.keys.skip(through: reported)
+            shared.leader?.keys.skip(through: key)
             return shared.leader?.keys.startRefill() ?? false
         }
         if needsKeys { refillKeys() }

@@ -60,6 +60,7 @@ struct VolumeRPCService: RPCService {
         routes.serverStreaming(Pb.readAllNeedles, readAllNeedles)
         routes.unary(Pb.writeNeedleBlob, writeNeedleBlob)
         routes.clientStreaming(Pb.receiveFile, receiveFile)
+        routes.clientStreaming(VolumeServerPb_Restore.restoreFile, restoreFile)
         routes.unary(Pb.volumeMarkReadonly, volumeMarkReadonly)
         routes.unary(Pb.volumeMarkWritable, volumeMarkWritable)
         routes.unary(Pb.volumeServerStatus, volumeServerStatus)

@@ -117,6 +117,8 @@ let everyMessage: [String: any WireMessage.Type] = [
     "volume_server_pb.ReceiveFileResponse": VolumeServerPb_ReceiveFileResponse.self,
     "volume_server_pb.RemoteFile": VolumeServerPb_RemoteFile.self,
     "volume_server_pb.ReplicaStatus": VolumeServerPb_ReplicaStatus.self,
+    "volume_server_pb.RestoreFileRequest": VolumeServerPb_RestoreFileRequest.self,
+    "volume_server_pb.RestoreFileResponse": VolumeServerPb_RestoreFileResponse.self,
     "volume_server_pb.ScrubVolumeRequest": VolumeServerPb_ScrubVolumeRequest.self,
     "volume_server_pb.ScrubVolumeResponse": VolumeServerPb_ScrubVolumeResponse.self,
     "volume_server_pb.SetStateRequest": VolumeServerPb_SetStateRequest.self,

@@ -1,0 +1,75 @@
+import Allocation
+import Cluster
+import Model
+import Synchronization
+import Wire
+
+/// What `weed backup` and `weed restore` need of the leader.
+extension MasterCore {
+    /// The largest volume id that can be asked for; some have to stay for new volumes.
+    private static let restoredVolumeLimit = VolumeID.max - MasterState.volumeIDJump
+
+    /// `/vol/ids`: the largest volume id and file key that may have been issued. A write raises them first.
+    func ids(_ parameters: Parameters, isWriting: Bool) async throws(Refusal) -> Reply {
+        if isWriting {
+            let volume = try parameters.number("maxVolumeId", as: VolumeID.self) ?? 0
+            let key = try parameters.number("maxFileKey", as: NeedleKey.self) ?? 0
+            guard volume <= MasterCore.restoredVolumeLimit, key < MasterState.reportedKeyLimit
+            else {
+                throw Refusal(
+                    400,
+                    "maxVolumeId must be at most \(MasterCore.restoredVolumeLimit), and maxFileKey "
+                        + "below \(MasterState.reportedKeyLimit)")
+            }
+            _ = try requireWarmLeader()
+            do throws(ProposalError) {
+                try await raiseVolumeID(to: volume)
+                try await raiseKeys(through: key)
+            } catch {
+                throw Refusal(503, "\(error)")
+            }
+        }
+        _ = try requireLeader()
+        let state = consensus.state
+        return .json(pretty: parameters.isPretty) {
+            $0.object {
+                $0.field("maxVolumeId", state.maxVolumeID)
+                $0.field("maxFileKey", state.keyCeiling - 1)
+            }
+        }
+    }
+
+    private func raiseVolumeID(to id: VolumeID) async throws(ProposalError) {
+        var known = consensus.state.maxVolumeID
+        while known < id {
+            known += min(id - known, MasterState.volumeIDJump)
+            let result = try await consensus.propose(.raiseMaxVolumeID(known))
+            if case .maxVolumeID(let max) = result { change { $0.topology.accept(max) } }
+        }
+    }
+
+    /// `/vol/placement`: the servers on which a new volume with these settings would be created.
+    func placement(_ parameters: Parameters) throws(Refusal) -> Reply {
+        _ = try requireWarmLeader()
+        var plan: GrowthPlan
+        do {
+            plan = GrowthPlan(layout: try parameters.layout(configuration), volumes: 1)
+        } catch {
+            throw Refusal(400, error.description)
+        }
+        plan.whereabouts = parameters.whereabouts
+        let (nodes, refusal) = shared.withLock { shared -> ([String], String?) in
+            let (volumes, refusal) = shared.place(plan, count: 1, now: .now)
+            let keys = volumes.first?.servers ?? []
+            for key in keys { shared.topology.withServer(key) { $0.release(plan.layout.diskType) } }
+            return (
+                keys.compactMap { shared.topology.server($0)?.address.long },
+                refusal.map { "\($0)" }
+            )
+        }
+        if let refusal { throw Refusal(406, refusal) }
+        return .json(pretty: parameters.isPretty) {
+            $0.object { $0.array("nodes") { json in for node in nodes { json.value(node) } } }
+        }
+    }
+}

@@ -1,0 +1,16 @@
+package import WireMessages
+
+extension RPCClient {
+    /// Sends the messages that `requests` writes, and returns the answer.
+    package func clientStreaming<Request, Response>(
+        _ method: ClientStreamingMethod<Request, Response>,
+        requests: @escaping @Sendable (RPCWriter<Request>) async throws -> Void
+    ) async throws -> Response {
+        try await bidirectional(
+            BidirectionalMethod<Request, Response>(method.path), requests: requests
+        ) { answers in
+            for try await answer in answers { return answer }
+            throw RPCError(code: .unknown, message: "\(method.path) returned no response message")
+        }
+    }
+}
