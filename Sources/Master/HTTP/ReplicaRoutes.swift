@@ -96,6 +96,7 @@ extension LeaderView {
             return json.field("state", replica.server == nil ? "disconnected" : absence)
         }
         json.field("state", observed.status.map { "\($0.phase)" } ?? "open")
+        json.field("witness", observed.isWitness)
         json.field("size", observed.info.size)
         json.field("files", observed.info.files)
         if let count = volume.note?.uniqueFiles[replica.directory] {

@@ -9,7 +9,7 @@ extension MasterCore {
     /// The largest volume id that can be asked for; some have to stay for new volumes.
     private static let restoredVolumeLimit = VolumeID.max - MasterState.volumeIDJump
 
-    /// `/vol/ids`: the largest volume id and file key that may have been issued. A write raises them first.
+    /// `/vol/ids`: the largest volume id and file key that may have been issued; a write raises them first.
     func ids(_ parameters: Parameters, isWriting: Bool) async throws(Refusal) -> Reply {
         if isWriting {
             let volume = try parameters.number("maxVolumeId", as: VolumeID.self) ?? 0

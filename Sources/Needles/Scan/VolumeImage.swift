@@ -2,9 +2,9 @@ internal import Bytes
 package import Model
 internal import Platform
 
-/// A volume as it was when its data file had some length. The file is only read, and no index of it is used.
+/// A volume as it was when its data file had some length.
 ///
-/// Opening reads and verifies every record, and builds an index in a scratch folder. Every call blocks.
+/// The file is only read. Opening verifies every record, and builds an index in a scratch folder. Every call blocks.
 package final class VolumeImage: Sendable {
     /// The newest record of a file.
     package struct File: Sendable {

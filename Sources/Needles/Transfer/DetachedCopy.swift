@@ -124,6 +124,19 @@ package final class DetachedCopy: Sendable {
         }
     }
 
+    /// Whether what is left of a damaged file proves that its data had this checksum.
+    ///
+    /// A member's record of the same length is the same version; that of an older backup need not be.
+    package func hadChecksum(_ checksum: UInt32, _ key: NeedleKey) throws(NeedleError) -> Bool {
+        guard let entry = checked.withLock({ $0?.damaged[key] }) else { return false }
+        let footer = entry.offset + UInt64(RecordHeader.length) + UInt64(entry.size)
+        let stored = try readBuffer(file, at: footer, count: 4).getInteger(at: 0, as: UInt32.self)
+        let remains = try DataFile(volume: paths.name.id, opening: file).remains(of: entry)
+        return (remains.checksums + [stored].compactMap(\.self)).contains {
+            VolumeContents.isSame($0, checksum)
+        }
+    }
+
     /// Makes a whole data file durable with these settings in its superblock, and moves it to `path`.
     package func finish(
         at path: String, replication: ReplicaPlacement, ttl: TimeToLive
