@@ -25,7 +25,7 @@ enum Weed {
             UploadCommand.command, DownloadCommand.command, DeleteCommand.command,
             UndeleteCommand.command,
             CompareCommand.command, BenchmarkCommand.command, CompactCommand.command,
-            IndexCommand.command,
+            IndexCommand.command, BackupCommand.command, RestoreCommand.command,
             ClusterCommand.command, CollectionCommand.command, DrainCommand.command,
             RaftCommand.command, CertsCommand.command, ConfigCommand.command,
             ScaffoldCommand.command,

@@ -4,7 +4,7 @@ package import RPC
 import Wire
 package import WireMessages
 
-/// Where a ``VolumeTransfer`` puts what it fetches. Every call blocks.
+/// Where a ``VolumeTransfer`` puts what it fetches; every call blocks.
 package protocol TransferTarget: Sendable {
     /// The source's data file has `length` bytes now.
     func grow(to length: UInt64) throws(NeedleError)

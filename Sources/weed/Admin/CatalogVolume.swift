@@ -7,6 +7,8 @@ struct CatalogVolume: Sendable, Decodable {
         var grpcPort: Int?
         /// `nil` unless it is open.
         var size, files: UInt64?
+        /// Whether its disk is known not to have been swapped for an older one.
+        var witness: Bool?
         var issues: [String]
 
         var isOpen: Bool { size != nil }

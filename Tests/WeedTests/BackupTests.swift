@@ -1,0 +1,159 @@
+import Foundation
+import TestSupport
+import Testing
+
+private let (one, two, three) = ("1,01aaaaaaaa", "1,02bbbbbbbb", "1,03cccccccc")
+
+extension BlackBox {
+    @Suite("Command line: backup") struct BackupTests {
+        @Test("a run copies what was appended, also after a move, and all again after a vacuum")
+        func incremental() throws {
+            let setup = try BackupSetup(servers: 2)
+            try setup.put(one, String(repeating: "1", count: 100_000))
+            #expect(try setup.run("backup").contains("volume 1: full"))
+            #expect(try setup.run("backup -volumeId=1").contains("unchanged, 0 bytes"))
+            try setup.put(two, "second")
+            #expect(try setup.cluster.run("volume move 1").code == 0)
+            try setup.delete(one)
+            #expect(try setup.run("backup").contains(/incremental, \d+ bytes copied/))
+            #expect(setup.dataFiles().count == 1)
+            try setup.vacuum()
+            #expect(try setup.run("backup -generations=3").contains("volume 1: full"))
+
+            try setup.run("restore \(one)", code: 1)
+            try setup.run("restore -generation=1 \(one)", code: 1)
+            try setup.run("restore -generation=2 \(one)")
+            #expect(try setup.get(one).count == 100_000)
+            for _ in 0..<2 { try setup.run("backup") }
+            #expect(setup.dataFiles().count == 1, "the directory remembers the number")
+        }
+
+        @Test("a killed run leaves the generations alone, and is continued")
+        func resume() throws {
+            let setup = try BackupSetup()
+            try setup.put(one, "first")
+            try setup.run("backup -generations=1")
+            try setup.put(two, String(repeating: "2", count: 24 << 20))
+            let slow = try Child([
+                "backup", "-dir=\(setup.directory)", "-master=\(setup.cluster.address)", "-full",
+                "-limitMBps=1",
+            ])
+            try slow.waitUntil("it has saved its progress") { _ in
+                Files.exist("\(setup.directory)/generations/volumes/1/incoming/state.json")
+            }
+            #expect(try setup.run("backup", code: 78).contains("in use by pid \(slow.pid)"))
+            slow.signal(SIGKILL)
+            _ = slow.wait()
+            #expect(try setup.run("restore -list").contains("unfinished"))
+            #expect(try setup.run("restore -verify").contains("1 file of generation 1 verified"))
+            let output = try setup.run("backup")
+            #expect(output.contains("full, resumed") && !output.contains("24.0 MiB"))
+            #expect(try setup.run("restore -verify").contains("2 files of generation 2 verified"))
+        }
+
+        @Test(
+            "an unreachable volume fails the run and keeps its generations; a deleted one ages out")
+        func unreachable() throws {
+            let setup = try BackupSetup()
+            try setup.put(one, "first")
+            #expect(try setup.cluster.run("volume grow -collection=gone").code == 0)
+            try setup.put("2,04dddddddd", "doomed")
+            try setup.run("backup -generations=2")
+            #expect(try setup.cluster.run("collection delete -yes gone").code == 0)
+            try setup.run("backup")
+            #expect(try setup.run("restore -volumeId=2", code: 1).contains("try -generation=1"))
+            try setup.run("restore -generation=1 2,04dddddddd")
+            #expect(try setup.get("2,04dddddddd") == "doomed")
+            #expect(try setup.cluster.run("collection delete -yes gone").code == 0)
+
+            setup.cluster.servers[0].signal(SIGKILL)
+            try setup.cluster.waitUntil("it is missed", "cluster status") { $0.code == 1 }
+            for _ in 0..<2 {
+                #expect(try setup.run("backup", code: 1).contains("volume 1: not backed up"))
+            }
+            #expect(setup.dataFiles(2).isEmpty && !Files.exist("\(setup.directory)/gone_2.dat"))
+            #expect(try setup.run("restore -verify").contains("1 file of generation 2 verified"))
+
+            try setup.cluster.start()
+            #expect(try setup.run("restore", code: 1).contains("-replaceLost"))
+            try setup.run("restore -replaceLost")
+            #expect(try setup.get(one) == "first")
+        }
+
+        @Test(
+            "a damaged record comes from another replica, else from the backup, else it is named",
+            arguments: [(offset: 0, count: 1), (offset: -20, count: 20)])
+        func damagedSource(offset: Int, count: Int) throws {
+            let setup = try BackupSetup(servers: 2, volume: "-replication=001")
+            func damage(_ text: String, on servers: Int...) throws {
+                for server in servers {
+                    let path = "\(setup.cluster.directory(server))/1.dat"
+                    try BackupSetup.damage(path, at: text, offset: offset, count: count)
+                }
+            }
+            try setup.put(one, "old version")
+            try setup.put(one, "first file")
+            try setup.put(two, "second file")
+            try setup.put(three, "old third")
+            try damage("first file", on: 0)
+            try damage("second file", on: 1)
+            try setup.run("backup -generations=1")
+            try damage("first file", on: 1)
+            try setup.run("backup -full")
+
+            try setup.put(three, "new third")
+            try setup.put("1,04dddddddd", "last")
+            try damage("new third", on: 0, 1)
+            #expect(try setup.run("backup", code: 1).contains("intact: 1,03"))
+            try setup.run("restore -verify -generation=2")
+
+            let new = try BackupSetup(volume: nil, directory: setup.directory)
+            try new.run("restore -replication=000", code: 1)
+            #expect(try [one, two].map(new.get) == ["first file", "second file"])
+            #expect(try !["old third", "404"].contains(new.get(three)))
+            try new.run("restore -generation=2 -overwrite \(three)")
+            #expect(try new.get(three) == "old third")
+        }
+
+        @Test("a server can open the directory, and what it does there spoils no generation")
+        func served() throws {
+            let setup = try BackupSetup()
+            try setup.put(one, "first")
+            try setup.run("backup")
+            for vacuums in [false, true] {
+                let reader = try BackupSetup(servers: 0, volume: nil)
+                let server = try reader.cluster.start(nil, "-dir=\(setup.directory)")
+                try reader.cluster.waitUntil("it is listed", "volume list 1") { $0.code == 0 }
+                #expect(try reader.get(one) == "first")
+                try reader.delete(one)
+                if vacuums { try reader.vacuum() }
+                try setup.run("backup", code: 78)
+                server.signal(SIGTERM)
+                _ = server.wait()
+                try FileManager.default.removeItem(atPath: "\(setup.directory)/cluster.json")
+                try setup.put(two, "second \(vacuums)")
+                #expect(try setup.run("backup").contains("incremental"))
+            }
+            #expect(try setup.run("restore -verify -generation=1").contains("1 file "))
+            #expect(try setup.run("restore").contains("2 files verified"))
+        }
+
+        @Test("wrong flags and foreign directories are refused")
+        func refusals() throws {
+            let setup = try BackupSetup()
+            for flag in [
+                "-generations=0", "-volumeId=0", "-ttl=x", "-replication=abc", "-limitMBps=-1",
+            ] {
+                try setup.run("backup \(flag)", code: 2)
+            }
+            #expect(try setup.run("backup -volumeId=7", code: 1).contains("has no volume 7"))
+            #expect(try setup.run("restore -list", code: 1).contains("has no backups"))
+            let data = try setup.cluster.run("backup -dir=\(setup.cluster.directory(0))")
+            #expect(data.code == 78 && data.errors.contains("did not put there"))
+            try setup.run("backup -ttl=3d -replication=010")
+            #expect(Files.read("\(setup.directory)/1.dat") == [3, 10, 3, 3, 0, 0, 0, 0])
+            let other = try BackupSetup(directory: setup.directory)
+            #expect(try other.run("backup", code: 78).contains("has backups of cluster"))
+        }
+    }
+}

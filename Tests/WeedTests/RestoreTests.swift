@@ -1,0 +1,117 @@
+import Foundation
+import TestSupport
+import Testing
+
+private let (one, two, three) = ("1,01aaaaaaaa", "1,02bbbbbbbb", "1,03cccccccc")
+
+extension BlackBox {
+    @Suite("Command line: restore") struct RestoreTests {
+        @Test(
+            "an empty cluster gets the volumes with their replication, and issues none of the old ids"
+        )
+        func emptyCluster() throws {
+            let old = try BackupSetup(
+                servers: 2, volume: "-replication=001 -collection=pics -ttl=3d")
+            try old.put(one, "first")
+            try old.put(two, "")
+            try old.put("1,7000000000eeeeeeee", "far ahead")
+            try old.delete("1,7000000000eeeeeeee")
+            #expect(try old.cluster.run("volume grow").code == 0)
+            try old.run("backup -collection=pics")
+
+            let new = try BackupSetup(volume: nil, directory: old.directory)
+            #expect(try new.run("restore", code: 1).contains("no place for replication 001"))
+            try new.cluster.start()
+            #expect(try new.run("restore").contains("created, 2 files verified on 2 replicas"))
+            #expect(try [one, two, "1,7000000000eeeeeeee"].map(new.get) == ["first", "", "404"])
+            #expect(try new.master("/vol/replicas").text.contains(#""ttl":"3d""#))
+            try new.put(three, "new")
+            let fid = try #require(
+                try new.master("/dir/assign").text.firstMatch(of: /"(\d+),(\w+)\w{8}"/))
+            #expect(Int(fid.1) ?? 0 > 2 && UInt64(fid.2, radix: 16) ?? 0 > 0x70_0000_0000)
+            #expect(try new.run("restore").contains("2 files verified"))
+            #expect(try new.master("/vol/ids?maxVolumeId=4294967295", "POST").status == 400)
+        }
+
+        @Test("newer data is changed only as far as the flags say, and on every replica")
+        func runningCluster() throws {
+            let setup = try BackupSetup(servers: 2, volume: "-replication=001")
+            let large = String(repeating: "5", count: 5 << 20)
+            let pair = [("Seaweed-Owner", "me")]
+            #expect(
+                try setup.request("PUT", one + "?ts=1700000000", large, headers: pair).status == 201
+            )
+            let headers = try setup.request("GET", one).headers.filter { $0.name != "Date" }
+            #expect(headers.contains { $0.value == "me" })
+            try setup.put(two, "second")
+            try setup.run("backup")
+            try setup.delete(one)
+            try setup.put(two, "newer")
+            try setup.put(three, "later")
+
+            let report = try setup.run("restore", code: 1)
+            #expect(
+                report.contains("(\(one)): -missing") && report.contains("(\(two)): -overwrite"))
+            #expect(try setup.run("restore \(two)", code: 1).contains("pass -overwrite"))
+            try setup.run("restore 1,01ffffffff", code: 1)
+            #expect(try [one, two].map(setup.get) == ["404", "newer"])
+            try setup.run("restore -missing", code: 1)
+            #expect(try setup.get(two) == "newer")
+            try setup.run("restore -overwrite")
+            #expect(try [two, three].map(setup.get) == ["second", "later"])
+            for port in try setup.ports(one) {
+                let file = try HTTPClient(port: port).get("/\(one)")
+                #expect(file.body.elementsEqual(large.utf8))
+                #expect(headers.allSatisfy { file[$0.name] == $0.value })
+                #expect(file["Last-Modified"] == "Tue, 14 Nov 2023 22:13:20 GMT")
+            }
+        }
+
+        @Test("a chunked file comes back with its chunks")
+        func chunked() throws {
+            let setup = try BackupSetup(volume: "-count=3")
+            let text = (0..<400_000).map { "\($0)," }.joined()
+            let fid = try setup.cluster.upload(text, "-maxMB=1")
+            try setup.run("backup")
+            try setup.delete(fid)
+            try setup.vacuum()
+            try setup.run("restore \(fid)")
+            #expect(try setup.request("GET", fid).body.elementsEqual(text.utf8))
+            #expect(try setup.run("restore \(fid)").contains("is there already"))
+        }
+
+        @Test("damage in the backup is reported, and the rest is restored")
+        func damagedBackup() throws {
+            let setup = try BackupSetup()
+            try setup.put(one, "old version")
+            try setup.put(one, "first")
+            try setup.put(two, "second")
+            try setup.run("backup")
+            try BackupSetup.damage(setup.dataFiles()[0], at: "first")
+            #expect(try setup.run("restore -verify", code: 1).contains("damaged files: \(one)"))
+            let new = try BackupSetup(volume: nil, directory: setup.directory)
+            try new.run("restore", code: 1)
+            #expect(try [one, two].map(new.get) == ["500", "second"])
+
+            try BackupSetup.damage("\(setup.directory)/generations/volumes/1/1.json", at: "length")
+            #expect(try setup.run("restore -verify", code: 1).contains("1.json is damaged"))
+            #expect(try setup.run("backup").contains("volume 1: full"))
+            try setup.run("restore -verify")
+        }
+
+        @Test("a backup of format 1 is restored")
+        func fixture() throws {
+            let setup = try BackupSetup(volume: nil)
+            let archive = Repository.fixtures + "/backup/format-1.tar.gz"
+            let tar = try Child(
+                ["-xzf", archive, "-C", setup.cluster.url.path], program: "/bin/tar")
+            try #require(tar.wait() == 0)
+            try setup.run("restore")
+            #expect(try [one, two, three].map(setup.get) == ["404", "changed", "third"])
+            #expect(try setup.ports("2,04dddddddd").isEmpty)
+            try setup.run("restore -generation=1 -overwrite")
+            #expect(
+                try [one, two, "2,04dddddddd"].map(setup.get) == ["first", "second", "picture"])
+        }
+    }
+}
