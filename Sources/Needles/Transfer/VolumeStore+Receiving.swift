@@ -103,6 +103,20 @@ extension VolumeStore {
         try paths.removeFiles(disk, butNote: true)
     }
 
+    /// Frees the number of a volume whose files were to come one by one, if none has come or is on its way.
+    ///
+    /// Blocks. The sender may try another server, and this one may then be asked for a replica.
+    package func dropUnreceived(_ id: VolumeID) throws(NeedleError) {
+        guard case .failed(let directory, let name, _)? = table.state.withLock({ $0.slots[id] })
+        else { return }
+        let paths = configuration.paths(directory, name)
+        let files = [paths.data, paths.info, paths.legacyIndex].flatMap {
+            [$0, $0 + VolumePaths.incomingSuffix]
+        }
+        guard isReceiving(paths), !files.contains(where: configuration.disk.exists) else { return }
+        try delete(id)
+    }
+
     func isReceiving(_ paths: VolumePaths) -> Bool {
         (try? configuration.disk.readFile(paths.unfinishedCopyNote)) == VolumeStore.receivingNote
     }

@@ -13,10 +13,12 @@ extension VolumeRPCService {
     ) async throws -> VolumeServerPb_ReceiveFileResponse {
         try checkMaintenance()
         var file: IncomingCompanion?
+        var id: UInt32 = 0
         do {
             for try await piece in pieces {
                 if piece.hasInfo {
-                    if let begun = file { await giveUp(begun) }
+                    if let begun = file { await giveUp(begun, of: id) }
+                    id = piece.info.volumeID
                     file = try await begin(piece.info)
                 } else if piece.hasFileContent {
                     guard let file else {
@@ -31,16 +33,21 @@ extension VolumeRPCService {
             let length = try await run(on: service.diskPool) { _ in try file.finish() }
             return .with { $0.bytesWritten = length }
         } catch {
-            if let file { await giveUp(file) }
+            if let file { await giveUp(file, of: id) }
             // who went away hears nothing
             try Task.checkCancellation()
             return .with { $0.error = RPCError(thrown: error).message }
         }
     }
 
-    private func giveUp(_ file: IncomingCompanion) async {
+    private func giveUp(_ file: IncomingCompanion, of id: UInt32) async {
         // in a task of its own: this one may be cancelled, and then does not wait for threads
-        await Task { try? await run { _ in file.abandon() } }.value
+        await Task {
+            try? await run { store in
+                file.abandon()
+                try store.dropUnreceived(id)
+            }
+        }.value
     }
 
     private func begin(

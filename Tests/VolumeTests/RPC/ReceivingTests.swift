@@ -93,6 +93,7 @@ import WireMessages
             let data = try await content(".dat", of: remote)
             let short = try await receive(9, ".dat", data, of: data.count + 1, at: remote)
             #expect(short.error.contains("expected \(data.count + 1) bytes, found \(data.count)"))
+            #expect(store.failedVolumes[9] == nil && !fixture.files.contains("9.note"))
             #expect(await mount(9, at: remote)?.message.contains("not found on disk") == true)
             #expect(try await receive(9, ".dat", data, at: remote).error == "")
             #expect(store.failedVolumes[9]?.contains("mount it when") == true)
