@@ -22,6 +22,7 @@ extension BlackBox {
             let new = try BackupSetup(volume: nil, directory: old.directory)
             #expect(try new.run("restore", code: 1).contains("no place for replication 001"))
             try new.cluster.start()
+            try new.run("restore -disk=ssd", code: 1)
             #expect(try new.run("restore").contains("created, 2 files verified on 2 replicas"))
             #expect(try [one, two, "1,7000000000eeeeeeee"].map(new.get) == ["first", "", "404"])
             #expect(try new.master("/vol/replicas").text.contains(#""ttl":"3d""#))
@@ -41,7 +42,9 @@ extension BlackBox {
             #expect(
                 try setup.request("PUT", one + "?ts=1700000000", large, headers: pair).status == 201
             )
-            let headers = try setup.request("GET", one).headers.filter { $0.name != "Date" }
+            let headers = try setup.request("GET", one).headers.filter {
+                $0.name != "Date" && !$0.name.lowercased().contains("request-id")
+            }
             #expect(headers.contains { $0.value == "me" })
             try setup.put(two, "second")
             try setup.run("backup")

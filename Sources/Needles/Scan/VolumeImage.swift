@@ -23,7 +23,6 @@ package final class VolumeImage: Sendable {
 
     private let data: DataFile
     private let index: NeedleIndex
-    private let scratch: String
     /// Less than was asked for if the file is shorter.
     package let length: UInt64
     /// Files that are not deleted, expired and damaged ones included.
@@ -33,7 +32,7 @@ package final class VolumeImage: Sendable {
     /// Damage that names no file, ascending.
     package let gaps: [Range<UInt64>]
 
-    /// Reads the first `length` bytes of a data file; `scratch` is created, and removed with the image.
+    /// Reads the first `length` bytes of a data file; `scratch` is created, and removed again.
     package init(
         _ path: String, volume: VolumeID, length: UInt64, scratch: String,
         progress: (UInt64) -> Void = { _ in }
@@ -43,22 +42,17 @@ package final class VolumeImage: Sendable {
         let end = min(length, try disk { () throws(DiskError) in try file.length() })
         try data.checkSuperBlock(length: end)
         try VolumeStore.makeDirectories(scratch)
-        do throws(NeedleError) {
-            let index = try NeedleIndex(volume: volume, path: scratch + "/index")
-            var builder = IndexBuilder(index: index, data: data, from: nil)
-            (damaged, gaps) = try VolumeImage.scan(to: end, into: &builder, progress)
-            fileCount = builder.counts.files - builder.counts.deletes
-            (self.data, self.index, self.scratch, self.length) = (data, index, scratch, end)
-        } catch {
-            try? PosixDisk().remove(scratch)
-            throw error
-        }
+        // the open index stays readable, and a kill from here on leaves nothing behind
+        defer { try? PosixDisk().remove(scratch) }
+        let index = try NeedleIndex(volume: volume, path: scratch + "/index")
+        var builder = IndexBuilder(index: index, data: data, from: nil)
+        let found = try VolumeImage.scan(to: end, into: &builder, progress)
+        (damaged, gaps) = (found.damaged, found.gaps)
+        fileCount = builder.counts.files - builder.counts.deletes
+        (self.data, self.index, self.length) = (data, index, end)
     }
 
-    deinit {
-        index.close()
-        try? PosixDisk().remove(scratch)
-    }
+    deinit { index.close() }
 
     private static func scan(
         to end: UInt64, into builder: inout IndexBuilder, _ progress: (UInt64) -> Void

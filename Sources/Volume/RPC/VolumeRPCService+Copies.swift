@@ -231,7 +231,8 @@ extension VolumeRPCService {
         guard let channels, let source = PeerAddress(address) else {
             throw noServer(address)
         }
-        return (source, try await VolumeTransfer.status(of: id, at: source, channels))
+        let status = try await VolumeTransfer.status(of: id, at: source, channels)
+        return (source, status)
     }
 
     /// Copies the files, verifies them, and opens the volume.

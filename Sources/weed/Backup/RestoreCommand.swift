@@ -25,6 +25,7 @@ struct RestoreCommand: Runnable {
     let isListing, isVerifying: Bool
     let addsMissing, overwrites, replacesLost: Bool
     let replication: String
+    let disk: String?
     let files: [String]
 
     init(_ flags: FlagReader) {
@@ -42,6 +43,7 @@ struct RestoreCommand: Runnable {
             "replaceLost", "Restore a volume whose servers are down, giving up its later changes.")
         replication = flags.value(
             "replication", default: "", "Replication of created volumes, in place of the backup's.")
+        disk = flags.optional("disk", "Disk type of created volumes, in place of the backup's.")
         files = flags.arguments("fid", isRequired: false, "Only these files, with their chunks.")
     }
 
@@ -52,7 +54,8 @@ struct RestoreCommand: Runnable {
         guard !(isListing && isVerifying) else {
             throw UsageError("give -list or -verify, not both")
         }
-        let changes = addsMissing || overwrites || replacesLost || !replication.isEmpty
+        let changes =
+            addsMissing || overwrites || replacesLost || !replication.isEmpty || disk != nil
         guard !(isListing || isVerifying) || !changes && files.isEmpty else {
             throw UsageError(
                 "-list and -verify restore nothing: they take only -generation, -volumeId and "
@@ -66,7 +69,8 @@ struct RestoreCommand: Runnable {
     private func options() throws(UsageError) -> RestoreOptions {
         RestoreOptions(
             addsMissing: addsMissing || overwrites || !files.isEmpty, overwrites: overwrites,
-            replacesLost: replacesLost, replication: try ReplicaPlacement(flag: replication))
+            replacesLost: replacesLost, replication: try ReplicaPlacement(flag: replication),
+            diskType: disk)
     }
 
     private func fileIDs() throws(UsageError) -> [FileID] {

@@ -47,7 +47,8 @@ struct BackupRun {
         (self.cluster, self.directory, self.options) = (cluster, directory, options)
         self.outcomes = outcomes
         hasCatalog = try await cluster.client.hasJobs()
-        let (id, last) = (try await cluster.topologyID(), try directory.newestGeneration())
+        let id = try await cluster.topologyID()
+        let last = try directory.newestGeneration()
         if let last, last.cluster != id {
             throw CommandFailure.state(
                 "\(directory.path) has backups of cluster \"\(last.cluster)\", and \(cluster.leader.http) "

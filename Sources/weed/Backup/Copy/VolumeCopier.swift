@@ -30,7 +30,8 @@ struct VolumeCopier {
         let partial = PartialCopy.state(in: history)
         if let partial, partial.start == 0, let source = await first(of: best, at: partial.source) {
             onSource(source)
-            return (try await copyAll(from: source, keeping: partial.synced), "full, resumed")
+            let content = try await copyAll(from: source, keeping: partial.synced)
+            return (content, "full, resumed")
         }
         if let base = try base(), !best[0].status.hasGapBytes || base.gapBytes == gaps,
             let source = await first(of: best, at: base.source)
@@ -42,7 +43,8 @@ struct VolumeCopier {
             }
         }
         onSource(best[0])
-        return (try await copyAll(from: best[0], keeping: 0), "full")
+        let content = try await copyAll(from: best[0], keeping: 0)
+        return (content, "full")
     }
 
     private func first(

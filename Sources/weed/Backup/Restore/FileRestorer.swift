@@ -66,7 +66,8 @@ struct FileRestorer: Sendable {
         do {
             guard let file = try volume.image.file(key) else { return (id, .damaged) }
             id.cookie = file.needle?.cookie ?? 0
-            return (id, await restore(file))
+            let outcome = await restore(file)
+            return (id, outcome)
         } catch {
             return (id, .failed("\(error)"))
         }

@@ -47,10 +47,13 @@ extension RestoreRun {
         }
         var row = try await cluster.client.catalogVolume(id.volume)
         if row?.hasMembers != true {
+            // its servers may have gone since it was opened
+            _ = try await prepare(volume)
             // with the file in it: the leader deletes an empty replica of a deleted volume
             try await install(
-                [volume.image.superBlock, file.range], of: volume, over: prepare(volume))
-            (row, hasWritten) = (try await cluster.client.requireVolume(id.volume), true)
+                [volume.image.superBlock, file.range], of: volume)
+            row = try await cluster.client.requireVolume(id.volume)
+            hasWritten = true
         }
         guard let row else { throw CommandFailure("no member is connected") }
         switch try await restorer(of: volume, row, options).restore(file, prepare: restoreChunks) {

@@ -8,6 +8,7 @@ struct RestoreOptions: Sendable {
     var replacesLost = false
     /// For the volumes that it creates, in place of the backup's.
     var replication: ReplicaPlacement?
+    var diskType: String?
 }
 
 /// Restores volumes or files of a generation.
@@ -83,11 +84,12 @@ struct RestoreRun {
     }
 
     func install(
-        _ ranges: [Range<UInt64>], of volume: VerifiedVolume, over row: CatalogVolume?
+        _ ranges: [Range<UInt64>], of volume: VerifiedVolume
     ) async throws {
         let replication = options.replication ?? volume.backup.info.replication
         try await VolumeInstaller(
-            cluster: cluster, volume: volume, row: row, replication: replication
+            cluster: cluster, volume: volume, replication: replication,
+            diskType: options.diskType ?? volume.backup.diskType
         ).install(ranges)
     }
 
@@ -111,7 +113,7 @@ struct RestoreRun {
                 if let problem = volume.problem { throw CommandFailure(problem) }
                 return "not restored: it has no files, or all have expired"
             }
-            try await install(VolumeInstaller.content(of: volume), of: volume, over: before)
+            try await install(VolumeInstaller.content(of: volume), of: volume)
         }
         var row = try await cluster.client.requireVolume(volume.backup.volume)
         // what differs in a new volume was changed by a client just now

@@ -10,9 +10,8 @@ struct VolumeInstaller {
 
     let cluster: Cluster
     let volume: VerifiedVolume
-    /// What the catalog has under its id: nothing, or a deleted or lost volume.
-    let row: CatalogVolume?
     let replication: ReplicaPlacement
+    let diskType: String
 
     private var id: VolumeID { volume.backup.volume }
 
@@ -67,15 +66,13 @@ struct VolumeInstaller {
         }
     }
 
-    /// The server on which an interrupted restore has left files, or else the leader's choice.
+    /// A server from which the leader can place the other replicas.
     private func chooseServer() async throws -> PeerAddress {
         struct Placement: Decodable { var nodes: [String] }
-        if let node = row?.replicas.first(where: { $0.state == "failed" })?.address { return node }
-        let backup = volume.backup
         do throws(CommandFailure) {
             let nodes = try await cluster.client.ask(
                 Placement.self, "GET", "/vol/placement",
-                [("replication", "\(replication)"), ("disk", backup.diskType)], isFollowing: true
+                [("replication", "\(replication)"), ("disk", diskType)], isFollowing: true
             ).nodes
             guard let node = nodes.first.flatMap({ PeerAddress($0) }) else {
                 throw CommandFailure("the leader named no server")
@@ -83,7 +80,7 @@ struct VolumeInstaller {
             return node
         } catch {
             throw CommandFailure(
-                "no place for replication \(replication): \(error); add servers, or pass -replication"
+                "no place for replication \(replication): \(error); add servers, or pass -replication or -disk"
             )
         }
     }
@@ -95,7 +92,7 @@ struct VolumeInstaller {
         let backup = volume.backup
         let info = VolumeServerPb_ReceiveFileInfo.with {
             ($0.volumeID, $0.collection) = (backup.volume, backup.collection)
-            ($0.ext, $0.fileSize, $0.diskType) = (ending, length, backup.diskType)
+            ($0.ext, $0.fileSize, $0.diskType) = (ending, length, DiskTypeName.inner(diskType))
         }
         let answer = try await cluster.channels.stream(node, timeout: VolumeImage.transferTimeout) {
             try await $0.clientStreaming(Pb.receiveFile) { requests in
