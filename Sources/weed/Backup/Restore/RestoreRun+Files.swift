@@ -33,7 +33,7 @@ extension RestoreRun {
         let (file, needle) = try find(id, in: volume)
         var hasWritten = false
         func restoreChunks() async throws {
-            let chunks = try needle.chunks(inVolume: id.volume)
+            let chunks = try needle.chunks()
             guard chunks.isEmpty || depth < RestoreRun.depthLimit else {
                 throw CommandFailure("its manifests are nested too deeply")
             }
