@@ -65,12 +65,18 @@ import Testing
         }
     }
 
-    @Test func manifestThatCannotBeFollowedStays() async throws {
+    @Test(arguments: ["no json", "[1]", "{", #"{"chunks":[{"fid":"none","size":1}]}"#])
+    func fileThatOnlyClaimsToBeAManifestIsDeleted(content: String) async throws {
         try await ServiceFixture.run { server async throws in
-            _ = try await server.post("/3,01637037d6?cm=true", Array("no json".utf8))
-            let bad = try await server.send("DELETE", "/3,01637037d6")
-            #expect(bad.status == 500)
-            #expect(bad.text == #"{"error":"Load chunks manifest error: invalid JSON"}"#)
+            #expect(
+                try await server.post("/3,01637037d6?cm=true", Array(content.utf8)).status == 201)
+            #expect(try await server.send("DELETE", "/3,01637037d6").status == 202)
+            #expect(try await server.send("GET", "/3,01637037d6?cm=false").status == 404)
+        }
+    }
+
+    @Test func manifestWithUnreachableChunksStays() async throws {
+        try await ServiceFixture.run { server async throws in
             let elsewhere = #"{"size":1,"chunks":[{"fid":"77,01637037d6","offset":0,"size":1}]}"#
             _ = try await server.post("/3,02637037d6?cm=true", Array(elsewhere.utf8))
             let remote = try await server.send("DELETE", "/3,02637037d6")

@@ -43,12 +43,14 @@ enum ManifestDeletion {
     /// Chunks being deleted at a time.
     static let width = 16
 
-    /// Deletes every chunk; returns the size that the manifest tells of the whole file.
+    /// Deletes every chunk; returns the size that the manifest tells of the whole file, `nil` if it is none.
     static func run(
         _ needle: StoredNeedle, pool: WorkerPool, chunks resolver: some ChunkResolver
-    ) async -> Result<UInt64, ChunkDeletionError> {
+    ) async -> Result<UInt64?, ChunkDeletionError> {
         do {
-            let parsed = try await pool.run { try parse(needle) }
+            guard let parsed = try await pool.run({ try parse(needle) }) else {
+                return .success(nil)
+            }
             try await delete(parsed.chunks, resolver)
             return .success(parsed.size)
         } catch let error as ChunkDeletionError {
@@ -68,30 +70,22 @@ enum ManifestDeletion {
         }
     }
 
-    /// Reads a manifest; every id is checked before the first chunk is touched.
+    /// Reads a manifest; `nil` for bytes that no reader can follow as one.
     ///
-    /// Blocks.
-    static func parse(_ needle: StoredNeedle) throws -> (size: UInt64, chunks: [FileID]) {
+    /// Any upload can carry `cm=true`, and must stay deletable. Blocks.
+    static func parse(_ needle: StoredNeedle) throws -> (size: UInt64, chunks: [FileID])? {
         do {
             return try ManifestJSON.withBytes(of: needle) { try parse(json: $0) }
-        } catch is InflateError {
-            throw ChunkDeletionError.manifest(
-                "the manifest is marked as gzip but is not valid gzip data")
-        } catch is ChunkManifestError {
-            throw ChunkDeletionError.manifest("larger than \(ChunkManifest.maxBytes) bytes")
-        } catch is JSONScanner.Invalid {
-            throw ChunkDeletionError.manifest("invalid JSON")
+        } catch is InflateError, is ChunkManifestError, is JSONScanner.Invalid {
+            return nil
         }
     }
 
     private static func parse(json: ByteBuffer) throws -> (size: UInt64, chunks: [FileID]) {
         var ids: [FileID] = []
         let fields = try ManifestJSON(json) { chunk in
-            do {
-                ids.append(try FileID(chunk.fid))
-            } catch {
-                throw ChunkDeletionError.chunk("chunk \(chunk.fid.prefix(64)): \(error)")
-            }
+            // what is no file id names nothing that could be deleted
+            if let id = try? FileID(chunk.fid) { ids.append(id) }
         }
         return (UInt64(clamping: fields.size), ids)
     }

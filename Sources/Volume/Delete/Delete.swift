@@ -89,7 +89,8 @@ extension VolumeService {
         let chunks = ChunksAnywhere(service: self)
         switch await ManifestDeletion.run(needle, pool: diskPool, chunks: chunks) {
         case .failure(let error): return .failure(error)
-        case .success(let size):
+        case .success(nil): return .success(await submit(mutation))
+        case .success(let size?):
             let outcome = await submit(mutation)
             return .success(
                 outcome.map { Mutation.Receipt(deletedSize: $0.deletedSize == nil ? nil : size) })
