@@ -133,10 +133,11 @@ struct MasterRPC: RPCService {
         }
         return .with {
             $0.volumeID = id
-            $0.shardIDLocations = holders.sorted { $0.key < $1.key }.map { shard, locations in
+            // SeaweedFS volume servers discard a list of fewer than 10 entries, and then serve nothing.
+            $0.shardIDLocations = (0..<UInt32(UInt32.bitWidth)).map { shard in
                 .with {
                     $0.shardID = shard
-                    $0.locations = locations
+                    $0.locations = holders[shard] ?? []
                 }
             }
         }

@@ -100,10 +100,12 @@ import WireMessages
         try await rpc.withMaster([server]) { core, channels, address in
             let watching = try #require(core.watch(ClientIdentity(type: "client", address: "c")))
             @Sendable func holders() async throws -> [UInt32] {
-                try await rpc.call(channels, address) { client in
+                let shards = try await rpc.call(channels, address) { client in
                     try await client.unary(
                         MasterPb_Seaweed.lookupEcVolume, .with { $0.volumeID = 7 })
-                }.shardIDLocations.map { shard in
+                }.shardIDLocations
+                #expect(shards.map(\.shardID) == Array(0..<32))
+                return shards.filter { !$0.locations.isEmpty }.map { shard in
                     #expect(shard.locations.map(\.url) == ["127.0.0.1:8081"])
                     return shard.shardID
                 }
