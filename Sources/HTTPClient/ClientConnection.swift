@@ -107,7 +107,8 @@ final class ClientConnection: ConnectionEvents {
         if pending.readableBytes > 0 { advance() }
         guard let call else { return }
         self.call = nil
-        if let head, head.framing == .untilClose { return complete(call) }
+        // After a reset, nothing says that such a body is whole.
+        if let head, head.framing == .untilClose, error == nil { return complete(call) }
         if let error, error.isHandshakeFailure {
             return call.fail(.connect(address, reason: "\(error)"))
         }

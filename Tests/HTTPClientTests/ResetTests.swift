@@ -28,6 +28,41 @@ struct ResetTests {
         func closed(_ error: SocketError?) { report.yield(error?.code ?? 0) }
     }
 
+    /// Sends a body without a length, and ends the connection.
+    private final class Unframed: ConnectionEvents {
+        let connection: Connection
+
+        init(_ connection: Connection, resets: Bool) {
+            self.connection = connection
+            connection.setResetsOnClose(resets)
+        }
+
+        func received(_ bytes: ByteBuffer) {
+            connection.write(ByteBuffer(string: "HTTP/1.1 200 OK\r\n\r\npart"))
+            connection.closeWhenWritten()
+        }
+
+        func inputClosed() { connection.close() }
+
+        func closed(_ error: SocketError?) {}
+    }
+
+    @Test("a body without a length is whole only after an orderly close", arguments: [false, true])
+    func unframed(isReset: Bool) async throws {
+        let listener = try await Listener.start(
+            host: "127.0.0.1", port: 0, on: .shared,
+            accept: { $0.events = Unframed($0, resets: isReset) })
+        let address = "127.0.0.1:\(listener.port)"
+        let client = HTTPClient(loops: .shared)
+        let answer = try? await client.send {
+            ClientRequest(
+                address: address, head: ClientRequest.head("GET", "/", to: address, headers: []))
+        }
+        #expect(answer?.body.readableBytes == (isReset ? nil : 4))
+        client.shutdown()
+        await listener.close()
+    }
+
     @Test("a request that times out is reset, an idle connection is not", arguments: [false, true])
     func ending(isAnswered: Bool) async throws {
         let (ends, report) = AsyncStream.makeStream(of: CInt.self)
