@@ -354,6 +354,12 @@ import WireMessages
         #expect(hold(2, 1, megabytes: 250))
     }
 
+    @Test("A message that echoes a long request still fits into the trailers")
+    func longMessage() {
+        let text = Framing.percentEncoded(String(repeating: "é", count: 50_000))
+        #expect(text == String(repeating: "%C3%A9", count: 1024) + "...")
+    }
+
     @Test("Texts and times in heads")
     func framing() {
         let text = "100 % é\n%4"

@@ -57,7 +57,12 @@ enum Framing {
     }
 
     /// A text for `grpc-message`: bytes that are not printable ASCII, and `%`, become `%XX`.
+    ///
+    /// It is cut at 2 KiB: a message may echo a request, and clients drop trailers above 8 KiB.
     static func percentEncoded(_ text: String) -> String {
+        let start = text.utf8.prefix(2048)
+        let text =
+            start.count == text.utf8.count ? text : String(decoding: start, as: UTF8.self) + "..."
         func isPlain(_ byte: UInt8) -> Bool {
             (0x20...0x7e).contains(byte) && byte != UInt8(ascii: "%")
         }
