@@ -15,11 +15,18 @@ public struct HTML: Sendable, Hashable, ExpressibleByStringInterpolation {
     /// What stands between backquotes as code.
     public init(commands text: String) {
         markup = ""
-        var isCode = false
-        for part in text.split(separator: "`", omittingEmptySubsequences: false) {
-            self += isCode ? "<code>\(part)</code>" : "\(part)"
-            isCode.toggle()
+        var (part, isCode, isQuoted) = (String.UnicodeScalarView(), false, false)
+        for scalar in text.unicodeScalars {
+            // A backquote in a quoted word is part of the command; \' between two quotes opens nothing.
+            if isCode, scalar == "'", isQuoted || part.last != "\\" { isQuoted.toggle() }
+            guard scalar == "`", !isQuoted else {
+                part.append(scalar)
+                continue
+            }
+            self += isCode ? "<code>\(String(part))</code>" : "\(String(part))"
+            (part, isCode) = (String.UnicodeScalarView(), !isCode)
         }
+        self += isCode ? "<code>\(String(part))</code>" : "\(String(part))"
     }
 
     /// Puts a piece behind another.

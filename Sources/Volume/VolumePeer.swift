@@ -1,3 +1,4 @@
+import Log
 public import Model
 import Needles
 import Platform
@@ -58,8 +59,12 @@ public struct VolumePeer: VolumeServerPeer {
     ) async throws(PeerError) -> (isReadOnly: Bool, size: UInt64) {
         try await run { store in
             let volume = try volume(id, store)
+            let before = volume.info.size
             try volume.commitCompaction()
             let info = volume.info
+            service.logger.info(
+                "volume \(id) was vacuumed from \(Quantity.size(before)) to \(Quantity.size(info.size))"
+            )
             return (info.isReadOnly, info.size)
         }
     }

@@ -16,6 +16,11 @@ struct VolumeRoutes: RequestHandler {
         }
         if let target {
             route(request, exchange, target)
+        } else if request.method == .get, request.path == "/",
+            request.header("accept")?.contains("text/html") == true
+        {
+            // Only for browsers: programs get 400 here, as from SeaweedFS.
+            service.respondEmpty(exchange, to: request, 302) { $0.add("Location", "ui/index.html") }
         } else if !service.page(request, exchange) {
             route(request, exchange, request.withPath { Target(path: $0) })
         }

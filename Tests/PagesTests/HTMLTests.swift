@@ -18,6 +18,9 @@ struct HTMLTests {
         #expect(HTML.escape("3 %, ä, 日本") == "3 %, ä, 日本")
         #expect(
             HTML(commands: "run `weed <x>` now").markup == "run <code>weed &lt;x&gt;</code> now")
+        #expect(
+            HTML(commands: #"it's `rm 'a`b'\''c'` now"#).markup
+                == #"it&#39;s <code>rm &#39;a`b&#39;\&#39;&#39;c&#39;</code> now"#)
     }
 
     @Test("Thousands are set apart")

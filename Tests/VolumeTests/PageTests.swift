@@ -39,6 +39,15 @@ struct PageTests {
         }
     }
 
+    @Test("A browser is led to the page")
+    func root() async throws {
+        try await ServiceFixture.run { server async throws in
+            let answer = try await server.send("GET", "/", [("Accept", "text/html,*/*")])
+            #expect(answer.status == 302 && answer["location"] == "ui/index.html")
+            #expect(try await server.send("GET", "/").status == 400)
+        }
+    }
+
     @Test("A damaged file is told of until it is gone, to the master too")
     func damage() async throws {
         try await ServiceFixture.run { server async throws in

@@ -160,7 +160,7 @@ package struct DrainHealth: Sendable {
         switch issue.kind {
         case .uniqueFiles:
             return "\(issue.count) files of volume \(id) are only here: see weed volume merge "
-                + "-node=\(url) \(id)"
+                + "-node=\(url.shellWord) \(id)"
         case .orphan:
             return "volume \(id) was deleted, but a replica here has files: see weed cluster status"
         default:

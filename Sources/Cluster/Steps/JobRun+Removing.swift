@@ -36,8 +36,8 @@ extension JobRun {
             .warning,
             "volume \(id) has an unlisted replica on \(url), which lookups leave out; "
                 + (count == 0
-                    ? "the members have all its files, so delete it: weed volume delete -node=\(url) \(id)"
-                    : "\(count) of its files are on no member: see weed volume merge -node=\(url) \(id)")
+                    ? "the members have all its files, so delete it: weed volume delete -node=\(url.shellWord) \(id)"
+                    : "\(count) of its files are on no member: see weed volume merge -node=\(url.shellWord) \(id)")
         )
     }
 
@@ -91,7 +91,7 @@ extension JobRun {
             throw StepError(
                 .refused,
                 "\(count) files of volume \(id) are only on \(replica.server.url): see weed volume "
-                    + "merge -node=\(replica.server.url) \(id)")
+                    + "merge -node=\(replica.server.url.shellWord) \(id)")
         }
         guard leaving.count == directories.count || set.row.mode != .compatibility else {
             throw StepError(

@@ -158,7 +158,8 @@ extension MasterCore {
     var adoption: String {
         let directory = configuration.directory
         return
-            "weed raft adopt -mdir=\(directory)/adopted -from=cluster.json -address=\(ownAddress.http), "
-            + "and start it with -mdir=\(directory)/adopted"
+            "weed raft adopt -mdir=\(directory.shellWord)/adopted -from=cluster.json "
+            + "-address=\(ownAddress.http.shellWord), "
+            + "and start it with -mdir=\(directory.shellWord)/adopted"
     }
 }

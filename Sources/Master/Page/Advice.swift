@@ -20,7 +20,7 @@ struct Advice {
         (self.master, self.blockers) = (master, blockers)
     }
 
-    func command(_ words: String) -> String { "`weed \(words) -master=\(master)`" }
+    func command(_ words: String) -> String { "`weed \(words) -master=\(master.shellWord)`" }
 
     /// `1 volume is`, or `2 volumes are`.
     static func count(_ count: Int, _ noun: String, _ one: String, _ several: String) -> String {
@@ -52,13 +52,5 @@ struct Advice {
             .sorted { ($1.value.count, $0.key) < ($0.value.count, $1.key) }
             .map { reason, pairs in "volume \(pairs.map(\.id).sorted().listed(8)): \(reason)" }
             .limited
-    }
-}
-
-extension String {
-    /// As one word that a shell takes for text.
-    var shellWord: String {
-        if allSatisfy({ $0.isLetter || $0.isNumber || "/.:_-".contains($0) }) { return self }
-        return "'" + map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
     }
 }

@@ -60,7 +60,7 @@ extension Table<DiskRow> {
             "servers", prefix: "s-", at: address, find: "Address, data center, rack or state",
             empty: """
                 <p>No volume server is connected. Start one with <code>weed volume \
-                -dir=&lt;directory&gt; -master=\(master)</code></p>
+                -dir=&lt;directory&gt; -master=\(master.shellWord)</code></p>
                 """,
             columns: [
                 Column("Server", "url", by: { $0.server.url }) { row in

@@ -45,7 +45,7 @@ extension MasterCore {
                     remedy:
                         "Its directory was restored from a backup, or its disk lost synced "
                         + "writes. Remove it with `weed raft remove \(row.id) "
-                        + "-master=\(advertised)`, then start it with an empty `-mdir`.")
+                        + "-master=\(advertised.shellWord)`, then start it with an empty `-mdir`.")
             }
             if row.isStalled || row.isLeader && view.standing.timing.isDiskStalled {
                 return Trouble(
@@ -56,12 +56,12 @@ extension MasterCore {
             return Trouble(
                 .attention, "Master \(row.address) is not responding",
                 remedy: "Restart it with its `-mdir`. If it is permanently lost: `weed raft "
-                    + "remove \(row.id) -master=\(advertised)`")
+                    + "remove \(row.id) -master=\(advertised.shellWord)`")
         }
     }
 
     private func noServer(_ view: LeaderView) -> Trouble {
-        let start = "`weed volume -dir=<directory> -master=\(advertised)`"
+        let start = "`weed volume -dir=<directory> -master=\(advertised.shellWord)`"
         let reasons = view.foreigner.map { [$0] } ?? []
         guard view.topology.acceptedVolumeID > 0 else {
             return Trouble(

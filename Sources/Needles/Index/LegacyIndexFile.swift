@@ -120,6 +120,7 @@ extension VolumeStore {
     private var legacyIndexCommand: String {
         let directories = configuration.directories.map(\.path).joined(separator: ",")
         let indexes = configuration.directories.compactMap(\.indexPath).first
-        return "weed index export -dir=\(directories)" + (indexes.map { " -dir.idx=\($0)" } ?? "")
+        return "weed index export -dir=\(directories.shellWord)"
+            + (indexes.map { " -dir.idx=\($0.shellWord)" } ?? "")
     }
 }

@@ -35,7 +35,8 @@ public struct UnservedVolume: Sendable, Equatable {
                 "it is erasure-coded, \(count) shard\(count == 1 ? "" : "s") of it in \(directory)"
             case .remote: "its data is in a remote tier, \(directory) has the rest"
             }
-        let place = "-volumeId=\(id)" + (collection.isEmpty ? "" : " -collection=\(collection)")
+        let place =
+            "-volumeId=\(id)" + (collection.isEmpty ? "" : " -collection=\(collection.shellWord)")
         return
             "\(what), which this server does not support: restart the SeaweedFS "
             + "servers\(form.caution), run \(form.command) \(place) in their weed shell, then "

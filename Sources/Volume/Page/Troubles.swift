@@ -123,6 +123,11 @@ extension VolumeService {
         return troubles
     }
 
+    /// What a suggested command needs to find the masters.
+    private var masterFlag: String {
+        state.withLock { $0.masters.first }.map { " -master=\($0.shellWord)" } ?? ""
+    }
+
     private var damagedFiles: Trouble? {
         let damaged = knownDamage.sorted { $0.key.volume < $1.key.volume }
         guard !damaged.isEmpty else { return nil }
@@ -130,7 +135,7 @@ extension VolumeService {
         let copied = Set(damaged.map(\.key.volume)).sorted()
             .filter { store.volume($0)?.info.replication.copies ?? 1 > 1 }
         let flags =
-            "-node=\(url)" + (state.withLock { $0.masters.first }.map { " -master=\($0)" } ?? "")
+            "-node=\(url.shellWord)" + masterFlag
         var remedy =
             "Check the disk. To find other damaged files, run `weed volume verify -all \(flags)`. "
         if !copied.isEmpty, case .catalog = replicas.masters {
@@ -153,13 +158,12 @@ extension VolumeService {
     private var lostData: Trouble? {
         let gaps = gaps
         guard let first = gaps.first?.volume.id else { return nil }
-        let master = state.withLock { $0.masters.first }.map { " -master=\($0)" } ?? ""
         return Trouble(
             .atRisk, "Parts of \(Quantity.count(gaps.count, "volume")) are unreadable",
             reasons: gaps.map(\.text).limited,
             remedy: "After a power cut these may be writes that were never acknowledged; otherwise "
                 + "check the disk. Replace the volume from another replica or a backup, or accept "
-                + "the loss: `weed volume mark -writable\(master) \(first)`")
+                + "the loss: `weed volume mark -writable\(masterFlag) \(first)`")
     }
 
     private var owedCopies: Trouble? {
@@ -179,13 +183,12 @@ extension VolumeService {
     private var waitingReplicas: Trouble? {
         let waiting = phases.filter { !$0.value.isServing }.sorted { $0.key < $1.key }
         guard !waiting.isEmpty else { return nil }
-        let master = state.withLock { $0.masters.first }.map { " -master=\($0)" } ?? ""
         return Trouble(
             .unwritable,
             "\(Quantity.count(waiting.count, "replica")) on this server cannot take changes",
             reasons: waiting.map { "volume \($0) is \($1)" }.limited,
             remedy: "This is brief after a restart and during a move. If it lasts, the masters "
-                + "say why: `weed cluster status\(master)`")
+                + "say why: `weed cluster status\(masterFlag)`")
     }
 
     private var unheard: Trouble? {

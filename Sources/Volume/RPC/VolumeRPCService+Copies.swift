@@ -208,7 +208,8 @@ extension VolumeRPCService {
             } catch NeedleError.exists {
                 throw RPCError(
                     code: .unknown,
-                    message: "\(NeedleError.exists(id)): weed volume delete -node=\(url) \(id)"
+                    message:
+                        "\(NeedleError.exists(id)): weed volume delete -node=\(url.shellWord) \(id)"
                 )
             }
         }

@@ -84,16 +84,16 @@ struct ClusterFile: Sendable {
 
     /// What to tell whoever names masters of another cluster than the one that is remembered.
     func refusal(of foreign: ForeignMaster) -> String {
-        let files = directories.map { "\($0)/\(ClusterFile.name)" }.joined(separator: " ")
+        let files = directories.map { "\($0)/\(ClusterFile.name)".shellWord }
         let masters = foreign.own.masters.compactMap { PeerAddress($0)?.http }.joined(
             separator: ",")
         let first = foreign.own.masters.lazy.compactMap { PeerAddress($0)?.http }.first ?? ""
         return """
             -mserver=\(foreign.master) is a master of another cluster, \(foreign.cluster); these \
             volumes belong to cluster \(foreign.own.topologyID). To stay in their cluster, use \
-            -mserver=\(masters). To move them to the other cluster, where their ids must be \
-            unused: rm \(files). If all their masters are permanently lost: weed raft adopt \
-            -mdir=./adopted -from=\(directories[0])/\(ClusterFile.name) -address=\(first), then \
+            -mserver=\(masters.shellWord). To move them to the other cluster, where their ids must be \
+            unused: rm \(files.joined(separator: " ")). If all their masters are permanently lost: weed raft adopt \
+            -mdir=./adopted -from=\(files[0]) -address=\(first.shellWord), then \
             start a master there with -mdir=./adopted
             """
     }
