@@ -93,7 +93,7 @@ extension Command {
     /// lines of `columns` letters.
     ///
     /// What the Go original takes is taken here: `-name=value`, `-name value`, `--name=value`, switches that
-    /// stand alone or say `=true` or `=false`, and flags before the command.
+    /// stand alone or say `true` or `false`, and flags before the command.
     public func read(
         _ arguments: [String], columns: Int = 80, sources: FlagSources = .none
     ) throws -> Request {

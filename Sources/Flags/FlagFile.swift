@@ -1,10 +1,12 @@
-/// Flags from a file: TOML if its name ends in `.toml`, else a line each, `name=value`, `name: value` or
-/// `name value`, where `#`, `//` and `--` begin remarks.
+/// Flags from a file: TOML, or a line each, `name=value`, `name: value` or `name value`.
+///
+/// Letter case in names does not count.
 struct FlagFile {
     /// What a flag is set to.
     struct Value {
-        /// As it would stand on the command line.
-        let text: String
+        /// The name as it is written.
+        let name: String
+        let written: WrittenValue
         /// Where, from 1.
         let line: Int
         /// Whether the name stands alone on its line, as a switch may.
@@ -13,43 +15,92 @@ struct FlagFile {
 
     /// Where it is; empty without one.
     let path: String
-    /// Values by name; of several the first counts.
+    /// Whether it is TOML, where a name that nobody knows is an error.
+    private(set) var isStrict = false
+    /// Values by lowercased name; of several the first counts.
     private(set) var values: [String: Value] = [:]
+    /// Lines that may not mean what they seem to, if their lowercased name is that of a flag.
+    private(set) var doubts: [(name: String, text: String)] = []
 
     /// No file.
     static let none = FlagFile()
     private init() { path = "" }
 
-    /// Whether a name that nobody knows is an error.
-    var isStrict: Bool { path.hasSuffix(".toml") }
-
     /// Takes the text of the file at `path` apart.
+    ///
+    /// It is TOML if its name says so, or if it is valid TOML with a table or a list: a pipe has no name.
     init(_ text: String, path: String) throws(UsageError) {
         self.path = path
-        guard !isStrict else {
-            for entry in try TOML(text, path: path).entries {
-                let place = "\(path):\(entry.line): \(entry.name)"
-                values[entry.name] = Value(
-                    text: try FlagFile.argument(entry.value, place), line: entry.line)
+        guard !text.utf8.contains(0) else {
+            throw UsageError("\(path) is not a text file: save it as UTF-8")
+        }
+        let lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
+            .map(\.trimmed)
+        let name = path.split(separator: "/").last?.lowercased() ?? ""
+        if name.hasSuffix(".toml") || name.contains(".toml.") {
+            try read(TOML(text, path: path))
+        } else if lines.contains(where: { $0.firstMatch(of: /^([^#=]*=\s*)?\[/) != nil }),
+            let toml = try? TOML(text, path: path)
+        {
+            try read(toml)
+        } else {
+            read(lines)
+        }
+    }
+
+    private mutating func read(_ toml: TOML) throws(UsageError) {
+        isStrict = true
+        for entry in toml.entries {
+            let place = "\(path):\(entry.line): \(entry.name)"
+            if let first = values[entry.name.lowercased()] {
+                throw UsageError("\(place) is already set on line \(first.line)")
             }
+            let text = try FlagFile.argument(entry.value, place)
+            values[entry.name.lowercased()] = Value(
+                name: entry.name, written: WrittenValue(exactly: text), line: entry.line)
+        }
+    }
+
+    private mutating func read(_ lines: [Substring]) {
+        var dashed: [Value] = []
+        for (index, line) in lines.enumerated() {
+            if line.isEmpty || ["#", ";", "//"].contains(where: line.hasPrefix) { continue }
+            let end = line.firstIndex { "=:".contains($0) || $0.isWhitespace } ?? line.endIndex
+            let name = String(line[..<end].drop { $0 == "-" })
+            let rest = line[end...].trimmed
+            let hasSign = rest.hasPrefix("=") || rest.hasPrefix(":")
+            let written = WrittenValue(String(hasSign ? rest.dropFirst().trimmed : rest))
+            let isQuoted = rest.hasPrefix("\"") || rest.hasPrefix("'")
+            let isBare = !hasSign && !isQuoted && (written.text.isEmpty || rest == "\\")
+            let value = Value(name: name, written: written, line: index + 1, isBare: isBare)
+            if !line.hasPrefix("--") {
+                add(value)
+            } else if rest.hasPrefix("=") {
+                dashed.append(value)
+            } else {
+                doubt(value, "--\(name) is a comment here; to set it, write \(name)=<value>")
+            }
+        }
+        // SeaweedFS takes these for comments, so they must not override a line that it reads.
+        for value in dashed where !value.name.isEmpty {
+            if values[value.name.lowercased()] == nil {
+                doubt(value, "--\(value.name) is read as a setting; start a comment with #")
+            }
+            add(value)
+        }
+    }
+
+    private mutating func add(_ value: Value) {
+        guard let first = values[value.name.lowercased()] else {
+            values[value.name.lowercased()] = value
             return
         }
-        let text = text.trimmingPrefix("\u{FEFF}")
-        for (index, line) in text.split(
-            omittingEmptySubsequences: false, whereSeparator: \.isNewline
-        )
-        .enumerated() {
-            let line = FlagFile.trimmed(line)
-            if line.isEmpty || ["#", "//", "--"].contains(where: line.hasPrefix) { continue }
-            let end = line.firstIndex { "=: ".contains($0) } ?? line.endIndex
-            let name = String(line[..<end].drop { $0 == "-" })
-            guard values[name] == nil else { continue }
-            let rest = line[end...].drop(while: \.isWhitespace)
-            values[name] = Value(
-                text: FlagFile.trimmed(
-                    rest.first.map { "=:".contains($0) } == true ? rest.dropFirst() : rest),
-                line: index + 1, isBare: rest.isEmpty)
-        }
+        guard first.written.text != value.written.text else { return }
+        doubt(value, "\(value.name) is already set on line \(first.line), which counts")
+    }
+
+    private mutating func doubt(_ value: Value, _ text: String) {
+        doubts.append((value.name.lowercased(), "\(path):\(value.line): \(text)"))
     }
 
     /// A value as the command line has it: lists with commas.
@@ -76,9 +127,5 @@ struct FlagFile {
             }
             return parts.joined(separator: ",")
         }
-    }
-
-    private static func trimmed(_ text: Substring) -> String {
-        String(text.drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
     }
 }

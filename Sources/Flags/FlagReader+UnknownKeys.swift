@@ -5,22 +5,28 @@ extension FlagReader {
     /// A TOML file may serve several commands: what is for others is left to them, a name that none of them knows is
     /// wrong.
     var strangers: [(text: String, isWrong: Bool)] {
-        let names = file.isStrict ? fileNames : Array(asked)
+        let names = file.isStrict ? Set(fileNames.map { $0.lowercased() }) : asked
         let unknown = file.values.filter { !names.contains($0.key) }.sorted {
             $0.value.line < $1.value.line
         }
         guard file.isStrict, !unknown.isEmpty else {
-            return unknown.map {
-                ("\(file.path):\($0.value.line): unknown flag -\($0.key) for this command", false)
+            return unknown.map { _, value in
+                let text =
+                    value.name.hasPrefix("[")
+                    ? "\(value.name) has no effect: this file is not valid TOML, so it is read as "
+                        + "name=value lines"
+                    : "unknown flag -\(value.name) for this command"
+                return ("\(file.path):\(value.line): \(text)", false)
             }
         }
         let others = sources.shared.map(\.flags)
         let known = others.flatMap(\.namesForOthers)
-        return unknown.compactMap { name, value in
+        return unknown.compactMap { key, value in
             let place = "\(file.path):\(value.line):"
-            guard known.contains(name) else {
+            guard let name = known.first(where: { $0.lowercased() == key }) else {
                 let hint = Spelling.hint(
-                    unknown: name, known: names + known.filter { !names.contains($0) })
+                    unknown: value.name, known: fileNames + known.filter { !fileNames.contains($0) }
+                )
                 return ("\(place) \(hint)", true)
             }
             // a part of this command, which has less to say when it is one
@@ -32,7 +38,7 @@ extension FlagReader {
                 })?.table.name
             else { return nil }
             let plain = String(name.dropFirst(part.count + 1))
-            return asked.contains(plain)
+            return asked.contains(plain.lowercased())
                 ? (
                     "\(place) -\(plain) applies to the whole process: move it above the first table",
                     true

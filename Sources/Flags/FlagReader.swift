@@ -12,9 +12,11 @@ public final class FlagReader {
     }
 
     /// A flag that was given.
-    private struct Found {
+    struct Found {
         let name: String
         let value: String?
+        /// How a file or the environment spells the value.
+        var written: WrittenValue?
         /// Which word it is; behind all of them when it comes from elsewhere.
         var place = Int.max
         var source = FlagSetting.Source.commandLine
@@ -34,10 +36,10 @@ public final class FlagReader {
     private var notesFound: [(place: Int, text: String)] = []
     private var refusals: [(place: Int, text: String)] = []
     private var wrongValues: [(place: Int, text: String)] = []
-    private var missing: [String] = []
+    var missing: [String] = []
     let sources: FlagSources
     private(set) var file = FlagFile.none
-    /// Names that were asked for.
+    /// Names that were asked for, lowercased.
     private(set) var asked: Set<String> = []
     /// The table of a TOML file that is for this command, and flags that are called otherwise there.
     private(set) var table: (name: String, spellings: [String: String]) = ("", [:])
@@ -45,6 +47,7 @@ public final class FlagReader {
     private(set) var fileNames: [String] = []
     /// The table's name; empty without one.
     var tableName: String { table.name }
+    var derivations: [String: Derivation] = [:]
     private var isFileClosed = false
     /// Whether flags are read without the environment, and whether that named the options file.
     private var isLocal = false, isFileInherited = false
@@ -64,7 +67,7 @@ public final class FlagReader {
                     isTaken: isHelp))
         }
         for found in take(["options"], alone: nil) {
-            let path = found.value ?? ""
+            guard let path = resolve(found, isList: false) else { continue }
             isFileInherited = found.source != .commandLine
             let text: String
             do {
@@ -150,7 +153,7 @@ extension FlagReader {
         return Value()
     }
 
-    /// A switch: it stands alone, or says `=true` or `=false`.
+    /// A switch: it stands alone, or has `true` or `false` as its value.
     public func isOn(_ name: String, default value: Bool = false, _ help: String) -> Bool {
         let entry = add(name, nil, Bool.self, value.argument, help, isSwitch: true)
         return read(entry, alone: "true") ?? value
@@ -213,7 +216,7 @@ extension FlagReader {
 // MARK: - Reading
 
 extension FlagReader {
-    private func add<Value: FlagValue>(
+    func add<Value: FlagValue>(
         _ name: String, _ alias: String?, _ type: Value.Type, _ standard: String, _ help: String,
         isRequired: Bool = false, isSwitch: Bool = false
     ) -> HelpEntry {
@@ -227,49 +230,68 @@ extension FlagReader {
 
     /// The last value of a flag; `nil` when there is none, or none that makes sense.
     private func read<Value: FlagValue>(_ entry: HelpEntry, alone: String? = nil) -> Value? {
+        read(entry, alone: alone) { found in
+            found.written.map { accept($0, found) } == false ? nil : found.value
+        }
+    }
+
+    /// The same; `interpret` gives the text of a value, or reports why it has none.
+    func read<Value: FlagValue>(
+        _ entry: HelpEntry, alone: String? = nil, interpret: (Found) -> String?
+    ) -> Value? {
         var last: Value?
         for found in take(entry.names, alone: alone) {
             let form = alone == nil ? " <\(entry.names[0])>" : "=<true|false>"
             let flag = "'-\(found.name)\(form)'"
-            guard let text = found.value else {
-                wrongValues.append((found.place, "\(found.origin)Missing value for \(flag)"))
+            guard found.value != nil else {
+                reject("\(found.origin)Missing value for \(flag)", found)
                 continue
             }
+            guard let text = interpret(found) else { continue }
             last = Value(argument: text)
-            entries[entries.count - 1].given = (text, found.source)
+            // switches and choices are shown as they were understood
+            let understood = alone == nil && Value.choices.isEmpty ? nil : last?.argument
+            entries[entries.count - 1].given = (understood ?? text, found.source)
             guard last == nil else { continue }
             var problem = "\(found.origin)The value '\(text)' is invalid for \(flag)"
             if let end = Value.choices.last {
                 let others = Value.choices.dropLast().map { "'\($0)'" }.joined(separator: ", ")
                 problem += ". Please provide one of \(others) or '\(end)'."
             }
-            wrongValues.append((found.place, problem))
+            reject(problem, found)
         }
         return last
     }
 
     /// Takes a flag out of the command line, wherever it stands.
     ///
-    /// What follows it is its value, unless it says `=`, or may stand alone and means `alone` then.
+    /// What follows it is its value, unless it says `=`. One that may stand alone means `alone` then, and takes
+    /// only `true` or `false` from the next word: `-readonly 1` names a volume.
     private func take(_ names: [String], alone: String?) -> [Found] {
-        asked.formUnion(names)
+        let lowercased = names.map { $0.lowercased() }
+        asked.formUnion(lowercased)
         var found: [Found] = []
         for place in words.indices {
-            guard let flag = words[place].flag, names.contains(flag.name), !words[place].isTaken
+            guard let flag = words[place].flag, !words[place].isTaken,
+                lowercased.contains(flag.name.lowercased())
             else { continue }
             words[place].isTaken = true
-            var value = flag.value ?? alone
-            if value == nil, place + 1 < flagEnd, FlagReader.isArgument(words[place + 1].text) {
+            var value = flag.value
+            if value == nil, place + 1 < flagEnd, FlagReader.isArgument(words[place + 1].text),
+                alone == nil || ["true", "false"].contains(words[place + 1].text.lowercased())
+            {
                 value = words[place + 1].text
                 words[place + 1].isTaken = true
             }
-            found.append(Found(name: flag.name, value: value, place: place))
+            found.append(Found(name: flag.name, value: value ?? alone, place: place))
         }
         let keys = isFileClosed ? [] : names.flatMap(inTable) + names
         fileNames += keys
         guard found.isEmpty else { return found }
-        let inFile = file.isStrict || isFileClosed ? keys : names
-        return takeElsewhere(names, inFile: inFile, alone: alone).map { [$0] } ?? []
+        if !isLocal, let found = inEnvironment(names) { return [found] }
+        guard !(isLocal && isFileInherited) else { return [] }
+        let written = file.isStrict || isFileClosed ? keys : names
+        return inFile(names[0], keys: written, alone: alone).map { [$0] } ?? []
     }
 
     /// What a flag is called in the command's own table of a TOML file.
@@ -277,25 +299,6 @@ extension FlagReader {
         guard !table.name.isEmpty else { return [] }
         let spellings = [name] + (table.spellings[name].map { [$0] } ?? [])
         return spellings.map { "\(table.name).\($0)" }
-    }
-
-    /// A flag that the command line does not have, from the environment or the file of flags.
-    ///
-    /// An empty value is not given: an unset template variable must not turn a switch on.
-    private func takeElsewhere(_ names: [String], inFile keys: [String], alone: String?) -> Found? {
-        for name in names where !isLocal {
-            let variable = FlagSources.variableName(name)
-            if let value = sources.variable(variable), !value.isEmpty {
-                return Found(name: name, value: value, source: .variable(variable))
-            }
-        }
-        for key in keys where !(isLocal && isFileInherited) {
-            guard let found = file.values[key] else { continue }
-            if let value = found.isBare ? alone : found.text.isEmpty ? nil : found.text {
-                return Found(name: key, value: value, source: .file(file.path, line: found.line))
-            }
-        }
-        return nil
     }
 
     private func takeArguments(limit: Int) -> [String] {
@@ -318,14 +321,20 @@ extension FlagReader {
 // MARK: - Problems
 
 extension FlagReader {
+    func note(_ text: String, _ found: Found) { notesFound.append((found.place, text)) }
+
+    func reject(_ text: String, _ found: Found) { wrongValues.append((found.place, text)) }
+
     /// What was taken but has no effect, one line each, in the order of the command line.
     var notes: [String] {
         var notes = notesFound.sorted { $0.place < $1.place }.map(\.text)
         notes += strangers.filter { !$0.isWrong }.map(\.text)
+        notes += file.doubts.filter { asked.contains($0.name) }.map(\.text)
         // what is started by hand is not told of the settings of others
         guard entries.contains(where: { $0.section == HelpEntry.foreign }) else { return notes }
         let known = Set(asked.map(FlagSources.variableName))
-        let idle = sources.names().filter { !known.contains($0) }.sorted()
+        let idle = sources.names().filter { !known.contains($0) && sources.setting($0) != nil }
+            .sorted()
         if !idle.isEmpty {
             notes.append(
                 "these environment variables have no effect: \(idle.joined(separator: ", "))")

@@ -16,8 +16,14 @@ extension FlagValue {
 }
 
 extension FlagValue where Self: RawRepresentable & CaseIterable, RawValue == String {
-    /// The case of that name.
-    public init?(argument: String) { self.init(rawValue: argument) }
+    /// The case of that name, in any letter case.
+    public init?(argument: String) {
+        let name = argument.lowercased()
+        guard let found = Self.allCases.first(where: { $0.rawValue.lowercased() == name }) else {
+            return nil
+        }
+        self = found
+    }
     /// The names of the cases.
     public static var choices: [String] { allCases.map(\.rawValue) }
     /// The name of the case.
@@ -42,11 +48,11 @@ extension UInt64: RequiredFlagValue {}
 extension Double: RequiredFlagValue {}
 
 extension Bool: FlagValue {
-    /// A switch in the spellings that the Go original takes.
+    /// A switch in the usual spellings, which include those of SeaweedFS.
     public init?(argument: String) {
-        switch argument {
-        case "1", "t", "T", "true", "TRUE", "True": self = true
-        case "0", "f", "F", "false", "FALSE", "False": self = false
+        switch argument.lowercased() {
+        case "1", "t", "true", "yes", "on": self = true
+        case "0", "f", "false", "no", "off": self = false
         default: return nil
         }
     }

@@ -14,7 +14,9 @@ enum Spelling {
     /// The candidate closest to `word`, when it is close enough to be a slip of the finger.
     static func nearest(to word: String, in candidates: [String]) -> String? {
         let limit = max(1, word.count / 3)
-        let scored = candidates.map { (distance(word, $0), $0) }.filter { $0.0 <= limit }
+        // a single letter is close to every other one
+        let scored = candidates.map { (distance(word, $0), $0) }
+            .filter { $0.0 <= limit && $0.0 < max(word.count, $0.1.count) }
         return scored.min { $0.0 < $1.0 }?.1
     }
 

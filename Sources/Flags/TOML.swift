@@ -46,7 +46,9 @@ public struct TOML {
     public init(_ text: String, path: String, hasSecrets: Bool = false) throws(UsageError) {
         self.path = path
         self.hasSecrets = hasSecrets
-        self.text = Array(text.unicodeScalars)
+        // With carriage returns alone as line ends, the first comment would hide the whole file.
+        let lineEnd: Unicode.Scalar = text.unicodeScalars.contains("\n") ? "\n" : "\r"
+        self.text = text.unicodeScalars.map { $0 == lineEnd ? "\n" : $0 }
         if self.text.first == "\u{FEFF}" { place = 1 }
         var table = ""
         var counts: [String: Int] = [:]
@@ -72,6 +74,11 @@ extension TOML {
         let isElement = peek(1) == "["
         place += isElement ? 2 : 1
         var name = try key()
+        // a table below a list belongs to the last element of that list
+        for list in counts.keys.sorted(by: { $0.count < $1.count }) where name.hasPrefix(list + ".")
+        {
+            name = "\(list)[\(counts[list, default: 1] - 1)]\(name.dropFirst(list.count))"
+        }
         for end in isElement ? "]]" : "]" {
             guard peek().map(Character.init) == end else {
                 throw wrong("\"]\" after the table name")
@@ -206,7 +213,10 @@ extension TOML {
         }
         place = start
         if hasSecrets { throw wrong("a value in straight quotes, a number, true or false") }
-        throw word.isEmpty
+        if let first = word.unicodeScalars.first, "“”„‘’‚«»".unicodeScalars.contains(first) {
+            throw UsageError("\(path):\(line): \(word) has typographic quotes: use straight ones")
+        }
+        throw word.isEmpty || word.first?.isWhitespace == true
             ? wrong("a value")
             : UsageError(
                 "\(path):\(line): expected a value, found \(word): strings must be quoted, as in "
@@ -223,7 +233,8 @@ extension TOML {
         for (prefix, radix) in [("0x", 16), ("0o", 8), ("0b", 2)] where plain.hasPrefix(prefix) {
             return Int(plain.dropFirst(2), radix: radix).map(String.init)
         }
-        if let whole = Int(plain) { return String(whole) }
+        // leading zeros count in a replication setting or the name of a rack
+        if let whole = Int(plain) { return plain.hasPrefix("0") ? plain : String(whole) }
         let isNumber =
             plain.wholeMatch(of: /[+-]?(\d+(\.\d+)?([eE][+-]?\d+)?|inf|nan)/) != nil
         return isNumber ? String(plain.drop { $0 == "+" }) : nil
@@ -329,7 +340,7 @@ extension TOML {
             switch next {
             case " ", "\t": place += 1
             case "\r" where peek(1) == "\n": place += 1
-            case "#": while let next = peek(), next != "\n" { place += 1 }
+            case "#": while let next = peek(), next != "\n", next != "\r" { place += 1 }
             case "\n" where lines: advanceLine()
             default: return
             }
@@ -338,6 +349,15 @@ extension TOML {
 
     /// An error at this place.
     private func wrong(_ expected: String) -> UsageError {
+        if let odd = peek(), odd != "\n",
+            [.control, .format, .spaceSeparator].contains(odd.properties.generalCategory),
+            odd != " "
+        {
+            let code = String(odd.value, radix: 16, uppercase: true)
+            return UsageError(
+                "\(path):\(line): expected \(expected), found the invisible character U+"
+                    + String(repeating: "0", count: max(0, 4 - code.count)) + code)
+        }
         if hasSecrets { return UsageError("\(path):\(line): expected \(expected)") }
         let rest = string(place..<min(place + 20, text.count)).prefix { !$0.isNewline }
         let found =

@@ -115,7 +115,7 @@ struct FlagsTests {
             ("serve a b", "2 unexpected arguments: 'a', 'b'"),
             ("serve -7", "Unknown option '-7'"),
             ("look some", "Unexpected argument 'some'"),
-            ("look -x=1", "unknown flag -x; did you mean -h?"),
+            ("look -x=1", "unknown flag -x"),
             ("look one a", "Missing expected argument '-volume <volume>'"),
             ("look one -volume=3", "Missing expected argument '<name>'"),
             ("look one -volume=3 a b c", "Unexpected argument 'c'"),

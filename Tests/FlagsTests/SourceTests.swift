@@ -74,8 +74,8 @@ struct SourceTests {
     @Test("messages say where a value comes from")
     func origins() throws {
         #expect(
-            message("serve", ["WEED_MAIN_PORT": "tcp://10.0.0.1:80"])
-                == "WEED_MAIN_PORT: The value 'tcp://10.0.0.1:80' is invalid for '-main.port <main.port>'"
+            message("serve", ["WEED_MAIN_PORT": "http://10.0.0.1:80"])
+                == "WEED_MAIN_PORT: The value 'http://10.0.0.1:80' is invalid for '-main.port <main.port>'"
         )
         #expect(
             message("serve", ["WEED_FILER": "true"])

@@ -1,0 +1,84 @@
+// Flags that name files and directories.
+extension FlagReader {
+    /// A path, or with `isList` several with commas.
+    ///
+    /// A leading `~` or `~user` is the home directory: shells do not expand it behind `-dir=`.
+    public func path(
+        _ name: String, or alias: String? = nil, isList: Bool = false, _ help: String
+    ) -> String? {
+        readPath(add(name, alias, String.self, "", help), isList: isList)
+    }
+
+    /// A path that has a value when it is not given.
+    public func path(_ name: String, default value: String, _ help: String) -> String {
+        readPath(add(name, nil, String.self, value, help), isList: false) ?? value
+    }
+
+    /// A path that has to be given.
+    public func requiredPath(_ name: String, _ help: String) -> String {
+        let entry = add(name, nil, String.self, "", help, isRequired: true)
+        if let path = readPath(entry, isList: false) { return path }
+        missing.append(entry.value)
+        return ""
+    }
+
+    private func readPath(_ entry: HelpEntry, isList: Bool) -> String? {
+        read(entry) { resolve($0, isList: isList) }
+    }
+
+    /// The path that a value means.
+    ///
+    /// Release 0.1 took every path literally, so a store that is already there stays in use.
+    func resolve(_ found: Found, isList: Bool) -> String? {
+        func items(_ text: String) -> [String] {
+            isList ? text.split(separator: ",").map { String($0.trimmed) } : [text]
+        }
+        var written = found.written ?? WrittenValue(exactly: found.value ?? "")
+        if found.written == nil, let first = written.text.first, "\"'".contains(first),
+            written.text.count > 1, written.text.last == first
+        {
+            // no shell removed the quotes, as in the arguments of a container
+            written = WrittenValue(written.text)
+        }
+        let meant = written.problem == nil ? items(written.text) : []
+        let kept = items(written.literal).first { !meant.contains($0) && sources.holdsStore($0) }
+        if let kept {
+            warnOfLiteral(kept, found)
+            return written.literal
+        }
+        guard accept(written, found) else { return nil }
+        let paths = meant.map { expand($0, found) }
+        return paths == meant ? written.text : paths.joined(separator: ",")
+    }
+
+    private func expand(_ path: String, _ found: Found) -> String {
+        guard let first = path.utf8.first, "~$".utf8.contains(first) else { return path }
+        let flag = "\(found.origin)-\(found.name)"
+        if sources.holdsStore(path) {
+            warnOfLiteral(path, found)
+            return path
+        }
+        guard first == UInt8(ascii: "~") else {
+            let text = "\(flag): variables are not expanded in \(path); write the full path, or ~"
+            if found.source == .commandLine { note(text, found) } else { reject(text, found) }
+            return path
+        }
+        let user = String(decoding: path.utf8.dropFirst().prefix { $0 != 0x2f }, as: UTF8.self)
+        if let home = sources.home(user) {
+            return home + String(decoding: path.utf8.dropFirst(1 + user.utf8.count), as: UTF8.self)
+        }
+        if user.isEmpty {
+            reject("\(flag): cannot expand \(path): set HOME, or write the full path", found)
+        } else {
+            note("\(flag): there is no user \(user), so \(path) is a relative path", found)
+        }
+        return path
+    }
+
+    private func warnOfLiteral(_ path: String, _ found: Found) {
+        note(
+            "\(found.origin)-\(found.name): using the directory literally named \(path), because it "
+                + "already holds a store; stop the server and move it to the path that you meant",
+            found)
+    }
+}

@@ -1,0 +1,53 @@
+// Values that the command line does not give.
+extension FlagReader {
+    /// How a flag follows from other settings of a TOML file.
+    struct Derivation {
+        let keys: [String]
+        let make: ([String?]) -> String?
+    }
+
+    /// Lets a flag that is set nowhere follow from other settings of a TOML file; call it before asking.
+    ///
+    /// `make` gets the value of each key, if at least one is set.
+    public func derive(
+        _ name: String, from keys: [String], _ make: @escaping ([String?]) -> String?
+    ) {
+        derivations[name] = Derivation(keys: keys, make: make)
+    }
+
+    /// A flag from the environment.
+    ///
+    /// An empty value is not given: an unset template variable must not turn a switch on.
+    func inEnvironment(_ names: [String]) -> Found? {
+        for name in names {
+            let variable = FlagSources.variableName(name)
+            guard let written = sources.setting(variable).map({ WrittenValue($0) }),
+                !written.text.isEmpty
+            else { continue }
+            return Found(
+                name: name, value: written.text, written: written, source: .variable(variable))
+        }
+        return nil
+    }
+
+    /// A flag from the options file, where an empty value is not given either.
+    func inFile(_ name: String, keys: [String], alone: String?) -> Found? {
+        for key in keys {
+            guard let found = file.values[key.lowercased()] else { continue }
+            let source = FlagSetting.Source.file(file.path, line: found.line)
+            if found.isBare {
+                if let alone { return Found(name: key, value: alone, source: source) }
+            } else if !found.written.text.isEmpty {
+                return Found(
+                    name: key, value: found.written.text, written: found.written, source: source)
+            }
+        }
+        guard file.isStrict, let derivation = derivations[name] else { return nil }
+        let others = derivation.keys.map { inFile("", keys: [$0], alone: nil) }
+        guard let first = others.compactMap({ $0 }).first,
+            let text = derivation.make(others.map { $0?.value })
+        else { return nil }
+        return Found(
+            name: name, value: text, written: WrittenValue(exactly: text), source: first.source)
+    }
+}

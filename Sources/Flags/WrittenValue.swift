@@ -1,0 +1,99 @@
+/// A value from a settings file or the environment, without the quotes and the comment around it.
+struct WrittenValue {
+    /// The value as it would stand on the command line.
+    private(set) var text: String
+    /// The value with its quotes and comment, as release 0.1 and SeaweedFS read it.
+    let literal: String
+    /// Why it cannot be used.
+    private(set) var problem: String?
+    /// Why it may not be what was meant.
+    private(set) var warning: String?
+
+    /// A value whose syntax was already parsed.
+    init(exactly text: String) {
+        self.text = text
+        literal = text
+        checkEncoding()
+    }
+
+    /// A value as people write it behind `name=`.
+    init(_ written: String) {
+        literal = written
+        let written = written[...].trimmed
+        text = String(written)
+        if let quote = written.first, "\"'".contains(quote) {
+            unquote(written.dropFirst(), quote)
+        } else if let first = written.first, "“”„‘’‚«»".contains(first) {
+            problem = "\(written) has typographic quotes: use straight ones, or none"
+        } else if written.firstMatch(of: /^\[\s*["']/) != nil {
+            problem = "\(written) is a TOML list: write the items with commas only, as in a,b"
+        } else {
+            removeComment(written)
+        }
+        checkEncoding()
+    }
+
+    private mutating func unquote(_ rest: Substring, _ quote: Character) {
+        guard let end = rest.firstIndex(of: quote) else {
+            problem = "the quote in \(text) is not closed"
+            return
+        }
+        let after = rest[end...].dropFirst().trimmed
+        guard after.isEmpty || after == "\\" || WrittenValue.startsComment(after) else {
+            problem = "unexpected \(after) after the closing quote: quote the whole value"
+            return
+        }
+        text = String(rest[..<end])
+    }
+
+    /// A comment starts after white space, so `a#b` and `http://host` stay whole.
+    private mutating func removeComment(_ written: Substring) {
+        let start = written.indices.first { index in
+            let isFirst = index == written.startIndex
+            guard isFirst || written[written.index(before: index)].isWhitespace else {
+                return false
+            }
+            return isFirst ? written.hasPrefix("#") : WrittenValue.startsComment(written[index...])
+        }
+        var value = written[..<(start ?? written.endIndex)].trimmed
+        // the line continuation of a pasted command line
+        if value.hasSuffix(" \\") { value = value.dropLast().trimmed }
+        text = String(value)
+        if let start, written[start...].drop(while: "#;/-".contains).first?.isWhitespace == false {
+            warning = "\(written[start...]) is a comment; quote the value if it is part of it"
+        } else if text.firstMatch(of: /\s--?[a-zA-Z][\w.]*=/) != nil {
+            warning = "all of \"\(text)\" is one value; write one setting per line"
+        }
+    }
+
+    private static func startsComment(_ text: Substring) -> Bool {
+        ["#", ";", "// ", "-- "].contains(where: text.hasPrefix)
+    }
+
+    private mutating func checkEncoding() {
+        guard problem == nil, text.unicodeScalars.contains("\u{FFFD}") else { return }
+        problem = "\(text) is not valid UTF-8: save the settings as UTF-8"
+    }
+}
+
+extension Substring {
+    /// Without white space and invisible marks at both ends.
+    var trimmed: Substring {
+        func isBlank(_ letter: Character) -> Bool {
+            letter.isWhitespace || ["\u{FEFF}", "\u{200B}", "\u{1A}"].contains(letter)
+        }
+        var text = drop(while: isBlank)
+        while let last = text.last, isBlank(last) { text = text.dropLast() }
+        return text
+    }
+}
+
+extension FlagReader {
+    /// Reports what is doubtful about the spelling of a value; false if it cannot be used.
+    func accept(_ written: WrittenValue, _ found: Found) -> Bool {
+        let flag = "\(found.origin)-\(found.name)"
+        if let warning = written.warning { note("\(flag): \(warning)", found) }
+        if let problem = written.problem { reject("\(flag): \(problem)", found) }
+        return written.problem == nil
+    }
+}
