@@ -22,7 +22,7 @@ struct IndexExport: Runnable {
 
     init(_ flags: FlagReader) {
         selection = VolumeSelection(flags)
-        path = flags.optional(
+        path = flags.path(
             "o",
             """
             Output path for the .idx of one volume. Default: <collection>_<volumeId>.idx in the \
@@ -41,6 +41,11 @@ struct IndexExport: Runnable {
         try selection.check(needsTarget: false)
         guard offsetBytes.map({ OffsetWidth(rawValue: $0) != nil }) ?? true else {
             throw UsageError("-offsetBytes must be 4 or 5")
+        }
+        guard path.flatMap(OutputFormat.init(argument:)) == nil else {
+            throw UsageError(
+                "-o is the path of the .idx here, not a format: `weed index list -o json` prints "
+                    + "an index; for a file of that name, write -o ./\(path ?? "")")
         }
         guard selection.volumeID == nil else { return }
         guard path == nil, selection.collection.isEmpty else {

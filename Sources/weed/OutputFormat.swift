@@ -1,4 +1,5 @@
 internal import Flags
+internal import Wire
 
 /// How a command prints what it found.
 enum OutputFormat: String, CaseIterable, FlagValue {
@@ -8,7 +9,15 @@ enum OutputFormat: String, CaseIterable, FlagValue {
     case json
 
     /// The flag that chooses.
-    init(_ flags: FlagReader) {
-        self = flags.value("o", default: .text, "Output format. JSON field names are stable.")
+    init(_ flags: FlagReader, default format: OutputFormat = .text) {
+        self = flags.value("o", default: format, "Output format. JSON field names are stable.")
+    }
+
+    /// Prints a result as text, or as a JSON object with these fields.
+    func print(_ text: String, fields: (inout JSONWriter) -> Void) {
+        guard self == .json else { return Terminal.out(text) }
+        var json = JSONWriter(pretty: true)
+        json.object(fields)
+        Terminal.out(json.text)
     }
 }

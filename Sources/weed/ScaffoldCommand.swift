@@ -30,7 +30,7 @@ struct ScaffoldCommand: Runnable {
             The file to print: all settings, master or volume server settings only, or \
             security.toml. The other values name SeaweedFS files that weed does not use.
             """)
-        directory = flags.optional(
+        directory = flags.path(
             "output", "Directory to write the file to. Default: standard output.")
     }
 
@@ -47,6 +47,7 @@ struct ScaffoldCommand: Runnable {
                 "\(directory)/\(name) already exists: move it away, or choose another -output")
         }
         do throws(ClusterError) {
+            try TargetFile.prepare(directory)
             let file = try TargetFile(in: directory)
             try file.append(ByteBuffer(string: text))
             try file.finish(as: name)

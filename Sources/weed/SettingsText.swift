@@ -28,11 +28,24 @@ enum SettingsText {
                 throw DiskError(call: "read", path: path, code: EFBIG)
             }
         }
-        let text = String(decoding: bytes, as: UTF8.self)
+        let text = decode(bytes)
         var status = stat()
         if unsafe fstat(descriptor, &status) == 0, status.st_mode & S_IFMT != S_IFREG {
             pipes.withLock { $0[path] = text }
         }
         return text
+    }
+
+    /// UTF-8, or UTF-16 behind its byte order mark, as Windows PowerShell writes it.
+    static func decode(_ bytes: [UInt8]) -> String {
+        let isLittleEndian = bytes.starts(with: [0xFF, 0xFE])
+        guard isLittleEndian || bytes.starts(with: [0xFE, 0xFF]) else {
+            return String(decoding: bytes, as: UTF8.self)
+        }
+        let units = stride(from: 2, to: bytes.count - 1, by: 2).map { index -> UInt16 in
+            let unit = UInt16(bytes[index]) << 8 | UInt16(bytes[index + 1])
+            return isLittleEndian ? unit.byteSwapped : unit
+        }
+        return String(decoding: units, as: UTF16.self)
     }
 }

@@ -1,18 +1,26 @@
 internal import Flags
+internal import Wire
 
 /// `weed version`.
 struct VersionCommand: Runnable {
     static let command = Command("version", "Print the version.", VersionCommand.init)
 
-    init(_ flags: FlagReader) {}
+    let format: OutputFormat
 
-    func run() { Terminal.out("version \(Version.text) \(Version.platform)") }
+    init(_ flags: FlagReader) { format = OutputFormat(flags) }
+
+    func run() {
+        format.print("version \(Version.text) \(Version.platform)") {
+            $0.field("version", Version.text)
+            $0.field("platform", Version.platform)
+        }
+    }
 }
 
 /// What this build is.
 enum Version {
     /// The version of this program.
-    static let text = "0.1.0"
+    static let text = "0.2.0"
 
     /// Operating system and processor.
     static var platform: String {

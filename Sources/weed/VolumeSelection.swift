@@ -33,10 +33,11 @@ struct VolumeSelection {
     var volumeID: VolumeID?
 
     init(_ flags: FlagReader, withoutID: String = "all volumes in -dir") {
-        dir = flags.optional(
-            "dir", "The data directory, or several with commas. Default: the current one.")
-        indexDirectory = flags.optional(
-            "dir.idx", as: String.self, "The index directory, if the server uses one."
+        dir = flags.path(
+            "dir", isList: true,
+            "The data directory, or several with commas. Default: the current one.")
+        indexDirectory = flags.path(
+            "dir.idx", "The index directory, if the server uses one."
         ).flatMap { $0.isEmpty ? nil : $0 }
         collection = flags.value("collection", default: "", "Only volumes of this collection.")
         volumeID = flags.optional("volumeId", "The id of the volume. Default: \(withoutID).")

@@ -11,8 +11,8 @@ enum Weed {
     static let command = Command(
         "weed", "A distributed blob store compatible with SeaweedFS.",
         details: """
-            Write flags as -name=value, -name value or --name=value, and switches as -name or \
-            -name=false. `weed help <command>` lists the flags of a command.
+            Write flags as -name=value, -name value or --name=value, and switches as -name, \
+            -name=false or -name false. `weed help <command>` lists the flags of a command.
 
             Flags not on the command line are read from the environment (WEED_PORT for -port), \
             then from the -options file. `weed scaffold` prints such a file, and `weed config` \
@@ -64,14 +64,24 @@ enum Weed {
         unsafe getenv(name).map { unsafe String(cString: $0) }
     }
 
+    /// The home directory of a user; an empty name is the current one.
+    @Sendable static func home(of user: String) -> String? {
+        if user.isEmpty, let home = variable("HOME"), !home.isEmpty { return home }
+        let entry = unsafe user.isEmpty ? getpwuid(getuid()) : getpwnam(user)
+        guard let directory = unsafe entry?.pointee.pw_dir else { return nil }
+        return unsafe String(cString: directory)
+    }
+
     /// Reads a command line, and the environment and the file of flags beside it.
     static func read(_ arguments: [String]) throws -> Command.Request {
-        try command.read(
+        var arguments = arguments
+        if ["--version", "-version"].contains(arguments.first) { arguments[0] = "version" }
+        return try command.read(
             SecurityFile.configDirectory(in: arguments).rest, columns: Terminal.columns,
             sources: FlagSources(
                 variable: variable,
                 text: { try SettingsText.read($0) },
-                names: { settings },
+                names: { settings }, home: home, holdsStore: StoreFiles.holdsData,
                 shared: [ServerCommand.command, MasterCommand.command, VolumeCommand.command]))
     }
 

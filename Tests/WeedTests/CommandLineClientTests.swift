@@ -54,7 +54,7 @@ struct CommandLineClientTests {
                 + "{\"fileName\":\"x\",\"error\":\"why\"}]")
     }
 
-    @Test("a tree is walked in the order of names, links to directories are not entered")
+    @Test("a tree is walked in the order of names, links are followed unless they loop")
     func tree() throws {
         let root = try TemporaryDirectory("tree")
         for directory in ["a", "a/deep", "b"] {
@@ -63,7 +63,8 @@ struct CommandLineClientTests {
         for file in ["a.txt", "a/x.pdf", "a/deep/y.txt", "b/z.txt", "c.txt"] {
             try Files.write([1], to: root.file(file))
         }
-        #expect(unsafe symlink("a", root.file("alink")) == 0)
+        #expect(unsafe symlink("b", root.file("blink")) == 0)
+        #expect(unsafe symlink("..", root.file("a/deep/up")) == 0)
         func names(_ pattern: String) throws -> [String] {
             try FileTree(root.path, pattern: pattern).map { entry in
                 switch entry {
@@ -72,10 +73,13 @@ struct CommandLineClientTests {
                 }
             }
         }
+        let loop = "unreadable \(root.file("a/deep/up"))"
         #expect(
-            try names("") == ["a/deep/y.txt", "a/x.pdf", "a.txt", "alink", "b/z.txt", "c.txt"])
-        #expect(try names("*.pdf") == ["a/x.pdf"])
-        #expect(try names("?.txt") == ["a/deep/y.txt", "a.txt", "b/z.txt", "c.txt"])
+            try names("") == [
+                loop, "a/deep/y.txt", "a/x.pdf", "a.txt", "b/z.txt", "blink/z.txt", "c.txt",
+            ])
+        #expect(try names("*.pdf") == [loop, "a/x.pdf"])
+        #expect(try names("[ac].txt") == [loop, "a.txt", "c.txt"])
         #expect(
             try FileTree(root.file("c.txt"), pattern: "").map { $0 } == [.file(root.file("c.txt"))])
         #expect(throws: ClusterError.self) { try FileTree(root.file("nothing"), pattern: "") }

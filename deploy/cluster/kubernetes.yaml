@@ -51,7 +51,7 @@ spec:
                 matchLabels: {app: weed-master}
       containers:
         - name: master
-          image: weed:0.1.0
+          image: weed:0.2.0
           args:
             - master
             - -ip=$(POD).weed-master.$(NAMESPACE).svc
@@ -137,7 +137,7 @@ spec:
                 matchLabels: {app: weed-volume}
       containers:
         - name: volume
-          image: weed:0.1.0
+          image: weed:0.2.0
           args:
             - volume
             - -ip=$(POD).weed-volume.$(NAMESPACE).svc

@@ -100,7 +100,7 @@ struct DrainCommand: Runnable {
     private static func drain(
         _ place: DrainPlace, _ patience: Duration, _ client: ClusterClient
     ) async throws(CommandFailure) -> MoveReports.Drain {
-        let bar = ProgressBar("drain", unit: .share)
+        let bar = ProgressBar("drain")
         defer { bar.finish() }
         var drain = try await client.ask(
             MoveReports.OneDrain.self, "POST", "/vol/drain", place.parameters
@@ -117,8 +117,7 @@ struct DrainCommand: Runnable {
             tellRemarks()
             guard drain.state == "running" || blocked < patience else { break }
             let start = ContinuousClock.now
-            bar.update(share: 1 - Double(drain.bytesLeft) / Double(max(1, drain.bytes)))
-            bar.note(drain.error.map { "waiting: \($0)" } ?? drain.progress)
+            if Terminal.showsStatus { await show(drain, in: bar, client) }
             let found = try await client.ask(
                 MoveReports.Drains.self, "GET", "/vol/drains", place.parameters, isFollowing: true
             ).drains
@@ -130,6 +129,20 @@ struct DrainCommand: Runnable {
             drain = next
         }
         return drain
+    }
+
+    /// The master counts a volume only once it has left, so the bytes of running copies are added.
+    private static func show(
+        _ drain: MoveReports.Drain, in bar: ProgressBar, _ client: ClusterClient
+    ) async {
+        let answer = try? await client.askMaster("listing moves", "/vol/moves").0
+        let copied = (answer?.decoded(MoveReports.Moves.self)?.moves ?? [])
+            .filter { $0.source == drain.node && !$0.state.isOver }.reduce(0) { $0 + $1.copied }
+        let left = min(drain.bytes, drain.bytesLeft - min(drain.bytesLeft, copied))
+        bar.update(done: drain.bytes - left, total: drain.bytes)
+        bar.note(
+            drain.error.map { "waiting: \($0)" }
+                ?? "\(Quantity.count(drain.volumesLeft, "volume")) to move")
     }
 
     private static func failure(_ drain: MoveReports.Drain) -> CommandFailure {

@@ -48,7 +48,7 @@ struct BenchmarkCommand: Runnable {
             "replication", default: "",
             "Replication setting, such as 001. Default: the master's -defaultReplication.")
         forcesSync = flags.isOn("fsync", "Request an fsync before each write is acknowledged.")
-        list = flags.value(
+        list = flags.path(
             "list", default: "",
             """
             File with one file id per line. Read if -write=false; afterwards it lists the files \
@@ -94,7 +94,7 @@ struct BenchmarkCommand: Runnable {
             master: master.masters[0], size: size, collection: collection,
             replication: replication, forcesSync: forcesSync, seed: seed)
         if master.masters.count > 1 { plan.choice = MasterChoice(master.masters) }
-        let loops = Loops(count: min(concurrency, threads ?? Checked.processors))
+        let loops = Loops(count: min(concurrency, threads ?? Processors.threads))
         var limits = HTTPClient.Limits()
         limits.connections = concurrency
         limits.connect = .seconds(5)

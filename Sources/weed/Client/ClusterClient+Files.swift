@@ -1,4 +1,5 @@
 internal import HTTPClient
+internal import Synchronization
 
 /// Where a file is to be stored.
 struct StorageWish: Sendable, Equatable {
@@ -93,8 +94,22 @@ extension ClusterClient {
                 throw .refused(
                     what: what, address: master, status: answer.status, text: answer.complaint)
             }
+            ClusterClient.reportWait(answer.complaint, until: deadline)
             try? await Task.sleep(until: next, clock: .continuous)
         }
+    }
+
+    /// Seconds of waiting for a file id after which the reason is printed.
+    private static let quietSeconds: Int64 = 3
+    private static let hasReportedWait = Atomic(false)
+
+    /// Says once why no file id has been assigned yet.
+    private static func reportWait(_ reason: String, until deadline: ContinuousClock.Instant) {
+        guard deadline - .now < .seconds(patienceSeconds - quietSeconds),
+            !hasReportedWait.exchange(true, ordering: .relaxed)
+        else { return }
+        Terminal.error(
+            "weed: waiting up to \(patienceSeconds) s for a file id: \(Terminal.line(reason))")
     }
 
     /// Who holds a file.

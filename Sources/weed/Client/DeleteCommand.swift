@@ -14,11 +14,13 @@ struct DeleteCommand: Runnable {
 
     let master: MasterList
     let isVerbose: Bool
+    let format: OutputFormat
     let fids: [String]
 
     init(_ flags: FlagReader) {
         master = MasterList(flags)
         isVerbose = flags.isOn("debug", "Log every request to standard error.")
+        format = OutputFormat(flags, default: .json)
         fids = flags.arguments("fids", isRequired: true, "File ids.")
     }
 
@@ -33,6 +35,8 @@ struct DeleteCommand: Runnable {
 
     func run() throws {
         let fids = fids
+        let bar = ProgressBar("delete", total: UInt64(fids.count), unit: .items("files"))
+        defer { bar.finish() }
         let outcomes = try ClusterClient.with(masters: master, isVerbose: isVerbose) {
             client async throws(CommandFailure) in
             var outcomes: [Outcome] = []
@@ -40,10 +44,17 @@ struct DeleteCommand: Runnable {
                 await DeleteCommand.delete(fid, client)
             } deliver: {
                 outcomes.append($0)
+                bar.advance()
             }
             return outcomes
         }
-        Terminal.out(DeleteCommand.json(outcomes))
+        if format == .json { Terminal.out(DeleteCommand.json(outcomes)) }
+        for outcome in outcomes where format == .text {
+            switch outcome.result {
+            case .success(let size): Terminal.out("\(outcome.fid) deleted, \(size) bytes")
+            case .failure(let error): Terminal.error("weed: \(error)")
+            }
+        }
         let failed = outcomes.count { if case .failure = $0.result { true } else { false } }
         guard failed == 0 else {
             throw CommandFailure("\(failed) of \(fids.count) files were not deleted; see above")

@@ -1,23 +1,41 @@
 internal import Glibc
 internal import Platform
 
-/// The files below a directory, in the order of their names, as the Go original walks them.
+/// The files below a directory, in the order of their names, as SeaweedFS walks them.
 ///
-/// Symbolic links are not followed into directories. Held in memory are the names of the directories
-/// on the way, not of all files.
+/// Symbolic links are followed, except to a directory that contains the link or the root. Held in memory are
+/// the names of the directories on the way, not of all files.
 struct FileTree: Sequence, IteratorProtocol, Sendable {
     /// What was found.
     enum Entry: Sendable, Equatable {
-        /// A file, or a link to something.
+        /// Anything but a directory.
         case file(String)
-        /// A directory that cannot be read, and why.
+        /// A directory that is not entered, and why.
         case unreadable(String, why: String)
+    }
+
+    private struct Identity: Equatable {
+        let device: dev_t
+        let inode: ino_t
+
+        /// Of a directory; `nil` for anything else.
+        init?(_ path: String) {
+            var status = stat()
+            guard unsafe stat(PathText.path(path), &status) == 0,
+                status.st_mode & S_IFMT == S_IFDIR
+            else { return nil }
+            (device, inode) = (status.st_dev, status.st_ino)
+        }
     }
 
     /// How deep directories may be nested.
     static let depthLimit = 1000
 
-    private var stack: [(directory: String, names: ArraySlice<String>)] = []
+    /// What the paths of entries begin with.
+    private let prefix: String
+    private var stack: [(prefix: String, id: Identity, names: ArraySlice<String>)] = []
+    /// The directories above the root.
+    private var ancestors: [Identity] = []
     private var first: Entry?
     private let pattern: String
 
@@ -26,17 +44,31 @@ struct FileTree: Sequence, IteratorProtocol, Sendable {
     /// A root that is a file is the whole tree.
     init(_ root: String, pattern: String) throws(ClusterError) {
         self.pattern = pattern
-        switch FileTree.isDirectory(root) {
-        case nil: throw .local(root, code: errno)
-        case false?: first = matches(root) ? .file(root) : nil
-        case true?:
-            let root = root.count > 1 && root.hasSuffix("/") ? String(root.dropLast()) : root
-            do {
-                try stack.append((root, PosixDisk().list(root)[...]))
-            } catch {
-                throw .local(root, code: error.code)
+        guard let id = Identity(root) else {
+            guard unsafe access(PathText.path(root), F_OK) == 0 else {
+                throw .local(root, code: errno)
             }
+            prefix = String(
+                decoding: root.utf8.dropLast(FileTree.name(root).utf8.count), as: UTF8.self)
+            first = matches(root) ? .file(root) : nil
+            return
         }
+        prefix = root.utf8.last == UInt8(ascii: "/") ? root : root + "/"
+        do {
+            try stack.append((prefix, id, PosixDisk().list(root)[...]))
+        } catch {
+            throw .local(root, code: error.code)
+        }
+        var parent = prefix + ".."
+        while let id = Identity(parent), id != ancestors.last {
+            ancestors.append(id)
+            parent += "/.."
+        }
+    }
+
+    /// The path of an entry below the root.
+    func relative(_ path: String) -> String {
+        String(decoding: path.utf8.dropFirst(prefix.utf8.count), as: UTF8.self)
     }
 
     mutating func next() -> Entry? {
@@ -50,18 +82,20 @@ struct FileTree: Sequence, IteratorProtocol, Sendable {
                 stack.removeLast()
                 continue
             }
-            let directory = stack[level].directory
-            let path = directory == "/" ? "/\(name)" : "\(directory)/\(name)"
-            guard FileTree.isDirectory(path) == true else {
+            let path = stack[level].prefix + name
+            guard let id = Identity(path) else {
                 if matches(path) { return .file(path) }
                 continue
+            }
+            guard !ancestors.contains(id), !stack.contains(where: { $0.id == id }) else {
+                return .unreadable(path, why: "a link to one of its parent directories; skipped")
             }
             guard stack.count < FileTree.depthLimit else {
                 return .unreadable(
                     path, why: "more than \(FileTree.depthLimit) directories deep; skipped")
             }
             do {
-                try stack.append((path, PosixDisk().list(path)[...]))
+                try stack.append((path + "/", id, PosixDisk().list(path)[...]))
             } catch {
                 return .unreadable(
                     path, why: ClusterError.local(path, code: error.code).description)
@@ -72,14 +106,8 @@ struct FileTree: Sequence, IteratorProtocol, Sendable {
 
     private func matches(_ path: String) -> Bool {
         guard !pattern.isEmpty else { return true }
-        let name = PathText.components(path).last ?? path
-        return unsafe fnmatch(PathText.path(pattern), PathText.path(name), 0) == 0
+        return unsafe fnmatch(PathText.path(pattern), PathText.path(FileTree.name(path)), 0) == 0
     }
 
-    /// Whether `path` itself, and not what it links to, is a directory; `nil` when there is nothing.
-    private static func isDirectory(_ path: String) -> Bool? {
-        var status = stat()
-        guard unsafe lstat(PathText.path(path), &status) == 0 else { return nil }
-        return status.st_mode & S_IFMT == S_IFDIR
-    }
+    private static func name(_ path: String) -> String { PathText.components(path).last ?? path }
 }

@@ -23,7 +23,10 @@ struct SourceFile: Sendable {
     init(_ path: String) throws(ClusterError) {
         self.path = path
         name = PathText.components(path).last ?? "file"
-        let status = try SourceFile.check(path)
+        let status = try SourceFile.status(path)
+        guard status.st_mode & S_IFMT == S_IFREG else {
+            throw .local(path: path, why: "not a regular file")
+        }
         size = UInt64(max(0, status.st_size))
         modified = status.st_mtim.tv_sec
         do {
@@ -33,20 +36,17 @@ struct SourceFile: Sendable {
         }
     }
 
-    /// Looks whether there is a regular file.
-    @discardableResult
-    static func check(_ path: String) throws(ClusterError) -> stat {
+    /// The status of anything but a directory.
+    static func status(_ path: String) throws(ClusterError) -> stat {
         var status = stat()
         guard unsafe stat(PathText.path(path), &status) == 0 else {
             throw .local(path, code: errno)
         }
-        switch status.st_mode & S_IFMT {
-        case S_IFREG: return status
-        case S_IFDIR:
+        guard status.st_mode & S_IFMT != S_IFDIR else {
             throw .local(
                 path: path, why: "is a directory; use -dir=<directory> to upload its files")
-        default: throw .local(path: path, why: "not a regular file")
         }
+        return status
     }
 
     /// Reads a piece; may wait for the disk.
@@ -72,6 +72,16 @@ struct SourceFile: Sendable {
 /// Threads of a command that may wait for the disk.
 enum FileThreads {
     static let pool = WorkerPool(name: "files", count: 4)
+
+    /// Runs a job on one of them.
+    static func run<Value: Sendable>(
+        _ job: @escaping @Sendable () throws(ClusterError) -> Value
+    ) async throws(ClusterError) -> Value {
+        let result: Result<Value, ClusterError> = await withCheckedContinuation { continuation in
+            pool.submit { continuation.resume(returning: Result(catching: job)) }
+        }
+        return try result.get()
+    }
 }
 
 /// A multipart body around a part of a file, read as it is sent.

@@ -11,9 +11,23 @@ final class TargetFile: Sendable {
     private let temporary: String
     private let descriptor: CInt
     private let isOpen = Mutex(true)
+    private let progress: ProgressBar?
 
-    /// Makes a new file in `directory`.
-    init(in directory: String) throws(ClusterError) {
+    /// Creates a directory with its parents if it is missing, and checks that it takes files.
+    static func prepare(_ directory: String) throws(ClusterError) {
+        var path = directory.utf8.first == UInt8(ascii: "/") ? "/" : ""
+        for component in PathText.components(directory) {
+            path += component + "/"
+            guard unsafe mkdir(PathText.path(path), 0o777) == 0 || errno == EEXIST else {
+                throw .local(path, code: errno)
+            }
+        }
+        try TargetFile(in: directory).discard()
+    }
+
+    /// Makes a new file in `directory`; `progress` counts its bytes.
+    init(in directory: String, progress: ProgressBar? = nil) throws(ClusterError) {
+        self.progress = progress
         self.directory = directory
         let number = String(UInt64.random(in: .min ... .max), radix: 16)
         temporary = "\(directory)/.weed-download-\(number)"
@@ -23,6 +37,9 @@ final class TargetFile: Sendable {
     }
 
     deinit { discard() }
+
+    /// Announces the length of the file.
+    func expect(_ bytes: UInt64) { progress?.addToTotal(bytes) }
 
     /// Appends bytes; may wait for the disk.
     func append(_ piece: ByteBuffer) throws(ClusterError) {
@@ -36,6 +53,7 @@ final class TargetFile: Sendable {
                 throw .local(temporary, code: errno)
             }
             rest.moveReaderIndex(forwardBy: written)
+            progress?.advance(UInt64(written))
         }
     }
 
@@ -96,7 +114,10 @@ final class FileReceiver: AnswerReceiver {
         self.then = then
     }
 
-    func begin(_ head: AnswerHead) { self.head = head }
+    func begin(_ head: AnswerHead) {
+        self.head = head
+        if head.status == 200, let length = head.contentLength { file.expect(length) }
+    }
 
     func receive(_ piece: ByteBuffer) {
         guard head?.status == 200 else {

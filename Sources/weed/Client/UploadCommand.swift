@@ -1,16 +1,21 @@
+internal import Dispatch
 internal import Flags
-internal import Platform
 
 /// `weed upload`: stores files and prints where.
 struct UploadCommand: Runnable {
     static let command = Command(
-        "upload", "Upload files or a directory tree, and print the file ids as JSON.",
+        "upload", "Upload files, a pipe or a directory tree, and print the file ids as JSON.",
         details: """
             weed upload -master=localhost:9333 file1 file2
             weed upload -master=localhost:9333 -dir=./pictures -include='*.jpg'
+            weed upload -master=localhost:9333 -name=backup.tar - < backup.tar
 
             Files given as arguments get ids in one volume: <fid>, <fid>_1, <fid>_2 and so on. A \
-            file larger than -maxMB is split into chunks; the printed id refers to the whole file.
+            file larger than -maxMB is split into chunks; the printed id refers to the whole file. \
+            Overwriting that id leaves the chunks stored, so delete it first.
+
+            With -dir, each file gets a line with its "path" below the directory, and symbolic \
+            links are followed. -o text prints the id, a tab and the path.
             """, UploadCommand.init)
 
     let master: MasterList
@@ -20,11 +25,13 @@ struct UploadCommand: Runnable {
     let wish: StorageWish
     let usesPublicURL: Bool
     let isVerbose: Bool
+    let name: String?
+    let format: OutputFormat
     let files: [String]
 
     init(_ flags: FlagReader) {
         master = MasterList(flags)
-        dir = flags.local { $0.optional("dir", "Upload all files in this directory, recursively.") }
+        dir = flags.local { $0.path("dir", "Upload all files in this directory, recursively.") }
         include = flags.value(
             "include", default: "",
             "With -dir: only files whose names match this pattern, such as *.pdf or ab?d.txt.")
@@ -44,7 +51,12 @@ struct UploadCommand: Runnable {
         usesPublicURL = flags.isOn(
             "usePublicUrl", "Upload to the volume servers' public URLs.")
         isVerbose = flags.isOn("debug", "Log every request to standard error.")
-        files = flags.arguments("files", isRequired: false, "Files to upload.")
+        name = flags.local {
+            $0.optional("name", "The name to store a single file or pipe under. Default: its own.")
+        }
+        format = OutputFormat(flags, default: .json)
+        files = flags.arguments(
+            "files", isRequired: false, "Files or pipes to upload; - is standard input.")
     }
 
     /// Largest `-maxMB`: a chunk lies in one volume.
@@ -61,6 +73,12 @@ struct UploadCommand: Runnable {
         guard dir != nil || !files.isEmpty else {
             throw UsageError("nothing to upload: specify files, or a directory with -dir")
         }
+        guard name == nil || files.count == 1 && name != "" else {
+            throw UsageError("-name needs a name, and exactly one file or pipe")
+        }
+        guard files.count(where: { $0 == ChunkReader.standardInput }) <= 1 else {
+            throw UsageError("standard input (-) can be uploaded only once")
+        }
         guard maxMB <= UploadCommand.chunkLimitMB else {
             throw UsageError(
                 "-maxMB=\(maxMB) exceeds the limit of \(UploadCommand.chunkLimitMB)")
@@ -68,45 +86,50 @@ struct UploadCommand: Runnable {
     }
 
     func run() throws {
-        let command = self
+        let (command, progress) = (self, ProgressBar("upload"))
+        defer { progress.finish() }
         let failed = try ClusterClient.with(masters: master, isVerbose: isVerbose) {
             client async throws(CommandFailure) in
             let uploader = Uploader(
                 cluster: client, wish: command.wish,
                 chunkBytes: command.maxMB > 0 ? UInt64(command.maxMB) << 20 : nil,
-                usesPublicURL: command.usesPublicURL)
+                usesPublicURL: command.usesPublicURL, progress: progress)
             if let dir = command.dir { return try await command.uploadTree(dir, uploader) }
             return try await command.uploadFiles(uploader)
         }
+        if let failure = Terminal.outputFailure { throw failure }
         guard failed == 0 else {
+            let fields = failed == 1 ? "its \"error\" field" : "their \"error\" fields"
             throw CommandFailure(
-                failed == 1
-                    ? "1 file was not uploaded; see its \"error\" field"
-                    : "\(failed) files were not uploaded; see their \"error\" fields")
+                (failed == 1 ? "1 file was" : "\(failed) files were")
+                    + " not uploaded; see \(format == .json ? fields : "above")")
         }
     }
 
     /// Stores the files given; nothing is stored when one of them cannot be read.
     private func uploadFiles(_ uploader: Uploader) async throws(CommandFailure) -> Int {
         var results: [UploadResult] = []
-        for start in stride(from: 0, to: files.count, by: UploadCommand.assignLimit) {
-            let end = min(files.count, start + UploadCommand.assignLimit)
-            do throws(ClusterError) {
-                for path in files[start..<end] { try SourceFile.check(path) }
+        do throws(ClusterError) {
+            let sizes = try files.map(ChunkReader.size)
+            if !sizes.contains(nil) {
+                uploader.progress.addToTotal(sizes.reduce(0) { $0 + ($1 ?? 0) })
+            }
+            for start in stride(from: 0, to: files.count, by: UploadCommand.assignLimit) {
+                let end = min(files.count, start + UploadCommand.assignLimit)
                 let place = try await uploader.cluster.assign(uploader.wish, count: end - start)
                 let numbered = files[start..<end].enumerated()
                 await Work.inOrder(numbered, parallel: UploadCommand.parallelFiles) {
-                    number, path in
-                    await UploadCommand.upload(path, uploader, at: place.at(number))
+                    [name] number, path in
+                    await uploader.store(argument: path, as: name, at: place.at(number))
                 } deliver: {
                     results.append($0)
                 }
-            } catch {
-                if !results.isEmpty { Terminal.out(UploadResult.json(results)) }
-                throw CommandFailure(error.description)
             }
+        } catch {
+            if !results.isEmpty { UploadResult.print(results, as: format) }
+            throw CommandFailure(error.description)
         }
-        Terminal.out(UploadResult.json(results))
+        UploadResult.print(results, as: format)
         return results.count { $0.error != nil }
     }
 
@@ -120,27 +143,32 @@ struct UploadCommand: Runnable {
         } catch {
             throw CommandFailure(error.description)
         }
+        if Terminal.showsStatus { UploadCommand.measure(tree, for: uploader.progress) }
         var failed = 0
-        await Work.inOrder(tree, parallel: UploadCommand.parallelFiles) { entry in
+        // A file whose id cannot be printed could never be read or deleted.
+        let entries = tree.lazy.prefix { _ in Terminal.outputFailure == nil }
+        await Work.inOrder(entries, parallel: UploadCommand.parallelFiles) { entry in
             switch entry {
-            case .unreadable(let path, let why): UploadResult(fileName: path, error: why)
-            case .file(let path): await UploadCommand.upload(path, uploader)
+            case .unreadable(let path, let why):
+                return UploadResult(fileName: path, error: why, path: tree.relative(path))
+            case .file(let path):
+                var result = await uploader.store(file: path)
+                result.path = tree.relative(path)
+                return result
             }
         } deliver: { result in
-            Terminal.out(UploadResult.json([result]))
+            UploadResult.print([result], as: format)
             if result.error != nil { failed += 1 }
         }
         return failed
     }
 
-    private static func upload(
-        _ path: String, _ uploader: Uploader, at place: Assignment? = nil
-    ) async -> UploadResult {
-        do throws(ClusterError) {
-            return await uploader.store(try SourceFile(path), at: place)
-        } catch {
-            let name = PathText.components(path).last ?? path
-            return UploadResult(fileName: name, error: error.description)
+    /// Adds up a tree's sizes in the background, so that the upload starts at once.
+    private static func measure(_ tree: FileTree, for progress: ProgressBar) {
+        DispatchQueue(label: "weed.measure").async {
+            var total: UInt64 = 0
+            for case .file(let path) in tree { total += (try? ChunkReader.size(of: path)) ?? 0 }
+            progress.addToTotal(total)
         }
     }
 }

@@ -2,37 +2,6 @@ internal import Bytes
 internal import Platform
 internal import Wire
 
-/// What became of one file; printed as the Go original prints it.
-struct UploadResult: Sendable, Equatable {
-    /// The name without directories.
-    var fileName: String
-    /// `host:port/fid`.
-    var url = ""
-    /// Where it is stored.
-    var fid = ""
-    /// Its bytes.
-    var size: UInt64 = 0
-    /// Why it is not stored.
-    var error: String?
-
-    /// A JSON array of results.
-    static func json(_ results: [UploadResult]) -> String {
-        var json = JSONWriter()
-        json.array { list in
-            for result in results {
-                list.object {
-                    $0.field("fileName", result.fileName)
-                    if !result.url.isEmpty { $0.field("url", result.url) }
-                    if !result.fid.isEmpty { $0.field("fid", result.fid) }
-                    if result.size > 0 { $0.field("size", result.size) }
-                    if let error = result.error { $0.field("error", error) }
-                }
-            }
-        }
-        return json.text
-    }
-}
-
 /// Stores files: small ones as they are, large ones in chunks with a manifest.
 struct Uploader: Sendable {
     /// The cluster.
@@ -43,27 +12,46 @@ struct Uploader: Sendable {
     let chunkBytes: UInt64?
     /// Whether files are sent to the address for clients.
     let usesPublicURL: Bool
+    /// Counts the bytes that are stored.
+    let progress: ProgressBar
 
     /// Chunks of one file under way at once.
     static let parallelChunks = 4
     /// How often a file or chunk is tried, with a new file id each time.
     static let attempts = 3
 
-    /// Stores a file; first at the id given, if any, else and after failures at new ones.
-    func store(_ file: SourceFile, at first: Assignment? = nil) async -> UploadResult {
-        var result = UploadResult(fileName: file.name)
+    /// Stores a file or pipe that was named as an argument; first at `place`, after failures at new ids.
+    func store(argument path: String, as name: String?, at place: Assignment) async -> UploadResult
+    {
+        await store(path, as: name, at: place)
+    }
+
+    /// Stores a regular file of a tree.
+    func store(file path: String) async -> UploadResult { await store(path, as: nil, at: nil) }
+
+    private func store(_ path: String, as name: String?, at place: Assignment?) async
+        -> UploadResult
+    {
+        var result = UploadResult(fileName: name ?? ChunkReader.name(of: path))
         do throws(ClusterError) {
+            var source = try await ChunkReader(
+                path, chunkBytes: chunkBytes, takesPipes: place != nil)
+            source.name = result.fileName
+            // An id and its token may be outdated by the time a pipe ends.
+            let first = source.isPipe ? nil : place
+            let head = try await source.next() ?? .bytes(ByteBuffer())
             let stored: Assignment
-            if let chunkBytes, file.size > chunkBytes {
-                stored = try await storeChunked(file, chunkBytes, at: first)
+            if let second = try await source.next() {
+                stored = try await storeChunked(&source, read: [head, second], at: first)
             } else {
-                let body = UploadBody(.file(file, 0..<file.size), name: file.name)
-                let query = "ts=\(file.modified)"
-                stored = try await store(body, "uploading \(file.path)", query, file.size, first)
+                stored = try await store(
+                    UploadBody(head, name: source.name), "uploading \(source.path)",
+                    "ts=\(source.modified)", source.offset, first)
+                progress.advance(source.offset)
             }
             result.fid = stored.fid
             result.url = "\(address(stored))/\(stored.fid)"
-            result.size = file.size
+            result.size = source.offset
         } catch {
             result.error = error.description
         }
@@ -131,9 +119,9 @@ struct Uploader: Sendable {
     }
 
     private func storeChunked(
-        _ file: SourceFile, _ chunkBytes: UInt64, at first: Assignment?
+        _ file: inout ChunkReader, read: [UploadBody.Content], at first: Assignment?
     ) async throws(ClusterError) -> Assignment {
-        let (chunks, failure) = await storeChunks(file, chunkBytes)
+        let (chunks, failure) = await storeChunks(&file, read: read)
         do throws(ClusterError) {
             if let failure { throw failure }
             let manifest = ByteBuffer(bytes: Uploader.manifest(of: file, chunks))
@@ -148,54 +136,63 @@ struct Uploader: Sendable {
         }
     }
 
+    /// Stores the chunks that were already `read`, and the rest.
     private func storeChunks(
-        _ file: SourceFile, _ chunkBytes: UInt64
+        _ file: inout ChunkReader, read: [UploadBody.Content]
     ) async -> (chunks: [Chunk], failure: ClusterError?) {
         await withTaskGroup(of: Result<Chunk, ClusterError>.self) { group in
-            var offset: UInt64 = 0
-            var number = 1
-            func startOne() {
-                guard offset < file.size else { return }
-                let range = offset..<min(file.size, offset + chunkBytes)
-                let name = "\(file.name)-\(number)"
-                group.addTask { await storeChunk(file, range, name) }
-                offset = range.upperBound
-                number += 1
-            }
-            for _ in 0..<Uploader.parallelChunks { startOne() }
-            var chunks: [Chunk] = []
+            var (waiting, chunks) = (read, [Chunk]())
+            var (offset, started, running) = (UInt64(0), 0, 0)
             var failure: ClusterError?
-            while let result = await group.next() {
+            var hasEnded = false
+            while true {
+                if failure == nil, !hasEnded, running < file.parallelChunks(Uploader.parallelChunks)
+                {
+                    var next = waiting.isEmpty ? nil : waiting.removeFirst()
+                    do throws(ClusterError) {
+                        if next == nil { next = try await file.next() }
+                    } catch {
+                        failure = error
+                    }
+                    hasEnded = next == nil
+                    guard let content = next else { continue }
+                    (started, running) = (started + 1, running + 1)
+                    let (name, path, start) = ("\(file.name)-\(started)", file.path, offset)
+                    group.addTask { await storeChunk(content, at: start, name, of: path) }
+                    offset += UInt64(content.count)
+                    continue
+                }
+                guard let result = await group.next() else { break }
+                running -= 1
                 switch result {
                 case .success(let chunk): chunks.append(chunk)
                 case .failure(let error): failure = failure ?? error
                 }
-                if failure == nil { startOne() }
             }
             return (chunks.sorted { $0.offset < $1.offset }, failure)
         }
     }
 
     private func storeChunk(
-        _ file: SourceFile, _ range: Range<UInt64>, _ name: String
+        _ content: UploadBody.Content, at offset: UInt64, _ name: String, of path: String
     ) async -> Result<Chunk, ClusterError> {
-        let size = range.upperBound - range.lowerBound
-        let body = UploadBody(
-            .file(file, range), name: name, mime: "application/octet-stream")
-        let what = "uploading bytes \(range.lowerBound) to \(range.upperBound) of \(file.path)"
+        let size = UInt64(content.count)
+        let body = UploadBody(content, name: name, mime: "application/octet-stream")
+        let what = "uploading bytes \(offset) to \(offset + size) of \(path)"
         do throws(ClusterError) {
             let place = try await store(body, what, "", size, nil)
-            return .success(Chunk(fid: place.fid, offset: range.lowerBound, size: size))
+            progress.advance(size)
+            return .success(Chunk(fid: place.fid, offset: offset, size: size))
         } catch {
             return .failure(error)
         }
     }
 
-    private static func manifest(of file: SourceFile, _ chunks: [Chunk]) -> [UInt8] {
+    private static func manifest(of file: ChunkReader, _ chunks: [Chunk]) -> [UInt8] {
         var json = JSONWriter()
         json.object {
             $0.field("name", PathText.shown(file.name))
-            $0.field("size", file.size)
+            $0.field("size", file.offset)
             $0.key("chunks")
             $0.array { list in
                 for chunk in chunks {

@@ -3,6 +3,7 @@ internal import Model
 internal import Platform
 internal import RPC
 internal import Sockets
+internal import Wire
 
 /// `weed compare`: whether two servers, or two directories, have the same files.
 struct CompareCommand: Runnable {
@@ -14,13 +15,15 @@ struct CompareCommand: Runnable {
 
             Each side is a volume server (weed or SeaweedFS) or its data directories, which may be \
             in use. Prints one line per file that is missing, different or unreadable, and exits \
-            with 1 if there is any. A server must grant this machine write access (-whiteList).
+            with 1 if there is any. A server must grant this machine write access (-whiteList). \
+            With -o json the lines go to standard error, and the result lists the first 1,000.
             """, CompareCommand.init)
 
     let collection: String?
     let volumeID: VolumeID?
     let isCommonOnly: Bool
     let indexDirectory: String?
+    let format: OutputFormat
     let left: String
     let right: String
 
@@ -31,8 +34,9 @@ struct CompareCommand: Runnable {
         isCommonOnly = flags.isOn(
             "common",
             "Only volumes present on both sides, as when comparing servers of one cluster.")
-        indexDirectory = flags.optional(
+        indexDirectory = flags.path(
             "dir.idx", "Index directory, if the indexes are not in the data directories.")
+        format = OutputFormat(flags)
         left = flags.argument(
             "left", "host:port of a volume server, or comma-separated directories.")
         right = flags.argument("right", "The other side, in the same form.")
@@ -63,24 +67,50 @@ struct CompareCommand: Runnable {
         let (one, other) = (try wanted(left.volumes()), try wanted(right.volumes()))
         let common = one.keys.filter { other[$0] != nil }.sorted { $0.id < $1.id }
         let total = common.reduce(0) { $0 + (one[$1] ?? 0) + (other[$1] ?? 0) }
-        let progress = ComparisonProgress(total: total)
+        let progress = ComparisonProgress(total: total, format: format)
         defer { progress.end() }
         let lacks =
             isCommonOnly
-            ? 0 : report(one, missingIn: other, right) + report(other, missingIn: one, left)
+            ? [] : missing(one, in: other, right) + missing(other, in: one, left)
+        if format == .text {
+            for lack in lacks { Terminal.out("volume \(lack.volume) is not on \(lack.side)") }
+        }
         let comparison = Comparison(left: left, right: right, progress: progress)
         for volume in common { try comparison.compare(volume) }
         progress.end()
         let (files, differences) = progress.counts
         let what = "\(files) files of \(common.count) volumes"
-        guard differences + lacks == 0 else {
-            let missing = lacks > 0 ? "; \(lacks) volumes are on one side only" : ""
+        if format == .json { printJSON(progress, volumes: common.count, lacks) }
+        guard differences == 0, lacks.isEmpty else {
+            let missing = lacks.isEmpty ? "" : "; \(lacks.count) volumes are on one side only"
             throw CommandFailure("\(differences) of \(what) differ\(missing)")
         }
         guard !common.isEmpty else {
             throw CommandFailure("\(left.name) and \(right.name) have no matching volume in common")
         }
-        Terminal.out("\(what) are identical")
+        if format == .text { Terminal.out("\(what) are identical") }
+    }
+
+    private func printJSON(_ progress: ComparisonProgress, volumes: Int, _ lacks: [Missing]) {
+        var json = JSONWriter(pretty: true)
+        json.object { json in
+            json.field("volumes", volumes)
+            json.field("files", progress.counts.files)
+            json.field("differentFiles", progress.counts.differences)
+            json.array("differences") { list in
+                for text in progress.firstDifferences { list.value(text) }
+            }
+            json.array("missingVolumes") { list in
+                for lack in lacks {
+                    list.object {
+                        $0.field("volume", lack.volume.id)
+                        $0.field("collection", lack.volume.collection)
+                        $0.field("missingOn", lack.side)
+                    }
+                }
+            }
+        }
+        Terminal.out(json.text)
     }
 
     private func wanted(_ volumes: [VolumeName: UInt64]) -> [VolumeName: UInt64] {
@@ -90,13 +120,12 @@ struct CompareCommand: Runnable {
         }
     }
 
-    /// Names the volumes that the other side lacks.
-    private func report(
-        _ volumes: [VolumeName: UInt64], missingIn others: [VolumeName: UInt64],
-        _ side: any ComparedSide
-    ) -> Int {
-        let missing = volumes.keys.filter { others[$0] == nil }.sorted { $0.id < $1.id }
-        for volume in missing { Terminal.out("volume \(volume) is not on \(side.name)") }
-        return missing.count
+    private typealias Missing = (volume: VolumeName, side: String)
+
+    /// The volumes that the other side lacks.
+    private func missing(
+        _ volumes: [VolumeName: UInt64], in others: [VolumeName: UInt64], _ side: any ComparedSide
+    ) -> [Missing] {
+        volumes.keys.filter { others[$0] == nil }.sorted { $0.id < $1.id }.map { ($0, side.name) }
     }
 }

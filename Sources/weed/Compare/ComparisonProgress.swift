@@ -2,8 +2,12 @@ internal import Synchronization
 
 /// Prints and counts what a comparison finds, with a progress bar.
 final class ComparisonProgress: Sendable {
+    /// Differences that are kept for a JSON result.
+    private static let keptLimit = 1000
+
     private let found = Mutex((files: 0, differences: 0))
     private let collided = Atomic(0)
+    private let kept = Mutex<[String]>([])
     private let bar: ProgressBar
     private let format: OutputFormat
 
@@ -24,6 +28,9 @@ final class ComparisonProgress: Sendable {
     /// Counts one of ``collisions``.
     func collide() { collided.add(1, ordering: .relaxed) }
 
+    /// The first differences.
+    var firstDifferences: [String] { kept.withLock { $0 } }
+
     /// Another part is done.
     func advance(_ bytes: UInt64) { bar.advance(bytes) }
 
@@ -33,6 +40,7 @@ final class ComparisonProgress: Sendable {
     /// A file was compared that is not the same.
     func differs(_ text: String) {
         found.withLock { $0 = ($0.files + 1, $0.differences + 1) }
+        kept.withLock { if $0.count < ComparisonProgress.keptLimit { $0.append(text) } }
         format == .text ? Terminal.out(text) : Terminal.error(text)
     }
 

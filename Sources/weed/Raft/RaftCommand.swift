@@ -26,7 +26,7 @@ enum RaftCommand {
         let directory: String
 
         init(_ flags: FlagReader) {
-            directory = flags.value(
+            directory = flags.path(
                 "mdir", default: ".",
                 "The master's directory: -mdir of weed master, or -dir of weed server.")
         }
@@ -201,7 +201,7 @@ extension RaftCommand {
 
         init(_ flags: FlagReader) {
             master = MasterOnDisk(flags)
-            file = flags.required(
+            file = flags.requiredPath(
                 "from",
                 "Path of cluster.json from the most recently connected volume server.")
             given = flags.required(

@@ -1,6 +1,7 @@
 internal import Flags
 internal import Model
 internal import Raft
+internal import Wire
 
 extension RaftCommand {
     /// `weed raft list`.
@@ -16,8 +17,12 @@ extension RaftCommand {
         private static let probeTimeout = Duration.seconds(2)
 
         let master: MasterOnline
+        let format: OutputFormat
 
-        init(_ flags: FlagReader) { master = MasterOnline(flags) }
+        init(_ flags: FlagReader) {
+            master = MasterOnline(flags)
+            format = OutputFormat(flags)
+        }
 
         func run() throws {
             var members = try master.members()
@@ -29,7 +34,27 @@ extension RaftCommand {
                 members = try master.members()
             }
             guard members.contains(where: \.isLeader) else { throw try noLeader(members) }
-            for member in members { Terminal.out(List.row(member)) }
+            show(members.map { ($0, nil) })
+        }
+
+        /// Prints members, each with what is wrong with it.
+        private func show(_ members: [(found: AdminMember, problem: String?)]) {
+            let rows = members.map { List.row($0.found) + ($0.problem.map { "  \($0)" } ?? "") }
+            format.print(rows.joined(separator: "\n")) { json in
+                json.array("members") { list in
+                    for (found, problem) in members {
+                        list.object { json in
+                            MemberText.write(found.member, to: &json)
+                            json.field("leader", found.isLeader)
+                            if let match = found.match { json.field("lastEntry", match) }
+                            if let silent = found.silentFor, !found.isLeader {
+                                json.field("lastContactMs", silent)
+                            }
+                            if let problem { json.field("problem", problem) }
+                        }
+                    }
+                }
+            }
         }
 
         /// Lists the members with who of them answers; returns what to fail with.
@@ -38,14 +63,16 @@ extension RaftCommand {
             let found = try MasterStatus.ask(
                 MasterList(masters: addresses), within: List.probeTimeout)
             var missing: [Member] = []
+            var rows: [(found: AdminMember, problem: String?)] = []
             for one in members {
                 let status = PeerAddress(one.member.address).flatMap { found[$0.http] }
                 // A master with an emptied directory answers at the address, but is another node.
                 let isThere = status?.node == Hexadecimal.text(one.member.id)
                 if !isThere { missing.append(one.member) }
-                let note = status == nil ? "  no answer" : "  another master answers"
-                Terminal.out(List.row(one) + (isThere ? "" : note))
+                let note = status == nil ? "no answer" : "another master answers"
+                rows.append((one, isThere ? nil : note))
             }
+            show(rows)
             let voters = members.count { $0.member.role == .voter }
             let answering = voters - missing.count { $0.role == .voter }
             let quorum = voters / 2 + 1

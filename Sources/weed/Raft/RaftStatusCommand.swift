@@ -3,6 +3,7 @@ internal import Glibc
 internal import Master
 internal import Raft
 internal import RaftLog
+internal import Wire
 
 extension RaftCommand {
     /// `weed raft status`.
@@ -13,8 +14,12 @@ extension RaftCommand {
                 + "unusable.", Status.init)
 
         let master: MasterOnDisk
+        let format: OutputFormat
 
-        init(_ flags: FlagReader) { master = MasterOnDisk(flags) }
+        init(_ flags: FlagReader) {
+            master = MasterOnDisk(flags)
+            format = OutputFormat(flags)
+        }
 
         func run() throws {
             let status = try CommandFailure.passing { () throws(RaftLogError) in
@@ -35,7 +40,14 @@ extension RaftCommand {
                 }
                 lines += RaftStatusText.lines(log)
             }
-            Terminal.out(lines.joined(separator: "\n"))
+            format.print(lines.joined(separator: "\n")) { json in
+                json.field("directory", status.directory)
+                if let node = status.node { json.field("node", node) }
+                if let cluster = status.cluster { json.field("cluster", cluster) }
+                if let created = status.created { json.field("created", created) }
+                if let log = status.log { RaftStatusText.write(log, to: &json) }
+                if let problem { json.field("error", problem) }
+            }
             if let problem { throw CommandFailure.state(problem) }
         }
     }
@@ -74,6 +86,28 @@ enum RaftStatusText {
         return lines
     }
 
+    /// The same as fields of a JSON object.
+    static func write(_ log: OfflineStatus.Contents, to json: inout JSONWriter) {
+        json.field("epoch", log.standing.identity?.epoch ?? 0)
+        json.field("phase", "\(log.standing.phase)")
+        json.field("term", log.hardState.term)
+        if log.hardState.vote != 0 { json.field("votedFor", Hexadecimal.text(log.hardState.vote)) }
+        json.field("firstEntry", log.firstIndex)
+        json.field("lastEntry", log.lastIndex)
+        json.field("lastTerm", log.lastTerm)
+        json.field("committed", log.hardState.commit)
+        json.field("snapshotEntry", log.snapshotIndex)
+        json.field("fileBytes", log.sizes.fileBytes)
+        json.field("usedBytes", log.sizes.usedBytes)
+        json.field("mapBytes", log.sizes.mapBytes)
+        if let record = log.advertise { json.field("advertise", record.address) }
+        json.array("members") { list in
+            for member in log.membership.members {
+                list.object { MemberText.write(member, to: &$0) }
+            }
+        }
+    }
+
     private static func entries(_ log: OfflineStatus.Contents) -> String {
         log.lastIndex < log.firstIndex
             ? "no entries" : "entries \(log.firstIndex) to \(log.lastIndex)"
@@ -94,6 +128,13 @@ enum MemberText {
     static func line(_ member: Member) -> String {
         let address = member.address.isEmpty ? "(no address yet)" : member.address
         return "\(Hexadecimal.text(member.id)) \(member.role) \(address)"
+    }
+
+    /// The same as fields of a JSON object.
+    static func write(_ member: Member, to json: inout JSONWriter) {
+        json.field("id", Hexadecimal.text(member.id))
+        json.field("address", member.address)
+        json.field("role", "\(member.role)")
     }
 
     static func list(_ members: Membership) -> String {

@@ -10,9 +10,8 @@ enum Checked {
     static let directoryLimit = 64
     /// Most event loop threads.
     static let threadLimit = 256
-
-    /// Processors this process may use.
-    static var processors: Int { max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN))) }
+    /// Bytes of the largest upload: a record's size is a signed 32-bit number, and includes its metadata.
+    static let fileSizeLimit: UInt64 = 2047 << 20
 
     /// Where files go when nobody says.
     static var temporaryDirectory: String {
@@ -24,7 +23,7 @@ enum Checked {
     /// The parts of a list with commas, without blanks around them.
     static func list(_ text: String) -> [String] {
         text.split(separator: ",").map { part in
-            String(part.drop { $0 == " " }.reversed().drop { $0 == " " }.reversed())
+            String(part.drop { $0.isWhitespace }.reversed().drop { $0.isWhitespace }.reversed())
         }.filter { !$0.isEmpty }
     }
 
@@ -72,7 +71,7 @@ enum Checked {
 
     /// Masters, each `host:port`, or `none`; empty is not given.
     static func peers(_ text: String, _ flag: String) throws -> PeerList {
-        let peers = PeerList(flag: text)
+        let peers = PeerList(flag: text.lowercased() == "none" ? "none" : text)
         guard case .list(let addresses) = peers else { return peers }
         return .list(
             try addresses.map { address in

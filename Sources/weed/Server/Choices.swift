@@ -10,6 +10,7 @@ enum SyncChoice: Sendable, Equatable, FlagValue, CustomStringConvertible {
     case none
 
     init?(argument: String) {
+        let argument = argument.lowercased()
         switch argument {
         case "always": self = .always
         case "none": self = .none
@@ -71,7 +72,7 @@ enum FreeSpaceChoice: Sendable, Equatable, FlagValue {
         let number = argument.prefix { $0.isNumber || $0 == "." }
         let unit = argument.dropFirst(number.count).drop { $0 == " " }.lowercased()
         guard let value = Double(number), value.isFinite, value >= 0 else { return nil }
-        if unit.isEmpty, value <= 100 {
+        if unit.isEmpty || unit == "%", value <= 100 {
             self = .percent(value)
             return
         }

@@ -18,6 +18,11 @@ struct MasterCommand: Runnable, ServesBlobs {
 
     init(_ flags: FlagReader) {
         flags.table("master", ["mdir": "dir"])
+        // as in `weed server`, unless an earlier start left the state in the default place
+        flags.derive("mdir", from: ["dir"]) { values in
+            StoreFiles.holdsMaster(Checked.temporaryDirectory)
+                ? nil : values[0].flatMap { Checked.list($0).first }
+        }
         process = ProcessFlags(flags)
         master = MasterFlags(flags, prefix: "")
     }

@@ -34,7 +34,8 @@ struct ProcessFlags {
         threads = flags.optional(
             "threads",
             """
-            Event loop threads; a master adds half as many for HTTP. Default: one per CPU core.
+            Event loop threads; a master adds half as many for HTTP. Default: one per usable CPU \
+            core, following affinity and cgroup limits.
             """)
         verbosity = flags.value("v", default: 0, "Log verbosity: 0, 1 or 2.")
         metricsPort = flags.value(
@@ -59,8 +60,8 @@ struct StoreFlags {
     let sync: SyncChoice
 
     init(_ flags: FlagReader) {
-        dir = flags.optional(
-            "dir",
+        dir = flags.path(
+            "dir", isList: true,
             "Comma-separated data directories. Default: the temporary directory.")
         dataCenter = flags.value(
             "dataCenter", default: "", "This server's data center.")
@@ -111,7 +112,7 @@ struct MasterFlags {
         grpcPort = flags.optional(
             prefix + "port.grpc",
             "\(whose) gRPC port; only for a single master. Default: port + 10000.")
-        dir = flags.optional(
+        dir = flags.path(
             isPart ? "master.dir" : "mdir", or: isPart ? "mdir" : nil,
             "Directory of the master's state. Default: "
                 + (isPart ? "the first -dir." : "the temporary directory."))
@@ -216,7 +217,7 @@ struct VolumeFlags {
             Maximum number of volumes per directory, comma-separated; 0 derives it from free \
             space. Default: 8, raised on demand.
             """)
-        indexDirectory = flags.optional(
+        indexDirectory = flags.path(
             prefix + "dir.idx",
             "A separate directory for indexes. Default: the data directories.")
         disk = flags.value(
@@ -226,7 +227,8 @@ struct VolumeFlags {
             prefix + "readMode", default: .proxy,
             "How to serve reads of volumes on other servers: local, proxy or redirect.")
         fileSizeLimitMB = flags.value(
-            prefix + "fileSizeLimitMB", default: 256, "Maximum file size in megabytes.")
+            prefix + "fileSizeLimitMB", default: 256,
+            "Maximum file size in megabytes. Values above 2047, the most that fits, count as 2047.")
         compactionMBps = flags.value(
             prefix + "compactionMBps", default: 0,
             "Compaction rate limit in MB/s; 0 is unlimited.")

@@ -37,7 +37,7 @@ struct ProcessSettings: Sendable {
             host: flags.metricsIP.map(AdvertisedAddress.bare) ?? bind,
             port: try Checked.port(flags.metricsPort, "metricsPort"))
         idleSeconds = try Checked.seconds(idleTimeout, "idleTimeout", 1...86_400)
-        threads = flags.threads ?? Checked.processors
+        threads = flags.threads ?? Processors.threads
         guard (1...Checked.threadLimit).contains(threads) else {
             throw UsageError("-threads=\(threads) must be from 1 to \(Checked.threadLimit)")
         }
@@ -121,7 +121,7 @@ struct MasterSettings: Sendable {
             flags.balanceIntervalSeconds, "\(prefix)balanceIntervalSeconds", 0...31_536_000)
         isHTTPDisabled = flags.isHTTPDisabled
         fileSizeLimit = try flags.fileSizeLimitMB.map {
-            try Checked.megabytes($0, "\(prefix)fileSizeLimitMB")
+            min(try Checked.megabytes($0, "\(prefix)fileSizeLimitMB"), Checked.fileSizeLimit)
         }
         if !flags.metricsAddress.isEmpty {
             let seconds = try Checked.seconds(
@@ -208,7 +208,9 @@ struct VolumeSettings: Sendable {
         ])
         publicURL = try Checked.publicURL(flags.publicURL ?? "", "\(prefix)publicUrl")
         id = flags.id.flatMap { $0.isEmpty ? nil : $0 }
-        fileSizeLimit = try Checked.megabytes(flags.fileSizeLimitMB, "\(prefix)fileSizeLimitMB")
+        fileSizeLimit = min(
+            try Checked.megabytes(flags.fileSizeLimitMB, "\(prefix)fileSizeLimitMB"),
+            Checked.fileSizeLimit)
         compactionBytesPerSecond = try VolumeSettings.pace(
             flags.compactionMBps, "\(prefix)compactionMBps")
         maintenanceBytesPerSecond = try VolumeSettings.pace(

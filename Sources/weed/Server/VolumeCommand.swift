@@ -1,4 +1,5 @@
 internal import Flags
+internal import Model
 
 /// `weed volume`: a volume server in a process of its own.
 struct VolumeCommand: Runnable, ServesBlobs {
@@ -19,12 +20,27 @@ struct VolumeCommand: Runnable, ServesBlobs {
 
     init(_ flags: FlagReader) {
         flags.table("volume")
+        flags.derive(
+            "master", from: ["master.peers", "master.port", "master.dir", "master.ip", "ip"],
+            VolumeCommand.masters)
         process = ProcessFlags(flags)
         store = StoreFlags(flags)
         masters = flags.value(
             "master", or: "mserver", default: .standard,
             "Comma-separated host:port of the masters.")
         volume = VolumeFlags(flags, prefix: "")
+    }
+
+    /// The masters that the `[master]` table of a shared file describes.
+    private static func masters(_ values: [String?]) -> String? {
+        let (peers, port, host) = (values[0], values[1], values[3] ?? values[4])
+        if let peers, MasterList(argument: peers) != nil { return peers }
+        guard values.prefix(4).contains(where: { $0 != nil }), let port = Int(port ?? "9333") else {
+            return nil
+        }
+        let own = host.map(AdvertisedAddress.bare).flatMap { HostPort.isUnspecified($0) ? nil : $0 }
+        return MasterList(argument: HostPort(host: own ?? "localhost", port: port).description)?
+            .argument
     }
 
     func check() throws { _ = try settings() }

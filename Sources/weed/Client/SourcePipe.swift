@@ -1,0 +1,45 @@
+internal import Bytes
+internal import Glibc
+internal import Platform
+internal import Synchronization
+
+/// Standard input, a pipe or a device that is being uploaded; every call may block.
+final class SourcePipe: Sendable {
+    private let path: String
+    private let descriptor: CInt
+    /// A terminal can be read past its end.
+    private let hasEnded = Atomic(false)
+
+    init(_ path: String) throws(ClusterError) {
+        let isInput = path == ChunkReader.standardInput
+        let opened = isInput ? dup(STDIN_FILENO) : unsafe open(PathText.path(path), O_RDONLY)
+        guard opened >= 0 else { throw .local(path, code: errno) }
+        self.path = isInput ? "standard input" : path
+        descriptor = opened
+    }
+
+    deinit { close(descriptor) }
+
+    /// Reads `count` bytes, or fewer at the end.
+    func read(_ count: Int) throws(ClusterError) -> ByteBuffer {
+        var buffer = ByteBuffer()
+        while buffer.readableBytes < count, !hasEnded.load(ordering: .relaxed) {
+            let wanted = min(count - buffer.readableBytes, SourceFile.pieceBytes)
+            var code: CInt = 0
+            let got = unsafe buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: wanted) {
+                let got = unsafe Glibc.read(descriptor, $0.baseAddress, wanted)
+                if got < 0 { code = errno }
+                return max(0, got)
+            }
+            switch code {
+            case 0: if got == 0 { hasEnded.store(true, ordering: .relaxed) }
+            case EINTR: continue
+            case EAGAIN:
+                var input = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+                _ = unsafe poll(&input, 1, -1)
+            default: throw .local(path, code: code)
+            }
+        }
+        return buffer
+    }
+}

@@ -1,0 +1,52 @@
+internal import Glibc
+internal import Platform
+
+/// The CPUs that this process can use.
+enum Processors {
+    /// The default number of event loop threads.
+    static var threads: Int {
+        let usable = count(online: sysconf(Int32(_SC_NPROCESSORS_ONLN))) {
+            try? SettingsText.read($0)
+        }
+        return min(usable, Checked.threadLimit)
+    }
+
+    /// The CPUs of the affinity mask, or the tightest cgroup quota rounded up if that is less.
+    static func count(online: Int, read: (String) -> String?) -> Int {
+        let allowed = read("/proc/self/status").flatMap(affinity) ?? online
+        let groups = read("/proc/self/cgroup")?.split(separator: "\n") ?? []
+        return max(1, groups.flatMap { quotas(of: $0, read) }.reduce(allowed, min))
+    }
+
+    /// Counts a list such as `0-3,8`.
+    private static func affinity(_ status: String) -> Int? {
+        let line = status.split(separator: "\n").first { $0.hasPrefix("Cpus_allowed_list:") }
+        guard let list = line?.split(whereSeparator: \.isWhitespace).dropFirst().first else {
+            return nil
+        }
+        return list.split(separator: ",").reduce(0) { count, range in
+            let ends = range.split(separator: "-").compactMap { Int($0) }
+            return count + (ends.count == 2 ? ends[1] - ends[0] + 1 : 1)
+        }
+    }
+
+    /// The quotas of the group in a line of `/proc/self/cgroup`, and of its ancestors.
+    ///
+    /// A container may see its own group as the root of the mount, which is the last ancestor.
+    private static func quotas(of line: Substring, _ read: (String) -> String?) -> [Int] {
+        let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
+        guard fields.count == 3 else { return [] }
+        let isUnified = fields[1].isEmpty
+        guard isUnified || fields[1].split(separator: ",").contains("cpu") else { return [] }
+        let root = isUnified ? "/sys/fs/cgroup" : "/sys/fs/cgroup/cpu"
+        let files = isUnified ? ["cpu.max"] : ["cpu.cfs_quota_us", "cpu.cfs_period_us"]
+        let path = PathText.components(String(fields[2]))
+        return (0...path.count).compactMap { depth -> Int? in
+            let directory = ([root] + path.prefix(depth)).joined(separator: "/")
+            let numbers = files.compactMap { read("\(directory)/\($0)") }
+                .flatMap { $0.split(whereSeparator: \.isWhitespace) }.compactMap { Int($0) }
+            guard numbers.count == 2, numbers[0] > 0, numbers[1] > 0 else { return nil }
+            return (numbers[0] - 1) / numbers[1] + 1
+        }
+    }
+}
