@@ -21,9 +21,9 @@ struct CommandLineProcessTests {
     // the parser takes it for several of one letter, -h among them
     @Test("a misspelled flag with an h in it is no call for help")
     func misspelledWithH() throws {
-        let run = try Child(["server", "-whitelist", "10.0.0.0/8"])
+        let run = try Child(["server", "-whitelst", "10.0.0.0/8"])
         #expect(run.wait() == 2)
-        #expect(run.errors.hasPrefix("weed: unknown flag -whitelist; did you mean -whiteList?\n"))
+        #expect(run.errors.hasPrefix("weed: unknown flag -whitelst; did you mean -whiteList?\n"))
     }
 
     @Test("a misspelled flag: a hint on standard error, exit 2")
