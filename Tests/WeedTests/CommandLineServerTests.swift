@@ -27,7 +27,7 @@ struct CommandLineServerTests {
         #expect(!server.process.isInsecure)
         #expect(!server.volume.directoriesAreDefault)
         #expect(server.process.bind == "0.0.0.0")
-        #expect(server.process.threads == Checked.processors)
+        #expect(server.process.threads == Processors.threads)
     }
 
     @Test("every flag arrives where it belongs")
