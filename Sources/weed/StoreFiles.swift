@@ -28,7 +28,7 @@ enum StoreFiles {
             + #"|(torn|displaced)-[-\d]+)(\.copy)?(-lock)?"#
         let ofDirectory =
             #"(volume|owner)\.lock|vol_dir\.uuid|volume-inventory|missing-volumes|space\.reserve"#
-            + #"|cluster\.json|state\.pb|copies\.(owed|underway)|security\.[a-z]+"#
+            + #"|cluster\.json|state\.pb|scrub\.progress|copies\.(owed|underway)|security\.[a-z]+"#
             + #"|raft|IDENTITY|ballast|data\.mdb(\.copy)?(-lock)?"#
         let pattern = try? Regex(#"(?s)(\#(ofVolume)|\#(ofDirectory))(\.tmp)?|.*\.incoming"#)
         return pattern.flatMap { name.wholeMatch(of: $0.matchingSemantics(.unicodeScalar)) } != nil

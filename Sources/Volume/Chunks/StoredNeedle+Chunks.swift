@@ -6,6 +6,6 @@ extension StoredNeedle {
     ///
     /// Blocks.
     package func chunks() throws -> [FileID] {
-        isChunkManifest ? try ManifestDeletion.parse(self).chunks : []
+        isChunkManifest ? try ManifestDeletion.parse(self)?.chunks ?? [] : []
     }
 }

@@ -27,7 +27,7 @@ struct BackupCommand: Runnable {
         masters = flags.value(
             "master", or: "server", default: .standard,
             "Comma-separated host:port of one or more masters.")
-        directory = flags.value("dir", default: ".", "The backup directory; created if necessary.")
+        directory = flags.path("dir", default: ".", "The backup directory; created if necessary.")
         scope = VolumeScope(flags)
         generations = flags.optional(
             "generations",

@@ -30,7 +30,7 @@ struct RestoreCommand: Runnable {
 
     init(_ flags: FlagReader) {
         admin = AdminFlags(flags)
-        directory = flags.value("dir", default: ".", "The backup directory.")
+        directory = flags.path("dir", default: ".", "The backup directory.")
         generation = flags.optional("generation", "The generation; the newest if not given.")
         scope = VolumeScope(flags)
         isListing = flags.isOn("list", "Only list the generations. Needs no cluster.")

@@ -18,12 +18,14 @@ struct UndeleteCommand: Runnable {
     let master: MasterList
     let isDryRun: Bool
     let isVerbose: Bool
+    let format: OutputFormat
     let fids: [String]
 
     init(_ flags: FlagReader) {
         master = MasterList(flags)
         isDryRun = flags.isOn("dryRun", "Only check that the files can be restored.")
         isVerbose = flags.isOn("debug", "Log every request to standard error.")
+        format = OutputFormat(flags, default: .json)
         fids = flags.arguments("fids", isRequired: true, "File ids.")
     }
 
@@ -62,7 +64,13 @@ struct UndeleteCommand: Runnable {
                 }
             }
         }
-        Terminal.out(json.text)
+        if format == .json { Terminal.out(json.text) }
+        for (fid, result) in zip(fids, results) where format == .text {
+            switch result {
+            case .success(let reply): Terminal.out("\(fid) \(reply.status), \(reply.size) bytes")
+            case .failure(let error): Terminal.error("weed: \(error)")
+            }
+        }
         guard failed == 0 else {
             throw CommandFailure("\(failed) of \(fids.count) files cannot be restored; see above")
         }

@@ -73,7 +73,7 @@ struct RestoreRun {
         if let other = row.replicas.first(where: \.isOpen) {
             throw CommandFailure(
                 "not restored: \(other.node) has a replica that is no member; use it with `weed "
-                    + "volume accept -node=\(other.node) \(row.volume)`, or delete it")
+                    + "volume accept -node=\(other.node.shellWord) \(row.volume)`, or delete it")
         }
         guard row.isDeleted || row.missing.isEmpty || options.replacesLost else {
             throw CommandFailure(
