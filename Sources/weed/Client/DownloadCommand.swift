@@ -54,7 +54,8 @@ struct DownloadCommand: Runnable {
                 cluster: client, directory: directory, progress: countsBytes ? bar : nil)
             var outcomes: [Outcome] = []
             await Work.inOrder(fids, parallel: DownloadCommand.parallelFiles) { fid -> Outcome in
-                (fid, await downloader.fetch(fid))
+                let result = await downloader.fetch(fid)
+                return (fid, result)
             } deliver: { outcome in
                 if !countsBytes { bar.advance() }
                 if case .failure(let error) = outcome.result { Terminal.error("weed: \(error)") }
