@@ -63,7 +63,7 @@ let package = Package(
             ]),
         library("Raft", ["Model"]),
         library("Allocation", ["Model", "ReplicaControl"]),
-        library("Needles", ["LMDB", "Platform", "Metrics", "Model", "Bytes", "Log"]),
+        library("Needles", ["LMDB", "Platform", "Metrics", "Model", "Bytes", "Log", "CGzip"]),
         .target(
             name: "Volume",
             dependencies: [

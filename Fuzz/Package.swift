@@ -61,7 +61,7 @@ let package = Package(
         unreached("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library(
             "RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
-        library("Needles", ["LMDB", "Platform", "Metrics", "Model", "Bytes", "Log"]),
+        library("Needles", ["LMDB", "Platform", "Metrics", "Model", "Bytes", "Log", "CGzip"]),
         unreached("Replication", ["Model", "Needles", "ReplicaControl"]),
         unreached("Pages", ["Digests", "Log", "Model"]),
         library(

@@ -196,9 +196,7 @@ struct LocalChunkFetcher: ChunkFetcher {
                 throw ChunkError(
                     status: 500, fileID: chunk, reason: "nested chunk manifests are not supported")
             }
-            guard needle.isCompressed else { return (needle.body, false) }
-            let front = try needle.body.read(at: 0, count: 2)
-            return (needle.body, Inflater.isGzip(front.readableBytesUInt8Span))
+            return (needle.body, try needle.holdsGzip())
         } catch let error as ChunkError {
             throw error
         } catch {

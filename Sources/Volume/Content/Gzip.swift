@@ -1,6 +1,7 @@
 import Bytes
 import CGzip
 import Digests
+import Needles
 import Synchronization
 
 /// Compression of whole small bodies.

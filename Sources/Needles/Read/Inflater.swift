@@ -1,9 +1,8 @@
-internal import Bytes
-import CGzip
-internal import Needles
+package import Bytes
+internal import CGzip
 
 /// Why gzip data cannot be unpacked.
-enum InflateError: Error, Equatable, CustomStringConvertible {
+package enum InflateError: Error, Equatable, CustomStringConvertible {
     /// zlib refused the bytes; its code, and where in the stored data it stood.
     case broken(code: CInt, at: UInt64)
     /// The data ends inside a gzip member.
@@ -13,16 +12,17 @@ enum InflateError: Error, Equatable, CustomStringConvertible {
     /// zlib could not allocate its state.
     case noMemory
 
-    /// What is wrong with the data, for the log.
-    var description: String {
+    /// What is wrong with the data, and what an HTTP client can do about it.
+    package var description: String {
+        self == .noMemory ? reason : "\(reason); fetch it with Accept-Encoding: gzip"
+    }
+
+    /// What is wrong with the data.
+    package var reason: String {
         switch self {
-        case .broken(let code, let offset):
-            "gzip data is corrupt at byte \(offset) (zlib \(code)); fetch it with Accept-Encoding: "
-                + "gzip"
-        case .truncated(let offset):
-            "gzip data is truncated at byte \(offset); fetch it with Accept-Encoding: gzip"
-        case .tooLarge(let limit):
-            "gzip data decompresses to more than \(limit) bytes; fetch it with Accept-Encoding: gzip"
+        case .broken(let code, let offset): "gzip data is corrupt at byte \(offset) (zlib \(code))"
+        case .truncated(let offset): "gzip data is truncated at byte \(offset)"
+        case .tooLarge(let limit): "gzip data decompresses to more than \(limit) bytes"
         case .noMemory: "out of memory while decompressing gzip data; try again"
         }
     }
@@ -30,7 +30,7 @@ enum InflateError: Error, Equatable, CustomStringConvertible {
 
 extension StoredNeedle.Body {
     /// Bytes in the body.
-    var length: UInt64 {
+    package var length: UInt64 {
         switch self {
         case .bytes(let buffer): UInt64(buffer.readableBytes)
         case .file(let file): file.length
@@ -40,7 +40,7 @@ extension StoredNeedle.Body {
     /// Part of the body, cut at its end.
     ///
     /// Blocks when the body is in the file.
-    func read(at offset: UInt64, count: Int) throws(NeedleError) -> ByteBuffer {
+    package func read(at offset: UInt64, count: Int) throws(NeedleError) -> ByteBuffer {
         guard offset < length else { return ByteBuffer() }
         let count = Int(min(UInt64(count), length - offset))
         switch self {
@@ -55,9 +55,9 @@ extension StoredNeedle.Body {
 /// Unpacks gzip data piece by piece: memory does not grow with the data.
 ///
 /// Used by one thread at a time.
-@safe final class Inflater {
+@safe package final class Inflater {
     /// Stored bytes read at a time.
-    static let inputBytes = 64 << 10
+    package static let inputBytes = 64 << 10
 
     /// `nil`: the data is handed in with `feed`.
     private let source: StoredNeedle.Body?
@@ -68,10 +68,10 @@ extension StoredNeedle.Body {
     private var isBetweenMembers = false
     private var isAtEnd = false
     /// Bytes unpacked so far.
-    private(set) var position: UInt64 = 0
+    package private(set) var position: UInt64 = 0
 
     /// Starts at the front of stored bytes, or of those that `feed` will bring.
-    init(_ source: StoredNeedle.Body?) throws(InflateError) {
+    package init(_ source: StoredNeedle.Body?) throws(InflateError) {
         self.source = source
         guard let stream = unsafe weed_gzip_make(1) else { throw .noMemory }
         unsafe self.stream = stream
@@ -82,28 +82,28 @@ extension StoredNeedle.Body {
     /// Whether data looks like gzip.
     ///
     /// Flagged data that does not was never compressed.
-    static func isGzip(_ bytes: Span<UInt8>) -> Bool {
+    package static func isGzip(_ bytes: Span<UInt8>) -> Bool {
         bytes.count >= 2 && bytes[0] == 0x1f && bytes[1] == 0x8b
     }
 
     /// Hands in the next piece of data, once the one before it is used up.
-    func feed(_ piece: ByteBuffer) {
+    package func feed(_ piece: ByteBuffer) {
         input = piece
         taken += UInt64(piece.readableBytes)
     }
 
     /// Whether the data so far ends exactly where a gzip member ends.
-    var isComplete: Bool { isBetweenMembers && input.readableBytes == 0 }
+    package var isComplete: Bool { isBetweenMembers && input.readableBytes == 0 }
 
     /// Whether what follows a member is no gzip.
-    var isStuck: Bool { input.readableBytes > 0 }
+    package var isStuck: Bool { input.readableBytes > 0 }
 
     /// The next bytes, at most `limit`; fewer only at the end, none behind it.
     ///
     /// Of data that is handed in, what there is so far.
     ///
     /// May block.
-    func next(limit: Int) throws -> ByteBuffer {
+    package func next(limit: Int) throws -> ByteBuffer {
         var output = ByteBuffer(capacity: min(limit, 64 << 10))
         while output.readableBytes < limit, !isAtEnd {
             if input.readableBytes == 0 { try refill() }
@@ -164,9 +164,20 @@ extension StoredNeedle.Body {
     }
 }
 
+extension StoredNeedle {
+    /// Whether the data is gzip: some clients flag data that they did not compress.
+    ///
+    /// Blocks when the body is in the file.
+    package func holdsGzip() throws(NeedleError) -> Bool {
+        guard isCompressed else { return false }
+        let front = try body.read(at: 0, count: 2)
+        return Inflater.isGzip(front.readableBytesUInt8Span)
+    }
+}
+
 extension Inflater {
     /// What unpacking stored bytes yields.
-    enum Whole {
+    package enum Whole {
         /// Everything, in memory.
         case bytes(ByteBuffer)
         /// More than fits; how much.
@@ -175,12 +186,12 @@ extension Inflater {
 
     /// Bytes that are unpacked for one request, so that a few stored ones cannot keep a thread for
     /// hours.
-    static let maxBytes: UInt64 = 8 << 30
+    package static let maxBytes: UInt64 = 8 << 30
 
     /// Unpacks everything once: what is at most `limit` is kept, beyond that only counted.
     ///
     /// So the length is known, and the data known to be sound, before an answer begins. Blocks.
-    static func measure(_ source: StoredNeedle.Body, keep limit: Int) throws -> Whole {
+    package static func measure(_ source: StoredNeedle.Body, keep limit: Int) throws -> Whole {
         let inflater = try Inflater(source)
         let front = try inflater.next(limit: limit + 1)
         if front.readableBytes <= limit { return .bytes(front) }
