@@ -1,3 +1,4 @@
+internal import Glibc
 public import Model
 internal import Platform
 
@@ -59,15 +60,16 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
         case .index(let volume, let text): "volume \(volume): index: \(text)"
         case .closed(let volume): "volume \(volume) is closed"
         case .moving(let volume): "volume \(volume) is moving to another server, try again"
-        case .exists(let volume):
-            "volume \(volume) already exists: if it is a stale replica, delete it first"
+        case .exists(let volume): "volume \(volume) already exists: use it, or delete it first"
         case .noVolume(let volume): "volume \(volume) not found"
         case .notEmpty(let volume, let files):
             "delete volume \(volume): volume not empty: it holds \(files) files"
+        case .inUse(let directory, Int(getpid())?):
+            "\(directory) is in use by this process; share the open store, or close it first"
         case .inUse(let directory, let pid):
             "\(directory) is in use by "
                 + (pid.map { "pid \($0)" } ?? "another process")
-                + "; stop it first, or choose another -dir"
+                + "; stop it first, or choose another directory"
         case .invalid(let text): text
         }
     }

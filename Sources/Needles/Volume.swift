@@ -148,6 +148,8 @@ public final class Volume: Sendable {
     let diskType: String
     let state: Mutex<State>
     let queue = Mutex(OperationQueue())
+    /// Makes async writers wait while the queue is full.
+    let admission = WriteAdmission()
     /// See ``hold``.
     let held = Atomic(VolumeHold.none.rawValue)
     /// Whether ``damagedFiles`` may have entries; spares reads a lock.

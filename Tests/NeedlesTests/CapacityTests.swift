@@ -44,7 +44,7 @@ import Testing
         disk.foreign.withLock { $0 = 2 << 30 }
         #expect(store.maxVolumesByDirectory == [18])
         let error = #expect(throws: NeedleError.self) { try store.createPlain(19) }
-        #expect(error?.description.contains("below -minFreeSpace (default: 1% plus") == true)
+        #expect(error?.description.contains("below freeSpaceFloor (default: 1% plus") == true)
     }
 
     @Test func aFileSystemCountsOnce() throws {

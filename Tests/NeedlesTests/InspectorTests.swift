@@ -10,7 +10,7 @@ import Testing
     @Test func aVolumeThatIsNotThereIsNamed() {
         let path = "/nowhere/7.dat"
         let error = NeedleError.io(
-            "volume 7 is not in /nowhere: \(path) does not exist; check -dir and -collection"
+            "volume 7 is not in /nowhere: \(path) does not exist; check the directory and the collection"
         )
         #expect(throws: error) {
             try IndexInspector(directory: "/nowhere", name: VolumeName(collection: "", id: 7))

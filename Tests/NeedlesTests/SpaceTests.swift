@@ -38,7 +38,7 @@ import Testing
         let problem = try #require(store.directoryStatuses[0].problem)
         #expect(
             problem.hasPrefix(
-                "disk of \(scratch.path) has 99 MiB free, below -minFreeSpace=100MiB: "))
+                "disk of \(scratch.path) has 99 MiB free, below freeSpaceFloor=100MiB: "))
         #expect(changes.count == 1)
         #expect(store.maxVolumesByDirectory == [1], "no room is offered for another volume")
         #expect(volume.info.readOnlyReason == problem && volume.info.readOnlyCanDelete)

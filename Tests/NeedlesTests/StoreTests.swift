@@ -59,7 +59,7 @@ import Testing
         #expect(throws: error) { try VolumeStore(configuration([scratch]), logger: quiet) }
         #expect(
             error.description
-                == "\(scratch.path) is in use by pid \(getpid()); stop it first, or choose another -dir"
+                == "\(scratch.path) is in use by this process; share the open store, or close it first"
         )
         store.close()
     }
@@ -124,8 +124,8 @@ import Testing
             _ = try store.create(id, collection: "", replication: .single, ttl: .none, diskType: "")
         }
         let text =
-            "no room for another volume: \(scratches[0].path): holds 1 volumes, its -max; "
-            + "\(scratches[1].path): holds 1 volumes, its -max"
+            "no room for another volume: \(scratches[0].path): holds 1 volumes, its maxVolumes; "
+            + "\(scratches[1].path): holds 1 volumes, its maxVolumes"
         #expect(throws: NeedleError.diskFull(text)) {
             try store.create(3, collection: "", replication: .single, ttl: .none, diskType: "")
         }

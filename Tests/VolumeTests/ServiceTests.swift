@@ -128,7 +128,7 @@ import Wire
             #expect(try await server.post("/3,01637037d6", [1, 2]).status == 201)
             disk.setFree(9 << 20)
             let low = await master.report { $0.volumes.first?.readOnlyReason != nil }
-            let reason = "disk of \(server.directory) has 9 MiB free, below -minFreeSpace=10MiB: "
+            let reason = "disk of \(server.directory) has 9 MiB free, below freeSpaceFloor=10MiB: "
             #expect(low?.volumes.first?.readOnlyReason?.hasPrefix(reason) == true)
             #expect(low?.volumes.first?.readOnlyCanDelete == true)
             #expect(low?.directoryProblems[server.directory]?.hasPrefix(reason) == true)

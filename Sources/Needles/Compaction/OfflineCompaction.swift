@@ -66,14 +66,14 @@ public enum OfflineCompaction {
             notes: found.notes + found.damages)
     }
 
-    private static func checkOwner(_ paths: VolumePaths) throws(NeedleError) {
+    static func checkOwner(_ paths: VolumePaths) throws(NeedleError) {
         guard let owner = FileOwner(of: paths.data) else {
             throw .invalid(
-                "\(paths.data) does not exist; check -volumeId and -collection")
+                "\(paths.data) does not exist; check the volume id and the collection")
         }
         guard owner.isAssignable else {
             throw .invalid(
-                "\(paths.data) belongs to user \(owner.user), and compaction would change that; run "
+                "\(paths.data) belongs to user \(owner.user), and new files would not; run "
                     + "it as that user or as root")
         }
     }

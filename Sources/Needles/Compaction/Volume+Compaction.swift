@@ -16,12 +16,13 @@ extension Volume {
     /// Nothing changes for readers until ``commitCompaction()``. Space for the copy is reserved
     /// first.
     public func compact() throws(NeedleError) {
-        let begun = state.withLock { state in
-            guard !state.isClosed, !state.isCompacting else { return false }
+        try state.withLock { state throws(NeedleError) in
+            guard !state.isClosed else { throw .closed(id) }
+            guard !state.isCompacting else {
+                throw .invalid("volume \(id) is already being compacted")
+            }
             state.isCompacting = true
-            return true
         }
-        guard begun else { throw .invalid("volume \(id) is already being compacted") }
         do throws(NeedleError) {
             environment.space.makeRoom(for: compactedBytes)
             try exclusively { () throws(NeedleError) in try self.prepareForChange() }

@@ -17,6 +17,8 @@ final class NeedleIndex: Sendable {
     let volume: VolumeID
     let path: String
     let environment: Environment
+    private let file: OpenIndexFile
+    private let isReader: Bool
     let entries: Table
     let meta: Table
     /// The file's change time when it was last known to be sound.
@@ -32,6 +34,7 @@ final class NeedleIndex: Sendable {
     {
         self.volume = volume
         self.path = path
+        isReader = readOnly
         do {
             var options = Environment.Options(tables: ["needles", "meta"])
             options.mapSize = readOnly ? NeedleIndex.leastSharedMap : NeedleIndex.leastMap
@@ -42,7 +45,8 @@ final class NeedleIndex: Sendable {
             // other processes look into it, the directory's lock keeps writers away
             options.restsBetweenWrites = !readOnly
             options.role = readOnly ? .guest : .owner
-            environment = try Environment(path: path, options: options)
+            file = try OpenIndexFile(path, options)
+            environment = file.environment
             entries = try environment.table("needles")
             meta = try environment.table("meta")
         } catch {
@@ -239,6 +243,8 @@ final class NeedleIndex: Sendable {
 
     /// Closes the file; look-ups fail from here on.
     func close() {
+        // a reader shares the file, which closes with its last user
+        guard !isReader else { return }
         environment.close()
         renewStamp()
     }

@@ -112,8 +112,8 @@ public struct IndexInspector {
         } catch {
             guard error.isNotFound else { throw NeedleError(error) }
             throw .io(
-                "volume \(id) is not in \(paths.directory): \(paths.data) does not exist; check -dir "
-                    + "and -collection")
+                "volume \(id) is not in \(paths.directory): \(paths.data) does not exist; check the "
+                    + "directory and the collection")
         }
         self.paths = paths
         data = try DataFile(volume: id, opening: file)

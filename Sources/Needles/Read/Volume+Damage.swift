@@ -225,7 +225,8 @@ extension Volume.State {
         isDamaged = true
         restrictions[.damage] = .init(
             reason:
-                "\(reason); the other needles are served; weed compact makes the volume writable again"
+                "\(reason); the other needles are served; a compaction (weed compact) makes the volume "
+                + "writable again"
         )
     }
 }

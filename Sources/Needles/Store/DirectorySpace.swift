@@ -27,7 +27,7 @@ final class SpaceGate: Sendable {
     /// close with every write. `vacuumBytes` are added to the floor.
     func look(
         at path: String, total: UInt64, free: UInt64, floor: FreeSpaceFloor,
-        vacuumBytes: UInt64? = nil
+        vacuumBytes: UInt64? = nil, names: SettingNames = .properties
     ) -> Bool {
         let least = floor.bytes(of: total) + (vacuumBytes ?? 0)
         let enough = max(least, min(least.addingReportingOverflow(least / 10).partialValue, total))
@@ -41,8 +41,9 @@ final class SpaceGate: Sendable {
             let low = free < least || wasLow && free < enough
             text =
                 low
-                ? "disk of \(path) has \(shown(free)) free, below -minFreeSpace\(setting): delete "
-                    + "files and vacuum, or add space; writes resume when \(shown(enough)) are free"
+                ? "disk of \(path) has \(shown(free)) free, below \(names.freeSpaceFloor)"
+                    + "\(setting): delete files and vacuum, or add space; writes resume when "
+                    + "\(shown(enough)) are free"
                 : nil
             isLow.store(low, ordering: .relaxed)
             return low != wasLow
@@ -193,10 +194,10 @@ struct DirectorySpace: Sendable {
                 readOnly.contains(number) || configuration.disk.isReadOnly(at: path)
                 ? gate.close(
                     "\(path) is on a read-only file system: its volumes serve reads only; make it "
-                        + "writable and restart the server")
+                        + "writable and restart")
                 : gate.look(
                     at: path, total: space.total, free: space.available, floor: floor,
-                    vacuumBytes: extra)
+                    vacuumBytes: extra, names: configuration.settingNames)
             isChanged = isChanged || flips
             let reading = Reading(
                 status: DirectoryStatus(

@@ -71,6 +71,8 @@ public struct StoreConfiguration: Sendable {
     package var keepsReserveFile = false
     /// Whether the directories record each other's volumes, so that a lost one is noticed.
     package var keepsInventory = false
+    /// What messages call the settings.
+    package var settingNames = SettingNames.properties
     /// What the masters remember of the directories of this server.
     package var recalledDirectories: [DirectoryRecord] = []
 

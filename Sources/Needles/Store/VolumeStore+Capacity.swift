@@ -128,6 +128,7 @@ extension VolumeStore {
         let wanted = diskType == "hdd" ? "" : diskType
         var best: (number: Int, load: (Double, Double, Int))?
         var problems: [String] = []
+        let names = configuration.settingNames
         for (number, capacity) in capacities().enumerated() {
             let directory = configuration.directories[number]
             guard directory.diskType == wanted else { continue }
@@ -137,11 +138,12 @@ extension VolumeStore {
             } else if closedDirectories.contains(directoryIDs[number]) {
                 problems.append("\(directory.path): is being drained")
             } else if capacity.free <= 0 {
-                problems.append("\(directory.path): holds \(capacity.taken) volumes, its -max")
+                problems.append(
+                    "\(directory.path): holds \(capacity.taken) volumes, its \(names.maxVolumes)")
             } else if reading.usable < bytes {
                 problems.append(
                     "\(directory.path): \(reading.usable) of \(bytes) bytes are free above "
-                        + "-minFreeSpace")
+                        + names.freeSpaceFloor)
             } else if best.map({ capacity.load < $0.load }) ?? true {
                 best = (number, capacity.load)
             }
@@ -149,7 +151,7 @@ extension VolumeStore {
         guard let best else {
             let why =
                 problems.isEmpty
-                ? "no directory of disk type \"\(diskType)\" (-disk)"
+                ? "no directory of disk type \"\(diskType)\" (\(names.diskType))"
                 : problems.joined(separator: "; ")
             throw .diskFull("no room for another volume: \(why)")
         }

@@ -68,12 +68,11 @@ extension VolumeStore {
             throw .invalid("volume \(id) already exists: \(unserved.reason)")
         }
         let number = try chooseDirectory(diskType, bytes)
-        let taken = table.state.withLock { state in
-            guard state.slots[id] == nil, !state.isClosed else { return false }
+        try table.state.withLock { state throws(NeedleError) in
+            guard !state.isClosed else { throw .closed(id) }
+            guard state.slots[id] == nil else { throw .exists(id) }
             state.slots[id] = .opening(directory: number, name)
-            return true
         }
-        guard taken else { throw .exists(id) }
         return (number, name)
     }
 

@@ -110,7 +110,7 @@ public final class VolumeStore: Sendable {
     /// ``lookup(_:)``.
     public init(_ configuration: StoreConfiguration, logger: Logger) throws(NeedleError) {
         guard !configuration.directories.isEmpty else {
-            throw .invalid("a volume server needs at least one directory")
+            throw .invalid("a store needs at least one directory")
         }
         overlay = ReadOnlyOverlay(configuration)
         let configuration = overlay.configuration

@@ -7,6 +7,8 @@ struct OperationQueue {
     static let maximumCount = 16_384
     /// Bytes in memory that may wait.
     static let maximumBytes = 64 << 20
+    /// What a write counts for beside its body.
+    static let overheadBytes = 256
 
     var operations: [Operation] = []
     var bytes = 0
@@ -77,7 +79,9 @@ enum Operation: Sendable {
             self.key = key
             self.cookie = cookie
             bytesInMemory =
-                if case .bytes(let buffer) = content.body { buffer.readableBytes + 256 } else { 64 }
+                if case .bytes(let buffer) = content.body {
+                    buffer.readableBytes + OperationQueue.overheadBytes
+                } else { 64 }
             self.content = content
             self.checksum = checksum
             self.forceSync = forceSync

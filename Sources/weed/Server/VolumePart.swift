@@ -175,6 +175,7 @@ extension StoreConfiguration {
         cachedBytesPerSecond = settings.cachedBytesPerSecond
         keepsReserveFile = true
         keepsInventory = true
+        settingNames = .flags
     }
 }
 

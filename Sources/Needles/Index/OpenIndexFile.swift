@@ -1,0 +1,70 @@
+internal import LMDB
+internal import Synchronization
+
+/// One use of an index file that this process has open.
+///
+/// LMDB allows one environment per file and process, so readers share the one that is open. A store
+/// that opens the file to write it takes it away from them.
+final class OpenIndexFile: Sendable {
+    private struct Registration {
+        let environment: Environment
+        let isReadOnly: Bool
+        var users = 1
+    }
+
+    /// The open files by real path.
+    private static let registry = Mutex<[String: Registration]>([:])
+    /// Lets one reader at a time open a file, so that the next finds it registered.
+    private static let readerTurn = Mutex(())
+
+    let environment: Environment
+
+    init(_ path: String, _ options: Environment.Options) throws(LMDBError) {
+        if options.readOnly {
+            environment = try OpenIndexFile.readerTurn.withLock { _ throws(LMDBError) in
+                try OpenIndexFile.openOrShare(path, options)
+            }
+        } else {
+            environment = try OpenIndexFile.openOrShare(path, options)
+        }
+    }
+
+    deinit { OpenIndexFile.leave(environment) }
+
+    private static func leave(_ environment: Environment) {
+        registry.withLock { files in
+            guard var file = files[environment.path], file.environment === environment else {
+                return
+            }
+            file.users -= 1
+            files[environment.path] = file.users > 0 ? file : nil
+        }
+    }
+
+    private static func openOrShare(
+        _ path: String, _ options: Environment.Options
+    ) throws(LMDBError) -> Environment {
+        do throws(LMDBError) {
+            return try open(path, options)
+        } catch {
+            guard case .alreadyOpen(let realPath) = error else { throw error }
+            let other = registry.withLock { files -> Registration? in
+                if options.readOnly { files[realPath]?.users += 1 }
+                return files[realPath]
+            }
+            guard let other, options.readOnly || other.isReadOnly else { throw error }
+            if options.readOnly { return other.environment }
+            other.environment.close()
+            return try open(path, options)
+        }
+    }
+
+    private static func open(
+        _ path: String, _ options: Environment.Options
+    ) throws(LMDBError) -> Environment {
+        let environment = try Environment(path: path, options: options)
+        let file = Registration(environment: environment, isReadOnly: options.readOnly)
+        registry.withLock { $0[environment.path] = file }
+        return environment
+    }
+}

@@ -1,0 +1,130 @@
+internal import Bytes
+internal import FoundationEssentials
+public import Model
+
+extension Volume {
+    /// What is stored beside a value.
+    public struct Metadata: Sendable, Equatable {
+        /// A file name, at most 255 bytes.
+        public var name: String?
+        /// A media type, at most 255 bytes.
+        public var contentType: String?
+        /// At most 65,535 bytes as JSON.
+        ///
+        /// A server sends them as HTTP headers.
+        public var attributes: [String: String]
+        /// Unix seconds, below 2⁴⁰; `nil` stores the time of the write.
+        public var lastModified: UInt64?
+        /// How long after the write the value expires.
+        public var timeToLive: TimeToLive
+        /// Whether the value is gzip.
+        ///
+        /// Setting it compresses nothing.
+        public var isCompressed: Bool
+
+        /// Metadata with the given fields.
+        public init(
+            name: String? = nil, contentType: String? = nil, attributes: [String: String] = [:],
+            lastModified: UInt64? = nil, timeToLive: TimeToLive = .none, isCompressed: Bool = false
+        ) {
+            self.name = name
+            self.contentType = contentType
+            self.attributes = attributes
+            self.lastModified = lastModified
+            self.timeToLive = timeToLive
+            self.isCompressed = isCompressed
+        }
+
+        /// The metadata of a needle; pairs that are no JSON object of strings are left out.
+        init(_ needle: StoredNeedle) {
+            let attributes = needle.pairs.flatMap {
+                try? JSONDecoder().decode([String: String].self, from: Data($0.readableBytesView))
+            }
+            self.init(
+                name: needle.name.map { String(buffer: $0) },
+                contentType: needle.mime.map { String(buffer: $0) }, attributes: attributes ?? [:],
+                lastModified: needle.lastModified, timeToLive: needle.ttl,
+                isCompressed: needle.isCompressed)
+        }
+
+        /// What to write; throws where ``NeedleContent`` would drop a field.
+        func content(_ body: ByteBuffer) throws(NeedleError) -> NeedleContent {
+            var content = NeedleContent(body: .bytes(body), name: name, mime: contentType)
+            if !attributes.isEmpty {
+                let encoder = JSONEncoder()
+                encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+                guard let json = try? encoder.encode(attributes) else {
+                    preconditionFailure("JSON can hold any strings")
+                }
+                content.pairs = String(decoding: json, as: UTF8.self)
+            }
+            try Metadata.check("name", name, limit: Record.longestText)
+            try Metadata.check("contentType", contentType, limit: Record.longestText)
+            try Metadata.check("attributes", content.pairs, limit: Record.longestPairs)
+            if let lastModified, lastModified >> 40 > 0 {
+                throw .invalid("metadata: lastModified is \(lastModified), expected Unix seconds")
+            }
+            content.lastModified = lastModified
+            content.ttl = timeToLive
+            content.isCompressed = isCompressed
+            return content
+        }
+
+        private static func check(_ field: String, _ text: String?, limit: Int) throws(NeedleError)
+        {
+            guard let count = text?.utf8.count, count > limit else { return }
+            throw .invalid("metadata: \(count) bytes of \(field) exceed the limit of \(limit)")
+        }
+    }
+
+    /// A value with its key and metadata.
+    public struct Entry: Sendable, Equatable {
+        /// The key.
+        public let key: NeedleKey
+        /// The cookie that it was stored with.
+        public let cookie: UInt32
+        /// The verified bytes.
+        public let value: [UInt8]
+        /// Its metadata; `isCompressed` describes ``value``, so it is false after decompression.
+        public let metadata: Metadata
+        /// Whether the value is the list of a large file's chunks, as `weed upload` stores one.
+        public let isChunkManifest: Bool
+
+        init(_ needle: StoredNeedle, decompressing: Bool) throws(NeedleError) {
+            var metadata = Metadata(needle)
+            if decompressing { metadata.isCompressed = false }
+            key = needle.id
+            cookie = needle.cookie
+            value = try needle.value(decompressing: decompressing)
+            self.metadata = metadata
+            isChunkManifest = needle.isChunkManifest
+        }
+    }
+}
+
+extension StoredNeedle {
+    /// The whole data in memory; decompressed, it may be as large as a stored value.
+    ///
+    /// Blocks.
+    func value(decompressing: Bool) throws(NeedleError) -> [UInt8] {
+        guard decompressing, try holdsGzip() else {
+            return Array(try body.read(at: 0, count: Int(length)).readableBytesView)
+        }
+        do {
+            let inflater = try Inflater(body)
+            var value: [UInt8] = []
+            while case let piece = try inflater.next(limit: 1 << 20), piece.readableBytes > 0 {
+                guard inflater.position <= Record.largestSize else {
+                    throw InflateError.tooLarge(limit: Record.largestSize)
+                }
+                value += piece.readableBytesView
+            }
+            return value
+        } catch let error as NeedleError {
+            throw error
+        } catch {
+            let reason = (error as? InflateError)?.reason ?? "\(error)"
+            throw .invalid("key \(id): \(reason); read it without decompressing")
+        }
+    }
+}

@@ -1,0 +1,111 @@
+public import Model
+
+extension Volume {
+    /// The keys of a range that have a value, ascending; reads only the index.
+    ///
+    /// The key of an expired value is included until ``vacuum()``.
+    public func keys(in range: some RangeExpression<NeedleKey> = NeedleKey.min...) -> Keys {
+        Keys(volume: self, range: ClosedRange(covering: range))
+    }
+
+    /// The values of a range of keys, ascending, whatever their cookies; one is in memory at a time.
+    public func entries(
+        in range: some RangeExpression<NeedleKey> = NeedleKey.min..., decompressing: Bool = false
+    ) -> Entries {
+        Entries(keys: keys(in: range), decompressing: decompressing)
+    }
+
+    /// Ascending keys.
+    ///
+    /// No snapshot: a key that is written or removed meanwhile may or may not appear. Every other key
+    /// appears exactly once, also across a compaction.
+    public struct Keys: AsyncSequence, Sendable {
+        /// Index entries that are read at once.
+        static let pageSize = 4096
+
+        let volume: Volume
+        let range: ClosedRange<NeedleKey>?
+
+        /// Starts at the lowest key.
+        public func makeAsyncIterator() -> AsyncIterator {
+            AsyncIterator(volume: volume, rest: range)
+        }
+
+        /// Reads the index page by page, and holds nothing open in between.
+        public struct AsyncIterator: AsyncIteratorProtocol {
+            let volume: Volume
+            var rest: ClosedRange<NeedleKey>?
+            var page: ArraySlice<NeedleKey> = []
+
+            /// The next key; `nil` at the end, and after an error.
+            public mutating func next() async throws(NeedleError) -> NeedleKey? {
+                while page.isEmpty, let range = rest {
+                    rest = nil
+                    let entries = try await volume.offloaded { [volume] () throws(NeedleError) in
+                        try volume.repairingIndex { () throws(NeedleError) in
+                            try volume.summarizedPage(range, limit: Keys.pageSize).entries
+                        }
+                    }
+                    page = entries.filter { !$0.entry.isDeleted }.map(\.key)[...]
+                    if entries.count == Keys.pageSize, let last = entries.last?.key,
+                        last < range.upperBound
+                    {
+                        rest = last + 1...range.upperBound
+                    }
+                }
+                return page.popFirst()
+            }
+        }
+    }
+
+    /// Values in ascending order of their keys; see ``Keys``.
+    public struct Entries: AsyncSequence, Sendable {
+        let keys: Keys
+        let decompressing: Bool
+
+        /// Starts at the lowest key.
+        public func makeAsyncIterator() -> AsyncIterator {
+            AsyncIterator(keys: keys.makeAsyncIterator(), decompressing: decompressing)
+        }
+
+        /// Reads each value when it is asked for.
+        public struct AsyncIterator: AsyncIteratorProtocol {
+            var keys: Keys.AsyncIterator
+            let decompressing: Bool
+
+            /// The next entry; `nil` at the end.
+            ///
+            /// Throws for a damaged value, and goes on behind it.
+            public mutating func next() async throws(NeedleError) -> Entry? {
+                let (volume, decompressing) = (keys.volume, decompressing)
+                while let key = try await keys.next() {
+                    let entry = try await volume.offloaded { () throws(NeedleError) -> Entry? in
+                        guard let cookie = try volume.cookie(of: key)?.cookie,
+                            let needle = try volume.read(key, cookie: cookie)
+                        else { return nil }
+                        return try Entry(needle, decompressing: decompressing)
+                    }
+                    if let entry { return entry }
+                }
+                return nil
+            }
+        }
+    }
+}
+
+extension ClosedRange<NeedleKey> {
+    /// The keys in any kind of range; `nil` for an empty one.
+    ///
+    /// `relative(to:)` cannot express a range that includes the largest key.
+    fileprivate init?(covering range: some RangeExpression<NeedleKey>) {
+        switch range {
+        case let range as ClosedRange<NeedleKey>: self = range
+        case let range as PartialRangeFrom<NeedleKey>: self = range.lowerBound...NeedleKey.max
+        case let range as PartialRangeThrough<NeedleKey>: self = 0...range.upperBound
+        default:
+            let keys = range.relative(to: 0..<NeedleKey.max)
+            guard !keys.isEmpty else { return nil }
+            self = keys.lowerBound...keys.upperBound - 1
+        }
+    }
+}

@@ -1,0 +1,155 @@
+internal import Bytes
+public import Model
+internal import Platform
+
+/// For programs that have whole values in memory, and wait with `await`.
+extension Volume {
+    /// Stores bytes under a key, in place of those that are there.
+    ///
+    /// With ``SyncMode/always`` they are on disk when it returns. Concurrent writes share a sync, and
+    /// wait while the volume's queue is full.
+    @discardableResult
+    public func put(
+        _ bytes: [UInt8], at key: NeedleKey, cookie: UInt32 = 0
+    ) async throws(NeedleError) -> WriteReceipt {
+        try await put(bytes, at: key, cookie: cookie, metadata: Metadata())
+    }
+
+    /// Stores bytes and their metadata under a key; see ``put(_:at:cookie:)``.
+    ///
+    /// Throws ``NeedleError/invalid(_:)`` for metadata that cannot be stored in full.
+    @discardableResult
+    public func put(
+        _ bytes: [UInt8], at key: NeedleKey, cookie: UInt32 = 0, metadata: Metadata
+    ) async throws(NeedleError) -> WriteReceipt {
+        guard key != 0 || cookie != 0 else {
+            throw .invalid("key 0 cannot be stored without a cookie: use a nonzero key")
+        }
+        if metadata != Metadata() {
+            guard !bytes.isEmpty else { throw .invalid("an empty value cannot have metadata") }
+            guard info.version > 1 else {
+                throw .invalid("volume \(id) has format version 1, which stores no metadata")
+            }
+        }
+        let size = bytes.count + OperationQueue.overheadBytes
+        await admission.enter(size)
+        defer { admission.leave(size) }
+        let content = try metadata.content(ByteBuffer(bytes: bytes))
+        return try await commit { write(key, cookie: cookie, content, completion: $0) }
+    }
+
+    /// The bytes under a key as they are stored; `nil` when there are none.
+    ///
+    /// Their checksum is verified.
+    public func value(
+        at key: NeedleKey, cookie: UInt32 = 0
+    ) async throws(NeedleError) -> [UInt8]? {
+        try await value(at: key, cookie: cookie, decompressing: false)
+    }
+
+    /// The bytes under a key; with `decompressing`, a value that is stored as gzip is unpacked.
+    public func value(
+        at key: NeedleKey, cookie: UInt32 = 0, decompressing: Bool
+    ) async throws(NeedleError) -> [UInt8]? {
+        try await reading(key, cookie: cookie, isSlow: { decompressing && $0.isCompressed }) {
+            needle throws(NeedleError) in try needle.value(decompressing: decompressing)
+        }
+    }
+
+    /// The value under a key with its metadata; `nil` when there is none.
+    public func entry(
+        at key: NeedleKey, cookie: UInt32 = 0, decompressing: Bool = false
+    ) async throws(NeedleError) -> Entry? {
+        try await reading(key, cookie: cookie, isSlow: { decompressing && $0.isCompressed }) {
+            needle throws(NeedleError) in try Entry(needle, decompressing: decompressing)
+        }
+    }
+
+    /// The metadata of the value under a key; `nil` when there is no value.
+    ///
+    /// The value is verified, but a large one is not held in memory.
+    public func metadata(
+        at key: NeedleKey, cookie: UInt32 = 0
+    ) async throws(NeedleError) -> Metadata? {
+        try await reading(key, cookie: cookie, isSlow: { _ in false }) { Metadata($0) }
+    }
+
+    /// Deletes what is under a key; `false` when there is nothing.
+    ///
+    /// As durable as a write. Its space is free after ``vacuum()``.
+    @discardableResult
+    public func removeValue(
+        at key: NeedleKey, cookie: UInt32 = 0
+    ) async throws(NeedleError) -> Bool {
+        await admission.enter(OperationQueue.overheadBytes)
+        defer { admission.leave(OperationQueue.overheadBytes) }
+        do throws(NeedleError) {
+            let _: UInt32 = try await commit { delete(key, cookie: cookie, completion: $0) }
+            return true
+        } catch {
+            guard case .notFound = error else { throw error }
+            return false
+        }
+    }
+
+    /// Frees the space of deleted, replaced and expired values: ``compact()`` and ``commitCompaction()``
+    /// in one call.
+    ///
+    /// Reads and writes go on meanwhile. Needs free space for a copy of the live values.
+    public func vacuum() async throws(NeedleError) {
+        // a thread of its own: this can take minutes, and reads wait for the shared ones
+        let thread = WorkerPool(name: "vacuum", count: 1)
+        defer { withExtendedLifetime(thread) {} }
+        try await offloaded(to: thread) { () throws(NeedleError) in
+            try self.compact()
+            try self.commitCompaction()
+        }
+    }
+
+    /// Submits a change until the volume has room for it.
+    private func commit<Answer: Sendable>(
+        _ submit: (@escaping @Sendable (Result<Answer, NeedleError>) -> Void) -> Void
+    ) async throws(NeedleError) -> Answer {
+        while true {
+            let result: Result<Answer, NeedleError> = await withCheckedContinuation { waiter in
+                submit { waiter.resume(returning: $0) }
+            }
+            guard case .failure(.overloaded) = result else { return try result.get() }
+            // writers with callbacks have filled the queue, or the index is behind
+            await withCheckedContinuation { (waiter: CheckedContinuation<Void, Never>) in
+                enqueue(.exclusive { waiter.resume() })
+            }
+            if case .overloaded? = refusal() {
+                try await offloaded { () throws(NeedleError) in try self.checkpoint() }
+            }
+        }
+    }
+
+    /// Reads a needle and converts it, on the caller's thread if neither takes long.
+    private func reading<Value: Sendable>(
+        _ key: NeedleKey, cookie: UInt32, isSlow: (StoredNeedle) -> Bool,
+        _ convert: @escaping @Sendable (StoredNeedle) throws(NeedleError) -> Value
+    ) async throws(NeedleError) -> Value? {
+        if case .found(let needle) = try readCached(key, cookie: cookie),
+            case .bytes = needle.body, !isSlow(needle)
+        {
+            return try convert(needle)
+        }
+        return try await offloaded { () throws(NeedleError) -> Value? in
+            guard let needle = try self.read(key, cookie: cookie) else { return nil }
+            return try convert(needle)
+        }
+    }
+
+    /// Runs blocking work on a maintenance thread, or on one of `pool`.
+    func offloaded<Value: Sendable>(
+        to pool: WorkerPool? = nil, _ work: @escaping @Sendable () throws(NeedleError) -> Value
+    ) async throws(NeedleError) -> Value {
+        let result: Result<Value, NeedleError> = await withCheckedContinuation { waiter in
+            (pool ?? environment.maintainers).submit {
+                waiter.resume(returning: Result(catching: work))
+            }
+        }
+        return try result.get()
+    }
+}

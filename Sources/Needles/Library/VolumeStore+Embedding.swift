@@ -1,0 +1,45 @@
+internal import Glibc
+public import Log
+public import Model
+internal import Synchronization
+
+extension VolumeStore {
+    /// Opens the volumes in a directory, which is created if necessary.
+    ///
+    /// One store at a time can use a directory. Blocks until every index is read or rebuilt.
+    public convenience init(
+        directory: String, sync: SyncMode = .always, logger: Logger = .silent
+    ) throws(NeedleError) {
+        let place = StoreConfiguration.Directory(
+            path: directory, maxVolumes: StoreConfiguration.Directory.asNeeded)
+        var configuration = StoreConfiguration(directories: [place])
+        configuration.sync = sync
+        configuration.openWaitSeconds = 1e9
+        try self.init(configuration, logger: logger)
+    }
+
+    /// The volume with this id, which is created in `collection` if there is none.
+    ///
+    /// Blocks, also while another thread is opening or creating it.
+    public func openOrCreate(
+        _ id: VolumeID, collection: String = ""
+    ) throws(NeedleError) -> Volume {
+        while true {
+            guard !table.state.withLock({ $0.isClosed }) else { throw .closed(id) }
+            switch lookup(id) {
+            case .open(let volume): return volume
+            case .opening: usleep(1000)
+            case .failed(let reason), .outOfReach(let reason):
+                throw .invalid("volume \(id) is unavailable: \(reason)")
+            case .absent:
+                do throws(NeedleError) {
+                    return try create(
+                        id, collection: collection, replication: .single, ttl: .none, diskType: "")
+                } catch {
+                    // unless another thread was faster
+                    if case .absent = lookup(id) { throw error }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,11 @@
+/// What error messages call a store's settings: a program sets properties, an operator flags.
+package struct SettingNames: Sendable {
+    let freeSpaceFloor, maxVolumes, diskType: String
+
+    /// The properties of ``StoreConfiguration``.
+    package static let properties = SettingNames(
+        freeSpaceFloor: "freeSpaceFloor", maxVolumes: "maxVolumes", diskType: "diskType")
+    /// The flags of a volume server.
+    package static let flags = SettingNames(
+        freeSpaceFloor: "-minFreeSpace", maxVolumes: "-max", diskType: "-disk")
+}
