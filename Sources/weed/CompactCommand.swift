@@ -35,23 +35,8 @@ struct CompactCommand: Runnable {
     }
 
     func run() throws {
-        if let path = selection.indexDirectory, !PosixDisk().exists(path) {
-            throw CommandFailure.state("-dir.idx=\(path) does not exist")
-        }
         let volumes = try selection.volumes(missing: CommandFailure.state)
-        // all locks first: no server can start between two volumes
-        var locks: [String: OfflineDirectory] = [:]
-        for volume in volumes where locks[volume.directory] == nil {
-            do throws(NeedleError) {
-                locks[volume.directory] = try OfflineDirectory(volume.directory)
-            } catch {
-                throw CommandFailure(error)
-            }
-        }
-        try selection.report(on: volumes, as: output) { volume throws(NeedleError) in
-            guard let lock = locks[volume.directory] else {
-                preconditionFailure("the directory of every volume is locked")
-            }
+        try selection.reportLocked(on: volumes, as: output) { volume, lock throws(NeedleError) in
             let report = try OfflineCompaction.run(
                 in: lock,
                 indexDirectory: volume.indexDirectory, name: volume.name,

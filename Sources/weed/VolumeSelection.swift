@@ -43,7 +43,13 @@ struct VolumeSelection {
         volumeID = flags.optional("volumeId", "The id of the volume. Default: \(withoutID).")
     }
 
+    /// Directories that are named by other means than `-dir`.
+    var namedDirectories: [String]?
+
+    var hasDirFlag: Bool { dir != nil }
+
     var directories: [String] {
+        if let namedDirectories { return namedDirectories }
         guard let dir else { return ["."] }
         // a directory may have a comma in its name
         let list = PosixDisk().exists(dir) ? [dir] : Checked.list(dir)
@@ -152,6 +158,31 @@ extension VolumeSelection {
         if volumes.isEmpty { noteNoVolumes() }
         try output.finish()
         try failures.check(of: volumes.count)
+    }
+
+    /// Like ``report(on:as:_:)``, for a command that changes volumes: no server may use their directories.
+    func reportLocked(
+        on volumes: [VolumeOnDisk], as format: OutputFormat,
+        _ body: (VolumeOnDisk, OfflineDirectory) throws(NeedleError) -> VolumeResult
+    ) throws(CommandFailure) {
+        if let indexDirectory, !PosixDisk().exists(indexDirectory) {
+            throw CommandFailure.state("-dir.idx=\(indexDirectory) does not exist")
+        }
+        // all locks first: no server can start between two volumes
+        var locks: [String: OfflineDirectory] = [:]
+        for volume in volumes where locks[volume.directory] == nil {
+            do throws(NeedleError) {
+                locks[volume.directory] = try OfflineDirectory(volume.directory)
+            } catch {
+                throw CommandFailure(error)
+            }
+        }
+        try report(on: volumes, as: format) { volume throws(NeedleError) in
+            guard let lock = locks[volume.directory] else {
+                preconditionFailure("the directory of every volume is locked")
+            }
+            return try body(volume, lock)
+        }
     }
 
     func noteNoVolumes() {

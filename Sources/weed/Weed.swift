@@ -25,7 +25,8 @@ enum Weed {
             UploadCommand.command, DownloadCommand.command, DeleteCommand.command,
             UndeleteCommand.command,
             CompareCommand.command, BenchmarkCommand.command, CompactCommand.command,
-            IndexCommand.command, BackupCommand.command, RestoreCommand.command,
+            IndexCommand.command, FixCommand.command, ExportCommand.command,
+            BackupCommand.command, RestoreCommand.command,
             ClusterCommand.command, CollectionCommand.command, DrainCommand.command,
             RaftCommand.command, CertsCommand.command, ConfigCommand.command,
             ScaffoldCommand.command,
@@ -35,8 +36,6 @@ enum Weed {
             "filer": "the filer is not supported",
             "s3": "the S3 gateway is not supported",
             "mount": "mounting is not supported",
-            "fix": "indexes are rebuilt automatically at startup; `weed index verify` checks one",
-            "export": "use `weed index export`",
             "shell":
                 "use `weed cluster`, `weed volume`, `weed collection` and `weed drain`; the "
                 + "SeaweedFS shell also works with these servers",

@@ -40,24 +40,17 @@ final class ReadOnlyOverlay: Sendable {
 
     /// A new temporary directory with links to the index files in `directory`.
     private static func link(_ directory: String) -> String? {
-        let chosen = unsafe getenv("TMPDIR").map { unsafe String(cString: $0) }
-        let bases = [chosen, "/var/tmp", "/tmp", "/dev/shm"].compactMap(\.self).filter {
-            !$0.isEmpty
+        guard let path = try? ScratchDirectory.make() else { return nil }
+        let source = absolutePath(directory)
+        let files = ((try? PosixDisk().list(directory)) ?? []).filter { file in
+            [".lmdb", ".idx"].contains { file.hasSuffix($0) }
         }
-        for base in bases {
-            let path = "\(base)/weed-index-\(hex(UInt64.random(in: .min ... .max)))"
-            guard unsafe mkdir(path, 0o700) == 0 else { continue }
-            let source = absolutePath(directory)
-            let files = ((try? PosixDisk().list(directory)) ?? []).filter { file in
-                [".lmdb", ".idx"].contains { file.hasSuffix($0) }
-            }
-            let isLinked = files.allSatisfy { file in
-                unsafe symlink(
-                    PathText.path("\(source)/\(file)"), PathText.path("\(path)/\(file)")) == 0
-            }
-            if isLinked { return path }
-            try? PosixDisk().remove(path)
+        let isLinked = files.allSatisfy { file in
+            unsafe symlink(
+                PathText.path("\(source)/\(file)"), PathText.path("\(path)/\(file)")) == 0
         }
+        if isLinked { return path }
+        try? PosixDisk().remove(path)
         return nil
     }
 }

@@ -42,16 +42,7 @@ extension Recovery {
 
         /// Whether a record at this offset is damaged or missing.
         func isUnreadable(_ offset: UInt64) -> Bool {
-            var (low, high) = (0, unreadable.count)
-            while low < high {
-                let middle = (low + high) / 2
-                if unreadable[middle].upperBound <= offset {
-                    low = middle + 1
-                } else {
-                    high = middle
-                }
-            }
-            return offset >= end || low < unreadable.count && unreadable[low].contains(offset)
+            offset >= end || unreadable.containsOffset(offset)
         }
 
         /// Bytes of the gaps that end behind an offset.

@@ -1,32 +1,33 @@
 internal import Bytes
-internal import Model
+package import Model
+package import Needles
 
 /// A large file stored as chunks: which files they are and where each begins.
 ///
 /// `{"name":"big.bin","mime":"x/y","size":20,"chunks":[{"fid":"42,70…","offset":0,"size":11}]}`
-struct ChunkManifest: Sendable, Equatable {
+package struct ChunkManifest: Sendable, Equatable {
     /// One chunk.
-    struct Chunk: Sendable, Equatable {
+    package struct Chunk: Sendable, Equatable {
         /// Which file it is.
-        let fileID: FileID
+        package let fileID: FileID
         /// Where it begins.
-        let offset: UInt64
+        package let offset: UInt64
         /// Its bytes.
-        let size: UInt64
+        package let size: UInt64
         /// Where it ends.
         var end: UInt64 { offset + size }
     }
 
     /// The name of the whole; may be empty.
-    let name: String
+    package let name: String
     /// The type of the whole; may be empty.
-    let mime: String
+    package let mime: String
     /// Non-empty chunks by offset; none overlaps the next.
     ///
     /// What lies between two reads as zeros.
-    let chunks: [Chunk]
+    package let chunks: [Chunk]
     /// Bytes of the whole: where the last chunk ends.
-    let length: UInt64
+    package let length: UInt64
 
     /// Chunks in one manifest.
     static let maxChunks = 1_000_000
@@ -34,6 +35,13 @@ struct ChunkManifest: Sendable, Equatable {
     static let maxBytes = 64 << 20
     /// Bytes of a whole file: 64 TiB.
     static let maxLength: UInt64 = 1 << 46
+
+    /// The manifest that a file holds; `nil` if its bytes are none.
+    ///
+    /// Blocks.
+    package static func read(_ needle: StoredNeedle, id: FileID) throws -> ChunkManifest? {
+        try ManifestJSON.withBytes(of: needle) { try parse($0, of: id) }
+    }
 
     /// Reads a manifest.
     ///

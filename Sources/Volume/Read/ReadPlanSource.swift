@@ -21,7 +21,7 @@ extension ReadPlan {
         ) throws {
             if needle.isChunkManifest, !(ask.query?.wantsManifest ?? false) {
                 guard mayBlock else { return nil }
-                if let manifest = try Source.manifest(in: needle, id: id) {
+                if let manifest = try ChunkManifest.read(needle, id: id) {
                     content = .chunks(manifest)
                     self.manifest = manifest
                     return
@@ -47,13 +47,6 @@ extension ReadPlan {
                 return nil
             }
             content = unpacked
-        }
-
-        /// The manifest that a file holds; `nil` if its bytes are none.
-        private static func manifest(
-            in needle: StoredNeedle, id: FileID
-        ) throws -> ChunkManifest? {
-            try ManifestJSON.withBytes(of: needle) { try ChunkManifest.parse($0, of: id) }
         }
 
         private static func unpack(

@@ -1,0 +1,202 @@
+internal import Glibc
+internal import Log
+package import Model
+internal import Platform
+
+/// The files of a volume on disk as a server would find them, for tools that must change nothing.
+///
+/// Recovery runs on a private copy of the index, so the directory may be read-only, in use by a server, or
+/// SeaweedFS's. Changes after opening are not seen.
+package struct ReadOnlyVolume {
+    /// What a scan finds.
+    package enum Item {
+        /// The current version of a file, and where its record lies.
+        case file(StoredNeedle, Range<UInt64>)
+        /// A record of a file that was deleted or overwritten or has expired, or of a delete.
+        case obsolete(StoredNeedle, Range<UInt64>, isTombstone: Bool)
+        /// A file whose current version cannot be read; the cookie may be lost with it.
+        case unreadable(NeedleKey, cookie: UInt32?, reason: String)
+        /// Damage of the data file, as a sentence.
+        case damage(String)
+    }
+
+    /// Times an index is copied before a copy that a checkpoint may have torn is left to verification.
+    private static let copyAttempts = 5
+
+    package let id: VolumeID
+    /// Bytes of the data file.
+    package let length: UInt64
+    private let state: Volume.State
+    private var data: DataFile { state.generation.data }
+
+    /// Blocks; without a usable index, for as long as reading the data file takes.
+    package init(directory: String, indexDirectory: String?, name: VolumeName) throws(NeedleError) {
+        let source = VolumePaths(
+            directory: directory, indexDirectory: indexDirectory ?? directory, name: name)
+        // removed on return: what is open stays readable, and a killed process leaves nothing
+        let scratch = try ScratchDirectory()
+        defer { withExtendedLifetime(scratch) {} }
+        let paths = VolumePaths(directory: directory, indexDirectory: scratch.path, name: name)
+        try disk { () throws(DiskError) in
+            for number in source.indexGenerations() {
+                try ReadOnlyVolume.copy(source.index(number), to: paths.index(number))
+            }
+            try ReadOnlyVolume.copy(source.foundLegacyIndex(PosixDisk()), to: paths.legacyIndex)
+        }
+        var recovery = Recovery(
+            paths: paths, disk: ReadOnlyDisk(base: PosixDisk()), logger: .silent)
+        let state = try recovery.open()
+        length = try disk { () throws(DiskError) in try state.generation.data.file.length() }
+        self.state = state
+        id = name.id
+    }
+
+    /// Copies a file that a server may change or remove meanwhile.
+    private static func copy(_ path: String, to target: String) throws(DiskError) {
+        func changeTime() -> [Int] {
+            var status = stat()
+            _ = unsafe stat(PathText.path(path), &status)
+            return [status.st_ctim.tv_sec, status.st_ctim.tv_nsec]
+        }
+        for _ in 0..<copyAttempts {
+            let before = changeTime()
+            let file: any DiskFile
+            do throws(DiskError) {
+                file = try PosixDisk().open(path, .read)
+            } catch {
+                guard error.isNotFound else { throw error }
+                return
+            }
+            try PosixDisk().open(target, .createOrTruncate)
+                .copy(from: file, at: 0, to: 0, length: try file.length())
+            if changeTime() == before { return }
+        }
+    }
+
+    /// A file; `nil` if it is unknown, deleted or expired, or has another cookie.
+    package func read(_ key: NeedleKey, cookie: UInt32) throws(NeedleError) -> StoredNeedle? {
+        guard let entry = try liveEntry(key) else { return nil }
+        let needle = try data.read(key, entry)
+        return needle.cookie == cookie && !needle.isExpired(at: WallClock.seconds) ? needle : nil
+    }
+
+    /// Passes the records to `body` in file order until it returns false, then the files that lie within
+    /// damage.
+    ///
+    /// Every live file comes exactly once, as `file` or `unreadable`.
+    package func scan(includingObsolete: Bool, _ body: (Item) throws -> Bool) throws {
+        var cursor = RecordCursor(data, to: min(state.end, length))
+        var skipped: [Range<UInt64>] = []
+        var visited = 0
+        while true {
+            let step: RecordCursor.Step?
+            do throws(NeedleError) {
+                step = try cursor.next()
+            } catch {
+                // the index leads past a sector that the disk cannot read
+                guard try body(.damage(error.description)) else { return }
+                break
+            }
+            guard let step else { break }
+            switch step {
+            case .damage(let damage):
+                skipped.append(damage.range)
+                guard try body(.damage(describe(damage))) else { return }
+            case .record(let record):
+                let entry = try liveEntry(record.header.id)
+                let isLive = entry?.offset == record.offset
+                if isLive { visited += 1 }
+                guard isLive || includingObsolete else { continue }
+                let place = IndexEntry(offset: record.offset, size: record.header.size)
+                let item = item(record.header.id, place, isLive: isLive)
+                if case .obsolete = item, !includingObsolete { continue }
+                guard try body(item) else { return }
+            }
+        }
+        if let tail = try damagedTail(), try !body(.damage(tail)) { return }
+        var live = 0
+        try forEachLiveEntry { _, _ in
+            live += 1
+            return true
+        }
+        guard live != visited else { return }
+        skipped.append(cursor.position..<UInt64.max)
+        try forEachLiveEntry { key, entry in
+            // without a seal, a record whose key is damaged passes for that of another file
+            let wasVisited =
+                !skipped.containsOffset(entry.offset)
+                && (try? data.header(at: entry.offset))?.id == key
+            guard !wasVisited else { return true }
+            let item = item(key, entry, isLive: true)
+            if case .obsolete = item, !includingObsolete { return true }
+            return try body(item)
+        }
+    }
+
+    private func liveEntry(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
+        var entry = state.recent[key]
+        if entry == nil { entry = try state.generation.index.lookup(key) }
+        return entry?.isDeleted == false ? entry : nil
+    }
+
+    private func forEachLiveEntry(_ body: (NeedleKey, IndexEntry) throws -> Bool) throws {
+        let limit = IndexInspector.batchSize
+        var next: NeedleKey? = 0
+        while let first = next {
+            let page = try state.generation.index.page(from: first, limit: limit)
+            for case (let key, let entry?) in page where !entry.isDeleted {
+                if state.recent[key] == nil, try !body(key, entry) { return }
+            }
+            next = page.last.flatMap { page.count == limit && $0.key < .max ? $0.key + 1 : nil }
+        }
+        for (key, entry) in state.recent.ascending where !entry.isDeleted {
+            guard try body(key, entry) else { return }
+        }
+    }
+
+    private func item(_ key: NeedleKey, _ entry: IndexEntry, isLive: Bool) -> Item {
+        let range = entry.offset..<entry.offset + data.length(size: entry.size)
+        do throws(NeedleError) {
+            let needle = try data.read(key, entry)
+            guard isLive, !needle.isExpired(at: WallClock.seconds) else {
+                return .obsolete(needle, range, isTombstone: entry.size == 0)
+            }
+            return .file(needle, range)
+        } catch {
+            guard isLive else { return .damage(error.description) }
+            return .unreadable(key, cookie: try? data.cookie(key, entry), reason: error.description)
+        }
+    }
+
+    private func describe(_ damage: RecordCursor.Damage) -> String {
+        let text = "\(damage.error(in: id)); \(damage.range.count) bytes were skipped"
+        if case .sealed = damage.kind { return text }
+        return state.counts.damagedBytes > 0 ? "\(text); \(ReadOnlyVolume.unknownContent)" : text
+    }
+
+    /// Bytes behind the last record that no interrupted write explains.
+    private func damagedTail() throws(NeedleError) -> String? {
+        guard state.counts.damagedBytes > 0, try !data.isZero(from: state.end, to: length) else {
+            return nil
+        }
+        return
+            "volume \(id): the \(length - state.end) bytes at offset \(state.end) are no records; "
+            + ReadOnlyVolume.unknownContent
+    }
+
+    private static let unknownContent =
+        "no index says what they held, so files may be missing, and deleted or overwritten ones "
+        + "may reappear"
+}
+
+extension [Range<UInt64>] {
+    /// Whether one of these ascending, disjoint ranges contains an offset.
+    func containsOffset(_ offset: UInt64) -> Bool {
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low + high) / 2
+            if self[middle].upperBound <= offset { low = middle + 1 } else { high = middle }
+        }
+        return low < count && self[low].contains(offset)
+    }
+}

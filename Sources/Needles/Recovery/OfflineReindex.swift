@@ -1,0 +1,225 @@
+internal import Glibc
+internal import Log
+package import Model
+internal import Platform
+internal import Synchronization
+
+/// Rebuilds the indexes of a volume that no server uses from its data file, whose records it leaves as they
+/// are.
+package struct OfflineReindex {
+    /// What a rebuild found.
+    package struct Report: Sendable {
+        /// Live files, damaged ones included.
+        package var files: UInt64 = 0
+        /// Damage of the data file, a sentence each.
+        package var damages: [String] = []
+        /// Whether damage may hide deletes or newer versions, because no index says what it held.
+        package var hasUnknownDamage = false
+        /// Whether the index was replaced.
+        package var isRebuilt = false
+        /// Whether there is a new `.idx`, for which SeaweedFS's build must be known.
+        package var hasLegacyIndex = false
+    }
+
+    private let paths: VolumePaths
+    private let data: DataFile
+    private let length: UInt64
+    private let legacy: LegacyIndex?
+    private var recovery: Recovery
+
+    /// Rebuilds one volume of a locked directory.
+    ///
+    /// Blocks. The old index stays until the new one is durable; files keep their owner and mode.
+    /// - Parameters:
+    ///   - acceptsLoss: rebuild even if deleted or overwritten files may come back.
+    ///   - width: of the `.idx`, unless the volume's files tell.
+    package static func run(
+        in directory: OfflineDirectory, indexDirectory: String?, name: VolumeName,
+        acceptsLoss: Bool, width: OffsetWidth?
+    ) throws(NeedleError) -> Report {
+        defer { withExtendedLifetime(directory) {} }
+        let paths = VolumePaths(
+            directory: directory.path, indexDirectory: indexDirectory ?? directory.path, name: name)
+        try OfflineCompaction.checkOwner(paths)
+        guard !isOpenForWriting(paths.data) else {
+            throw .inUse(directory: directory.path, pid: nil)
+        }
+        let owners = OwnershipKeeper(
+            directories: [directory.path], indexDirectory: indexDirectory, prefix: "\(name).")
+        defer { owners.restore() }
+        var reindex = try OfflineReindex(paths)
+        var report = try reindex.replaceIndex(acceptsLoss: acceptsLoss)
+        if report.isRebuilt { report.hasLegacyIndex = try reindex.replaceLegacyIndex(width) }
+        return report
+    }
+
+    /// Whether some process has a file open for writing: SeaweedFS does not take our lock.
+    ///
+    /// The kernel then grants no read lease. Where leases are not available the answer is no.
+    private static func isOpenForWriting(_ path: String) -> Bool {
+        guard PosixDisk().networkFileSystem(at: path) == nil,
+            let file = try? PosixDisk().open(path, .read), let descriptor = file.systemDescriptor
+        else { return false }
+        defer { withExtendedLifetime(file) {} }
+        let (setSignal, setLease): (CInt, CInt) = (10, 1024)
+        // a broken lease is announced by SIGIO, which would end the process
+        _ = fcntl(descriptor, setSignal, SIGURG)
+        return fcntl(descriptor, setLease, F_RDLCK) != 0 && errno == EAGAIN
+    }
+
+    private init(_ paths: VolumePaths) throws(NeedleError) {
+        let real = PosixDisk()
+        let file = try disk { () throws(DiskError) in try real.open(paths.data, .read) }
+        self.paths = paths
+        data = try DataFile(volume: paths.name.id, opening: file)
+        length = try disk { () throws(DiskError) in try file.length() }
+        legacy = try LegacyIndex(
+            opening: paths.foundLegacyIndex(real), on: real, data: data,
+            declared: VolumeInfoFile(reading: paths.info, on: real)?.bytesOffset)
+        recovery = Recovery(paths: paths, disk: real, logger: .silent)
+    }
+
+    private mutating func replaceIndex(acceptsLoss: Bool) throws(NeedleError) -> Report {
+        let generations = paths.indexGenerations()
+        let old = try soundIndex(generations)
+        defer { old?.index.close() }
+        try data.checkSuperBlock(length: length, index: old?.mark)
+        let number = (generations.first ?? 0) + 1
+        var report = Report()
+        let index = try NeedleIndex(volume: data.volume, path: paths.index(number))
+        defer {
+            index.close()
+            for stale in report.isRebuilt ? generations : [number] { paths.removeIndex(stale) }
+        }
+        var builder = IndexBuilder(index: index, data: data, from: nil)
+        var walk = try recovery.walk(
+            data, .wholeFile, from: data.superBlock.firstRecord, to: length,
+            hints: try hints(old?.index), into: &builder)
+        let unknown = try recover(from: old, &walk, &builder)
+        report.damages = walk.damages
+        report.hasUnknownDamage = unknown > 0
+        guard unknown == 0 || acceptsLoss else { return report }
+        builder.counts.damagedBytes = max(unknown, old?.mark.counts.damagedBytes ?? 0)
+        builder.counts.wasRebuiltOverGap = unknown > 0 || old?.mark.counts.wasRebuiltOverGap == true
+        builder.counts.maxKey = max(builder.counts.maxKey, old?.mark.counts.maxKey ?? 0)
+        var mark = try builder.checkpoint(at: walk.end)
+        mark.isDamaged = unknown > 0 || old?.mark.isDamaged == true
+        // the index must never be durable ahead of the data
+        try disk { () throws(DiskError) in try data.file.sync() }
+        try builder.flush(mark, damaged: try walk.stillDamaged(builder))
+        try index.forEach { (_, entry) throws(NeedleError) in
+            if entry?.isDeleted == false { report.files += 1 }
+        }
+        report.isRebuilt = true
+        return report
+    }
+
+    /// The newest index that verifies and belongs to this revision of the data file.
+    private func soundIndex(
+        _ generations: [UInt64]
+    ) throws(NeedleError) -> (index: NeedleIndex, mark: Checkpoint)? {
+        for number in generations {
+            do throws(NeedleError) {
+                let index = try NeedleIndex.openVerified(
+                    volume: data.volume, path: paths.index(number))
+                if let mark = try index.checkpoint(), mark.revision == data.superBlock.revision {
+                    return (index, mark)
+                }
+            } catch {
+                guard case .index = error else { throw error }
+            }
+        }
+        return nil
+    }
+
+    /// The records without data that either index knows as empty files.
+    private func hints(_ old: NeedleIndex?) throws(NeedleError) -> LegacyHints {
+        var hints = try recovery.legacyHints(data)
+        try old?.forEach { (_, entry) throws(NeedleError) in
+            if let entry, entry.size == 0 { hints.emptyFiles.insert(entry.offset) }
+        }
+        return hints
+    }
+
+    /// Adds what only the old indexes know; returns the damaged bytes whose content stays unknown.
+    private mutating func recover(
+        from old: (index: NeedleIndex, mark: Checkpoint)?, _ walk: inout Recovery.Walk,
+        _ builder: inout IndexBuilder
+    ) throws(NeedleError) -> UInt64 {
+        if walk.unexplainedTail > 0 {
+            walk.damages.append(
+                "volume \(data.volume): at offset \(walk.end) expected a needle, found "
+                    + "\(walk.tailReason); no needle follows")
+        }
+        if let legacy, !walk.damages.isEmpty {
+            try recovery.addLegacy(legacy, &walk, into: &builder)
+        } else if let legacy {
+            try addUnrecordedDeletes(legacy, end: walk.end, into: &builder)
+        }
+        let unknown = walk.gapBytes() + walk.unexplainedTail
+        guard let (index, mark) = old else { return unknown }
+        guard mark.watermark <= length + 8 else {
+            walk.damages.append(
+                "volume \(data.volume): the data file has \(length) bytes, and its index shows "
+                    + "that it had \(mark.watermark)")
+            return unknown + mark.watermark - length
+        }
+        guard try recovery.salvage(index, &walk, into: &builder) else { return unknown }
+        guard walk.end < mark.watermark else {
+            return walk.gapBytes(behind: mark.watermark) + walk.unexplainedTail
+        }
+        if walk.unexplainedTail == 0 {
+            walk.damages.append(
+                "volume \(data.volume): the records from offset \(walk.end) to \(mark.watermark) "
+                    + "are missing")
+        }
+        // no new record may take the place of a lost one
+        walk.end = mark.watermark
+        return try data.isZero(from: walk.end, to: length) ? 0 : length - walk.end
+    }
+
+    /// Applies the deletes that SeaweedFS noted in `.idx` alone; nothing else of it outweighs an intact data
+    /// file.
+    private func addUnrecordedDeletes(
+        _ legacy: LegacyIndex, end: UInt64, into builder: inout IndexBuilder
+    ) throws(NeedleError) {
+        var deleted = Set<NeedleKey>()
+        try legacy.forEachRow { (row) throws(NeedleError) in
+            if row.isDelete, row.offset == 0 || row.offset >= end {
+                deleted.insert(row.key)
+            } else {
+                deleted.remove(row.key)
+            }
+        }
+        for key in deleted.sorted() {
+            guard var entry = try builder.entry(key), !entry.isDeleted else { continue }
+            entry.isDeleted = true
+            try builder.set(key, entry)
+        }
+    }
+
+    /// Removes SeaweedFS's index files and writes an `.idx` from the new index, as a stopping server does.
+    private func replaceLegacyIndex(_ width: OffsetWidth?) throws(NeedleError) -> Bool {
+        let inline = WorkerPool(name: "reindex", count: 0)
+        let environment = VolumeEnvironment(
+            disk: PosixDisk(), sync: .always, committers: inline, maintainers: inline,
+            logger: .silent, compactionBytesPerSecond: 0, onChange: {},
+            now: { WallClock.nanoseconds })
+        if let width { environment.offsets.tell(width) }
+        environment.offsets.find(
+            try IndexInspector(
+                directory: paths.directory, indexDirectory: paths.indexDirectory, name: paths.name
+            ).offsetWidth)
+        let volume = try Volume.open(
+            paths: paths, environment: environment, diskID: 0, diskType: ""
+        ).0
+        defer { volume.release() }
+        try disk { () throws(DiskError) in
+            for path in paths.derived { try environment.disk.remove(path) }
+            try paths.syncDirectories(environment.disk)
+        }
+        volume.state.withLock { $0.preparation?.staleFiles = [] }
+        volume.finish()
+        return try volume.leaveLegacyIndex(until: .now + .seconds(1e9))
+    }
+}
