@@ -86,7 +86,7 @@ struct RedirectTests {
             for (path, reason) in [
                 ("/loop", "the limit of 5 redirects is reached"),
                 ("/0", "the limit of 5 redirects is reached"),
-                ("/tls", "\"https://h/\" is not a plain HTTP URL"),
+                ("/tls", "\"https://h/\" is not a plain HTTP URL; see https.client.enabled"),
                 ("/nowhere", "\"http:///x\" is not a plain HTTP URL"),
             ] {
                 await #expect(throws: ClientError.redirected(address, reason: reason)) {

@@ -89,12 +89,17 @@ final class TLSLink {
     /// Why the client failed, in the handshake or just after it.
     var failure: String { (dialError ?? client?.ends.first ?? nil).map { "\($0)" } ?? "" }
 
+    /// A turn in which a socket stays full looks idle.
+    private var isWaitingForRoom: Bool {
+        loop.scripted.contains { $0.unsentBytes > 0 || $0.tls?.hasOutput == true }
+    }
+
     /// Carries bytes both ways until nothing moves.
     func settle() {
         repeat {
             loop.settle()
         } while carry(clientSocket, serverSocket)
-            || carry(serverSocket, clientSocket)
+            || carry(serverSocket, clientSocket) || isWaitingForRoom
     }
 
     /// Sends a text from the client; returns whether the server's owner got it.

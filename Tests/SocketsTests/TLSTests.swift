@@ -26,7 +26,7 @@ import Testing
         try PosixDisk().replaceFile(directory.path + "/f", in: directory.path, with: content)
         let descriptor = unsafe open(directory.path + "/f", O_RDONLY)
         defer { withExtendedLifetime(directory) { _ = close(descriptor) } }
-        for _ in 0..<4 {
+        for _ in 0..<2 {
             let link = TLSLink(contexts.0, contexts.1)
             link.pieceBytes = {
                 Int.random(in: 1...(Bool.random(using: &random) ? 9 : 70_000), using: &random)

@@ -85,7 +85,7 @@ final class ClientConnection: HTTP2Connection {
     private(set) var lossReason = "the connection was lost"
     private var hasReceived = false
 
-    /// Ends a heartbeat stream, which would otherwise keep an outdated connection open forever.
+    /// Ends the streams that would keep an outdated connection open forever; their callers reconnect.
     static let outdatedError = RPCError(code: .unavailable, message: "the TLS settings changed")
 
     init(
@@ -115,7 +115,8 @@ final class ClientConnection: HTTP2Connection {
     /// New calls take a new connection; this one closes after its last call.
     override func outdated() {
         channel?.forget(self)
-        for stream in Array(streams.values) where stream.path.hasSuffix("/SendHeartbeat") {
+        let endless = ["/SendHeartbeat", "/KeepConnected"]
+        for stream in Array(streams.values) where endless.contains(where: stream.path.hasSuffix) {
             stream.refuse(ClientConnection.outdatedError)
         }
         closeWhenIdle()
