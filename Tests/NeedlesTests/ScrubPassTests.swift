@@ -97,6 +97,22 @@ extension Volume {
         }
     }
 
+    @Test(arguments: 10..<18)
+    func aCompactionKeepsADamagedTimeAnError(size: Int) throws {
+        let bench = Bench()
+        let volume = try bench.create(replication: Self.replicated)
+        defer { volume.close() }
+        let written = try volume.put(1, pattern(1, size))
+        try volume.checkpoint()
+        let time = UInt64(RecordHeader.length) + UInt64(written.recordSize) + 4
+        try bench.overwriteRecord(of: 1, in: volume, at: time, with: [0x58])
+        try volume.compact()
+        try volume.commitCompaction()
+        try volume.put(2, [2])
+        #expect(volume.damagedKeys == [1])
+        #expect(try #require(try volume.keyState(2)).stamp < 0x58 << 56)
+    }
+
     @Test func zerosAndTruncationNameExactlyTheFilesThatTheyHit() throws {
         let bench = Bench()
         let volume = try bench.create()

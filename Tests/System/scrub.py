@@ -262,9 +262,7 @@ class Round:
             found = now[replica].rfind(original[:-8])
             stamp = now[replica][found + len(original) - 8 : found + len(original)]
             if found < 0 or stamp != original[-8:] and not self.began - 1 < int.from_bytes(stamp) / 1e9 < time.time():
-                there = now[replica][record.start : record.checksum + 12]
-                changes = [(index - len(original), old, new) for index, (old, new) in enumerate(zip(original, there, strict=False)) if old != new]
-                left.append((replica, hex(record.key), changes[:8]))
+                left.append((replica, hex(record.key), "missing" if found < 0 else f"time {stamp.hex()}"))
         return left
 
     def has_superblock(self, replica, data):
@@ -301,6 +299,7 @@ def survive_damage(base, seed):
         for words in (["volume", "verify", "-all"], ["cluster", "status"]):
             done = cluster.weed(*words)
             assert done.returncode == 0, done.stdout + done.stderr
+        assert " s ago" in done.stdout, done.stdout
         assert "although none is damaged" not in (base / "log").read_text(errors="replace"), "an audit raised a false alarm"
         print(f"ok: {dict(kinds)}; {dict(load.counts)}")
 

@@ -53,6 +53,8 @@ struct CompactionCopier {
     ///
     /// If it is that of a newer record than the one being copied, catching up copies that record too.
     private let summaries: @Sendable (NeedleKey) -> RecordSummary?
+    /// Whether a needle of the source is what the index knows of its entry.
+    var matchesIndex: @Sendable (StoredNeedle, IndexEntry) -> Bool = { _, _ in true }
 
     init(
         source: DataFile, target: DataFile, index: NeedleIndex, pacer: Pacer,
@@ -79,6 +81,12 @@ struct CompactionCopier {
         var isDamaged = false
         do throws(NeedleError) {
             let needle = try source.read(key, entry)
+            // a damaged time would make it expire, or push later append times into the future
+            guard needle.isSealed || matchesIndex(needle, entry) else {
+                throw .damaged(
+                    source.volume, offset: entry.offset, expected: "needle \(hex(key))",
+                    found: Volume.fingerprintFault)
+            }
             if needle.isExpired(at: now) { return }
             time = needle.appendedAtNanoseconds
             if needle.hasZeroedCookie { try noteDamage(key, entry, SealFault.text) }

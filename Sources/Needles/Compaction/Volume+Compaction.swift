@@ -154,6 +154,9 @@ extension Volume {
                 guard state.withLock({ $0.tally != nil }) else { return nil }
                 return (try? summarizedEntry(key))?.summary
             }, isOver: { [self] in queue.withLock { $0.isClosed } })
+        copier.matchesIndex = { [self] needle, entry in
+            matchesIndex(needle.id, entry, in: source, source.summary(of: needle))
+        }
         if state.withLock({ $0.tally != nil }) { copier.builder.digest = Digest() }
         return copier
     }
