@@ -50,6 +50,7 @@ let package = Package(
         library("Model", []),
         confined("Sockets", ["Bytes", "Platform", "CPosix", "COpenSSL"]),
         confined("HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
+        library("Access", ["Digests", "Platform", "Sockets"]),
         library("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
         library("ReplicaControl", ["Model"]),
         library("Wire", ["Model", "ReplicaControl"]),
@@ -58,7 +59,7 @@ let package = Package(
         library(
             "RPC",
             [
-                "Wire", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
+                "Access", "Wire", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
                 "ReplicaControl",
             ]),
         library("Raft", ["Model"]),
@@ -67,7 +68,8 @@ let package = Package(
         .target(
             name: "Volume",
             dependencies: [
-                "HTTPServer", "HTTPClient", "Wire", "Metrics", "Model", "Needles", "Platform",
+                "Access", "HTTPServer", "HTTPClient", "Wire", "Metrics", "Model", "Needles",
+                "Platform",
                 "CGzip", "Bytes", "Sockets", "Log", "Digests", "Pages", "RPC", "WireMessages",
                 "Replication", "ReplicaControl",
             ], swiftSettings: strict),
@@ -78,14 +80,16 @@ let package = Package(
         .target(
             name: "Master",
             dependencies: [
-                "HTTPServer", "HTTPClient", "RPC", "Wire", "WireMessages", "Metrics", "Model",
+                "Access", "HTTPServer", "HTTPClient", "RPC", "Wire", "WireMessages", "Metrics",
+                "Model",
                 "Raft", "RaftLog", "RaftNode", "Allocation", "Platform", "Sockets", "Bytes", "Log",
                 "Pages", "Cluster", "ReplicaControl",
             ], swiftSettings: strict),
         .executableTarget(
             name: "weed",
             dependencies: [
-                "Bytes", "Flags", "HTTPClient", "HTTPServer", "Log", "Master", "Metrics", "Model",
+                "Access", "Bytes", "Flags", "HTTPClient", "HTTPServer", "Log", "Master", "Metrics",
+                "Model",
                 "Needles",
                 "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "Sockets", "Volume", "Wire",
                 "WireMessages", "Security",
@@ -101,6 +105,7 @@ let package = Package(
         .target(
             name: "DiskSupport", dependencies: ["Platform"], path: "Tests/DiskSupport",
             swiftSettings: strict),
+        tests("AccessTests", ["Access", "Digests", "Sockets"]),
         tests("BytesTests", ["Bytes", "TestSupport"]),
         tests("LogTests", ["Log"]),
         tests("MetricsTests", ["Metrics"]),
@@ -118,7 +123,8 @@ let package = Package(
         tests(
             "RPCTests",
             [
-                "RPC", "Wire", "WireMessages", "Model", "Sockets", "Bytes", "Log", "CNGHTTP2",
+                "Access", "RPC", "Wire", "WireMessages", "Model", "Sockets", "Bytes", "Log",
+                "CNGHTTP2",
                 "TestSupport", "ReplicaControl",
             ]),
         .testTarget(
@@ -130,7 +136,8 @@ let package = Package(
         tests(
             "VolumeTests",
             [
-                "Volume", "HTTPServer", "HTTPClient", "Needles", "Wire", "WireMessages", "RPC",
+                "Access", "Volume", "HTTPServer", "HTTPClient", "Needles", "Wire", "WireMessages",
+                "RPC",
                 "Model", "Platform", "Bytes", "Sockets", "Log", "Digests", "TestSupport",
                 "Replication", "ReplicaControl",
             ]),
@@ -145,7 +152,8 @@ let package = Package(
         .testTarget(
             name: "MasterTests",
             dependencies: [
-                "Master", "HTTPServer", "HTTPClient", "RPC", "Wire", "WireMessages", "Model",
+                "Access", "Master", "HTTPServer", "HTTPClient", "RPC", "Wire", "WireMessages",
+                "Model",
                 "Raft", "RaftLog", "RaftNode", "Allocation", "Platform", "Sockets", "Bytes",
                 "Log", "TestSupport", "Cluster", "ReplicaControl",
             ], swiftSettings: strict),
@@ -168,7 +176,8 @@ let package = Package(
         .testTarget(
             name: "WeedTests",
             dependencies: [
-                "weed", "Bytes", "Flags", "HTTPServer", "Log", "Model", "Platform", "RPC", "Raft",
+                "Access", "weed", "Bytes", "Flags", "HTTPServer", "Log", "Model", "Platform", "RPC",
+                "Raft",
                 "Sockets",
                 "TestSupport", "Wire", "WireMessages", "Security",
             ], swiftSettings: strict),

@@ -47,6 +47,7 @@ let package = Package(
         library("Model", []),
         unreached("Sockets", ["Bytes", "Platform", "CPosix", "COpenSSL"]),
         library("HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
+        library("Access", ["Digests", "Platform", "Sockets"]),
         library("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
         unreached("ReplicaControl", ["Model"]),
         library("Wire", ["Model", "ReplicaControl"]),
@@ -54,7 +55,7 @@ let package = Package(
         unreached(
             "RPC",
             [
-                "Wire", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
+                "Access", "Wire", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
                 "ReplicaControl",
             ]),
         library("Raft", ["Model"]),
@@ -67,14 +68,16 @@ let package = Package(
         library(
             "Volume",
             [
-                "HTTPServer", "HTTPClient", "Wire", "Metrics", "Model", "Needles", "Platform",
+                "Access", "HTTPServer", "HTTPClient", "Wire", "Metrics", "Model", "Needles",
+                "Platform",
                 "CGzip", "Bytes", "Sockets", "Log", "Digests", "RPC", "WireMessages", "Pages",
                 "ReplicaControl", "Replication",
             ]),
         .executableTarget(
             name: "Fuzz",
             dependencies: [
-                "Bytes", "HTTPClient", "HTTPServer", "Log", "Model", "Needles", "Platform",
+                "Access", "Bytes", "Digests", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
+                "Platform",
                 "Raft", "RaftNode", "Volume", "WireMessages",
             ],
             swiftSettings: checked,

@@ -15,6 +15,14 @@ public struct ClusterID: Sendable, Hashable, CustomStringConvertible {
         low = generator.next() & 0x3FFF_FFFF_FFFF_FFFF | 0x8000_0000_0000_0000
     }
 
+    /// The same identity as a version 8 UUID.
+    ///
+    /// The founder's mark reaches every member with the identity, and earlier releases store it unchanged.
+    package var marked: ClusterID { ClusterID(high: high & ~0xF000 | 0x8000, low: low) }
+
+    /// Whether it is ``marked``.
+    package var isMarked: Bool { self == marked }
+
     /// Reads the form `description` writes; `nil` if it is another.
     public init?(_ text: String) {
         let parts = text.split(separator: "-", omittingEmptySubsequences: false)

@@ -26,6 +26,8 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         public var settings = RaftSettings()
         /// Whether a host may speak to this one as a master, and change who the masters are.
         public var admits: @Sendable (_ remoteHost: String) -> Bool
+        /// Whether a cluster that this node founds gets a marked identity.
+        public var marksCluster = false
         /// Whether nothing was ever allocated from a state; by default whether it took no command.
         public var isUntouched: (@Sendable (State) -> Bool)?
 

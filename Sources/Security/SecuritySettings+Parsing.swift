@@ -37,6 +37,8 @@ extension SecuritySettings {
         guard !text.utf8.contains(0) else {
             throw SecurityError("\(path) is not UTF-8: save the file as UTF-8")
         }
+        // With carriage returns for line ends, a comment would hide the rest of the file.
+        let text = String(text.map { $0 == "\r" ? "\n" : $0 })
         do throws(UsageError) {
             return try TOML(text, path: path, hasSecrets: true).entries.map { found in
                 var entry = Entry(values: texts(found.value), source: "\(path):\(found.line)")

@@ -37,7 +37,9 @@ package struct SecuritySources: Sendable {
         }
         for directory in directories where try isSearchable(directory, warn: warn) {
             if let (path, text) = try file(in: directory, warn: warn) {
-                return try SecuritySettings(text: text, path: path, environment: environment)
+                let found = try SecuritySettings(text: text, path: path, environment: environment)
+                if found.isFileEmpty { warn("\(path) contains no settings") }
+                return found
             }
         }
         return SecuritySettings(path: nil, entries: [:], environment: environment)

@@ -6,6 +6,7 @@ final class Counters: Sendable {
     let writes = Atomic<UInt64>(0)
     let deletes = Atomic<UInt64>(0)
     let failures = Atomic<UInt64>(0)
+    let invalidTokens = Atomic<UInt64>(0)
 
     /// Requests of clients for files.
     var requests: UInt64 {

@@ -1,3 +1,4 @@
+public import Access
 public import HTTPServer
 public import Needles
 
@@ -33,20 +34,8 @@ public struct VolumeConfiguration: Sendable {
     public var fileSizeLimit: UInt64 = 256 << 20
     /// What happens to reads of volumes that are elsewhere.
     public var readMode = MissingVolumeMode.proxy
-    /// Addresses and networks (`10.0.0.0/8`) that may write and delete; empty for the rule of
-    /// ``isInsecure``.
-    public var whiteList: [String] = []
-    /// Whether everybody may write and delete when there is neither a white list nor a signing
-    /// key.
-    ///
-    /// Otherwise only this machine may.
-    public var isInsecure = false
-    /// Key of the tokens that writes and deletes must show; empty for none.
-    public var signingKey: [UInt8] = []
-    /// Key of the tokens that reads must show; empty for none.
-    public var readSigningKey: [UInt8] = []
-    /// Whether the status page is shown although there is a signing key.
-    public var showsPagesWithKey = false
+    /// Who may do what.
+    public var access = AccessControl()
     /// Addresses of the masters, for messages and pages.
     public var masters: [String] = []
     /// Seconds between reports to the master.

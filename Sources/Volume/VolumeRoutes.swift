@@ -1,3 +1,4 @@
+import Access
 import HTTPServer
 import Model
 import Needles
@@ -39,7 +40,7 @@ struct VolumeRoutes: RequestHandler {
     }
 
     private func write(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
-        guard service.allowsChange(request, exchange, target) else { return }
+        guard service.authorize(.write, request, exchange) else { return }
         switch target {
         case .file(let id, _, _) where request.hasHeader(MemberMessage.epochHeader):
             service.receiveFromMember(request, exchange, id)
@@ -60,7 +61,7 @@ struct VolumeRoutes: RequestHandler {
     }
 
     private func delete(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
-        guard service.allowsChange(request, exchange, target) else { return }
+        guard service.authorize(.write, request, exchange) else { return }
         switch target {
         case .file(let id, _, _) where request.hasHeader(MemberMessage.epochHeader):
             service.receiveFromMember(request, exchange, id)
@@ -109,9 +110,7 @@ extension VolumeService {
             }
             return respondEmpty(exchange, to: request, 307) { $0.add("Location", clean) }
         }
-        guard readTokens.allows(request, target) else {
-            return respond(exchange, to: request, 401, error: "wrong jwt")
-        }
+        guard authorize(.read, request, exchange) else { return }
         counters.count(counters.reads)
         if name == nil, ReadPath.serveDirectly(request, exchange, fileID: id, context: reads) {
             return
@@ -130,23 +129,6 @@ extension VolumeService {
             $0.add("Access-Control-Allow-Methods", methods)
             $0.add("Access-Control-Allow-Headers", "*")
         }
-    }
-
-    /// Whether the client may write and delete; answers it if not.
-    func allowsChange(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target?) -> Bool {
-        guard access.allows(exchange.remoteAddress) else {
-            if let refusal = access.refusal {
-                respond(exchange, to: request, 401, error: refusal)
-            } else {
-                respondEmpty(exchange, to: request, 401)
-            }
-            return false
-        }
-        guard writeTokens.allows(request, target) else {
-            respond(exchange, to: request, 401, error: "wrong jwt")
-            return false
-        }
-        return true
     }
 }
 

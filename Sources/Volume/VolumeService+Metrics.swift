@@ -34,6 +34,9 @@ extension VolumeService {
         text.gauge(
             "SeaweedFS_volumeServer_in_flight_upload_size", "Bytes of uploads held in memory."
         ) { $0.add(budget.used + memberBudget.used) }
+        text.counter(
+            "weed_invalid_tokens_total", "Requests without a valid token, refused or not."
+        ) { $0.add(counters.invalidTokens.load(ordering: .relaxed)) }
         text.histogram("weed_sync_seconds", "Latency of syncing writes to disk.") {
             $0.add(store.syncTimes)
         }

@@ -1,3 +1,4 @@
+import Access
 import HTTPClient
 import HTTPServer
 public import Log
@@ -38,9 +39,8 @@ public final class VolumeService: Sendable {
     let logger: Logger
     /// What the log said last.
     let events: EventLog
-    let access: AccessRules
-    let writeTokens: TokenRules
-    let readTokens: TokenRules
+    /// Callers whose token was missing or invalid.
+    let invalidTokenCallers = RecentCallers()
     let budget: MemoryBudget
     let memberBudget = MemoryBudget(bytes: MemoryBudget.memberBytes)
     let counters = Counters()
@@ -78,13 +78,11 @@ public final class VolumeService: Sendable {
     /// Opens the store, binds, and begins to report to `master`.
     ///
     /// Returns when requests are being answered. Throws ``Needles/NeedleError`` when no directory
-    /// can be used, a ``VolumeServiceError`` for a bad white list, and what the server throws
-    /// when the port is taken.
+    /// can be used, and what the server throws when the port is taken.
     public static func start(
         _ configuration: VolumeConfiguration, loops: Loops, master: (any MasterPeer)?,
         logger: Logger
     ) async throws -> VolumeService {
-        let access = try AccessRules(configuration)
         let events = EventLog()
         let logger = logger.heard { events.add($0) }
         let diskPool = WorkerPool(name: "disk", count: max(1, configuration.diskThreads))
@@ -110,7 +108,7 @@ public final class VolumeService: Sendable {
             let service = VolumeService(
                 configuration, store: store, diskPool: diskPool, adminPool: adminPool,
                 loops: loops, master: master, copies: copies, serverState: serverState,
-                access: access, events: events, logger: logger)
+                events: events, logger: logger)
             do {
                 try await service.bind()
             } catch {
@@ -137,7 +135,7 @@ public final class VolumeService: Sendable {
     private init(
         _ configuration: VolumeConfiguration, store: VolumeStore, diskPool: WorkerPool,
         adminPool: WorkerPool, loops: Loops, master: (any MasterPeer)?,
-        copies: Copies, serverState: ServerState, access: AccessRules, events: EventLog,
+        copies: Copies, serverState: ServerState, events: EventLog,
         logger: Logger
     ) {
         self.configuration = configuration
@@ -148,11 +146,8 @@ public final class VolumeService: Sendable {
         self.master = master
         self.copies = copies
         self.serverState = serverState
-        self.access = access
         self.logger = logger
         self.events = events
-        writeTokens = TokenRules(key: configuration.signingKey)
-        readTokens = TokenRules(key: configuration.readSigningKey)
         budget = MemoryBudget()
         serverHeader = "SeaweedFS Volume \(configuration.version)"
         directLines = Array(
@@ -165,7 +160,7 @@ public final class VolumeService: Sendable {
         replicas = ReplicaHost(
             replicaEnvironment, masters: master == nil ? .withoutCatalog : .unknown)
         let elsewhere = ElsewhereReader(
-            copies: copies, tokens: readTokens, pool: diskPool)
+            copies: copies, access: configuration.access, pool: diskPool)
         reads = ReadContext(
             store: store, replicas: replicas, pool: diskPool,
             readMode: ReadMode(rawValue: configuration.readMode.rawValue) ?? .local,
@@ -256,11 +251,6 @@ public final class VolumeService: Sendable {
     /// servers sends them elsewhere.
     public func drain() { state.withLock { $0.isDraining = true } }
 
-    /// Lets in who is on another white list from here on; an entry that is none changes nothing.
-    public func replaceWhiteList(with entries: [String]) throws(VolumeServiceError) {
-        try access.replaceWhiteList(with: entries)
-    }
-
     /// Serves volumes that were put into its directories while it ran; one line for each.
     public func loadNewVolumes() async throws -> [String] {
         try await adminPool.run { [store] in try store.mountNew() }
@@ -272,20 +262,6 @@ public final class VolumeService: Sendable {
     /// Whether the server is going down.
     var isStopping: Bool { state.withLock { $0.isStopping } }
 
-}
-
-/// Why a volume server cannot start; faults of the store and of the port have errors of their own.
-public enum VolumeServiceError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// An entry of the white list is neither an address nor a network.
-    case whiteList(String)
-
-    /// What is wrong, and how to write it.
-    public var description: String {
-        switch self {
-        case .whiteList(let entry):
-            "invalid -whiteList entry \"\(entry)\": expected an address such as 10.1.2.3, 10.0.0.0/8 or fd00::/8"
-        }
-    }
 }
 
 extension VolumeConfiguration {

@@ -43,8 +43,14 @@ private struct ShownSettings<Task: Runnable>: Runnable {
 
     func run() throws {
         let security = try SecurityFile.monitor().current
-        try SecurityFile.checkSupported(security)
-        let more = security["guard.white_list"] ?? ""
+        // a flag that is also a security setting is shown once, with the value that counts
+        let given = Set(self.settings.filter { $0.value != nil }.map(\.name))
+        let names = AccessSettings.names.filter { security[$0] != nil && !given.contains($0) }
+        let settings = self.settings.filter { !names.contains($0.name) }
+        let more = names.map { name in
+            let value = AccessSettings.isSecret(name) ? "(hidden)" : security[name] ?? ""
+            return (name, value, security.source(of: name))
+        }
         switch format {
         case .text:
             var table = TextTable("FLAG", "VALUE", "SOURCE")
@@ -52,7 +58,7 @@ private struct ShownSettings<Task: Runnable>: Runnable {
                 let words = setting.standard.isEmpty ? "-" : "(\(setting.standard))"
                 table.add(setting.name, setting.value ?? words, "\(setting.source)")
             }
-            if !more.isEmpty { table.add("", more, "guard.white_list, in addition to -whiteList") }
+            for (name, value, source) in more { table.add(name, value, source) }
             Terminal.out(table.text)
         case .json:
             var json = JSONWriter(pretty: true)
@@ -64,10 +70,10 @@ private struct ShownSettings<Task: Runnable>: Runnable {
                         json.field("source", "\(setting.source)")
                     }
                 }
-                if !more.isEmpty {
-                    json.object("guard.white_list") { json in
-                        json.field("value", more)
-                        json.field("source", "security.toml or WEED_GUARD_WHITE_LIST")
+                for (name, value, source) in more {
+                    json.object(name) { json in
+                        json.field("value", value)
+                        json.field("source", source)
                     }
                 }
             }

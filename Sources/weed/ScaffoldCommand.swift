@@ -84,12 +84,34 @@ struct ScaffoldCommand: Runnable {
 
     private static let security = """
         # security.toml is searched for in ., $HOME/.seaweedfs, /usr/local/etc/seaweedfs and /etc/seaweedfs.
-        # Masters and volume servers read one setting from it. They do not support JWT or TLS, and refuse
-        # to start if the file configures keys or certificates for them.
+        # Servers reload it when it changes. Keep it readable only by the user that runs weed.
+        # `weed certs` writes a file that also has the settings for TLS.
 
         [guard]
         # Addresses and networks that may write, in addition to -whiteList.
         white_list = ""
+        # Like -guard.enforce, which takes precedence.
+        #enforce = true
+
+        # Tokens for uploads and deletes. Use the same values on every server.
+        [jwt.signing]
+        # Signs tokens; empty turns them off. To make one: openssl rand -hex 32
+        key = ""
+        # Further keys whose tokens are valid, during a rotation.
+        accepted_keys = []
+        expires_after_seconds = 10
+        # With false, tokens are issued but not required, during a rollout.
+        #enforce = false
+
+        # Tokens for reads, with the same settings.
+        [jwt.signing.read]
+        key = ""
+        accepted_keys = []
+        expires_after_seconds = 60
+
+        [access]
+        # Show the volume server's page although there is a write key.
+        ui = false
 
         """
 }

@@ -57,19 +57,4 @@ enum SecurityFile {
     static func knows(_ variable: String) -> Bool {
         variable == directoryVariable || SecuritySettings.isVariable(variable)
     }
-
-    /// Throws if the settings ask for protection that a server would not give.
-    static func checkSupported(_ settings: SecuritySettings) throws(CommandFailure) {
-        guard let name = unsupported.first(where: { settings[$0] != nil }) else { return }
-        throw .state(
-            settings.error(
-                name,
-                "is not supported, and starting would leave the server unprotected: remove the "
-                    + "setting once its ports are protected by other means"
-            ).description)
-    }
-
-    private static let unsupported = [
-        "jwt.signing.key", "jwt.signing.read.key",
-    ]
 }

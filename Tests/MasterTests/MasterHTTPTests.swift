@@ -306,27 +306,6 @@ import Wire
         }
     }
 
-    @Test func whiteListGuardsWhatItShould() async throws {
-        try await withMaster(change: { $0.whiteList = ["10.0.0.0/8"] }) { master in
-            for path in ["/dir/assign", "/dir/lookup", "/vol/grow", "/col/delete", "/submit"] {
-                let answer = try await http(master.port, "POST", path)
-                #expect(answer.status == 401)
-                #expect(answer.body.isEmpty)
-            }
-            for path in ["/cluster/status", "/healthz", "/", "/cluster/healthz"] {
-                #expect(try await http(master.port, "GET", path).status == 200)
-            }
-            #expect(try await http(master.port, "GET", "/3,01637037d6").status == 404)
-        }
-        try await withMaster(change: { $0.whiteList = ["127.0.0.1"] }) { master in
-            let answer = try await http(master.port, "GET", "/dir/status")
-            #expect(answer.status == 200)
-        }
-        await #expect(throws: MasterError.whiteList(["nonsense"])) {
-            try await withMaster(change: { $0.whiteList = ["nonsense"] }) { _ in }
-        }
-    }
-
     @Test func disabledHTTPLeavesStatusPages() async throws {
         try await withMaster(change: { $0.disableHTTP = true }) { master in
             let answer = try await http(master.port, "GET", "/dir/assign")

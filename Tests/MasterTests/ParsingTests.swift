@@ -5,36 +5,6 @@ import Testing
 
 @testable import Master
 
-@Suite struct WhiteListTests {
-    @Test(
-        arguments: [
-            (["127.0.0.1"], "127.0.0.1", true), (["127.0.0.1"], "127.0.0.2", false),
-            (["10.0.0.0/8"], "10.255.1.2", true), (["10.0.0.0/8"], "11.0.0.1", false),
-            (["10.1.2.128/25"], "10.1.2.200", true), (["10.1.2.128/25"], "10.1.2.127", false),
-            (["0.0.0.0/0"], "8.8.8.8", true), (["0.0.0.0/0"], "::1", false),
-            (["::1"], "::1", true), (["fe80::/10"], "fe80::1%eth0", true),
-            (["2001:db8::/32"], "2001:db8:1::5", true), (["2001:db8::/32"], "2001:db9::1", false),
-            (["192.168.1.7"], "::ffff:192.168.1.7", true), (["::ffff:1.2.3.4"], "1.2.3.4", true),
-            ([], "1.2.3.4", true), (["10.0.0.1"], "", false), (["10.0.0.1"], "unknown", false),
-        ] as [([String], String, Bool)])
-    func admits(_ entries: [String], _ address: String, _ expected: Bool) {
-        let list = WhiteList(entries)
-        #expect(list.invalid.isEmpty)
-        #expect(list.admits(address) == expected)
-    }
-
-    @Test(arguments: [
-        "nonsense", "1.2.3", "1.2.3.4.5", "1.2.3.256", "1.2.3.4/33", "1.2.3.4/-1", "1.2.3.4/",
-        "1.2.3.4/8/8", ":::", "1::2::3", "12345::", "::/129", "1:2:3:4:5:6:7:8:9", "1.2.3.+4",
-    ])
-    func refuses(_ entry: String) {
-        let list = WhiteList([entry])
-        #expect(list.invalid == [entry])
-        #expect(!list.isEmpty)
-        #expect(!list.admits("1.2.3.4"))
-    }
-}
-
 @Suite struct FormTests {
     @Test(arguments: [
         ("multipart/form-data; boundary=abc", "abc"),

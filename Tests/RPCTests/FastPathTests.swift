@@ -20,7 +20,7 @@ import WireMessages
         /// Calls of a service that were cancelled.
         let cancelled = Count()
 
-        init(admits: (@Sendable (String) -> Bool)? = nil) async throws {
+        init(isAdmitted: Bool = true) async throws {
             let (quick, served, cancelled) = (quick, served, cancelled)
             let service = SmallMaster(assigned: { request in
                 served.add()
@@ -36,7 +36,7 @@ import WireMessages
                 return try Pair.answer(request)
             })
             var path = FastPath()
-            path.add(MasterPb_Seaweed.assign, requestBytes: 1000) { request in
+            path.add(MasterPb_Seaweed.assign, requestBytes: 1000) { request, _ in
                 guard request.count <= 100, let answer = try? Pair.answer(request) else {
                     return nil
                 }
@@ -47,8 +47,9 @@ import WireMessages
             for fast in [FastPath(), path] {
                 servers.append(
                     try await RPCServer.start(
-                        host: "127.0.0.1", port: 0, services: [service], loops: .shared,
-                        maxRequestBytes: 1 << 20, fast: fast, admits: admits, logger: .silent))
+                        host: "127.0.0.1", port: 0, services: [Gated(service) { isAdmitted }],
+                        loops: .shared,
+                        maxRequestBytes: 1 << 20, fast: fast, logger: .silent))
             }
             (plain, fast) = (servers[0], servers[1])
         }
@@ -226,7 +227,7 @@ import WireMessages
 
     @Test("Callers that are not admitted get nothing at once")
     func notAdmitted() async throws {
-        let pair = try await Pair(admits: { _ in false })
+        let pair = try await Pair(isAdmitted: false)
         let caller = try await RawCaller(port: pair.fast.port)
         let answer = try await caller.answer(parts: [RawCaller.framed(request("c"))])
         #expect(answer.status == 7 && answer.message.contains("-whiteList"))

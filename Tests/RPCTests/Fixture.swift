@@ -1,3 +1,4 @@
+import Access
 import Log
 import Model
 import RPC
@@ -67,4 +68,22 @@ final class Count: Sendable {
 /// Waits until something is so; the test's time limit bounds it.
 func until(_ condition: () -> Bool) async {
     while !condition(), (try? await Task.sleep(for: .milliseconds(5))) != nil {}
+}
+
+/// A service whose methods all need a permission that callers have while `isAdmitted` says so.
+struct Gated: RPCService {
+    private let service: any RPCService
+    private let isAdmitted: @Sendable () -> Bool
+
+    init(_ service: any RPCService, isAdmitted: @escaping @Sendable () -> Bool) {
+        self.service = service
+        self.isAdmitted = isAdmitted
+    }
+
+    func register(in routes: inout RPCRoutes) {
+        routes.gate = RPCGate(refusal: { _, _ in
+            isAdmitted() ? nil : RPCError(code: .permissionDenied, message: "not in -whiteList")
+        })
+        routes.requiring(.admin, service.register)
+    }
 }

@@ -17,10 +17,8 @@ import WireMessages
 
         init(_ service: SmallMaster = SmallMaster(), isAdmitted: Bool = true) {
             var routes = RPCRoutes()
-            service.register(in: &routes)
-            let rules = ServerRules(
-                handlers: routes.handlers, fast: FastPath(), messageBytes: 1 << 20,
-                admits: { _ in isAdmitted }, admitsAfterLook: { _ in false })
+            Gated(service) { isAdmitted }.register(in: &routes)
+            let rules = ServerRules(routes: routes, fast: FastPath(), messageBytes: 1 << 20)
             self.rules = rules
             loop.open(socket) { $0.events = ServerConnection($0, rules: rules) }
             exchange()
@@ -77,9 +75,7 @@ import WireMessages
     func ended() {
         let loop = Loops.manual().next()
         let (near, far) = (ScriptedSocket(), ScriptedSocket())
-        let rules = ServerRules(
-            handlers: [:], fast: FastPath(), messageBytes: 1 << 20, admits: nil,
-            admitsAfterLook: { _ in true })
+        let rules = ServerRules(routes: RPCRoutes(), fast: FastPath(), messageBytes: 1 << 20)
         let channel = ClientChannel(
             host: "a", port: 1, loop: loop, silence: Silence(), tls: .grpcClient)
         var client: ClientConnection?

@@ -306,13 +306,14 @@ import WireMessages
 
     @Test("Callers whose address is not admitted are refused with what to do")
     func gate() async throws {
-        let allowed = Mutex<Set<String>>(["127.0.0.1"])
+        let allowed = Mutex(true)
         let server = try await RPCServer.start(
-            host: "127.0.0.1", port: 0, services: [SmallMaster()], loops: .shared,
-            admits: { address in allowed.withLock { $0.contains(address) } }, logger: .silent)
+            host: "127.0.0.1", port: 0,
+            services: [Gated(SmallMaster()) { allowed.withLock { $0 } }],
+            loops: .shared, logger: .silent)
         let channels = PeerChannels(loops: .shared)
         _ = try await assign(channels, Quiet.address(server.port))
-        allowed.withLock { $0 = [] }
+        allowed.withLock { $0 = false }
         let error = await #expect(throws: PeerError.self) {
             try await assign(channels, Quiet.address(server.port))
         }

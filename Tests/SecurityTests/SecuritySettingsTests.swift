@@ -21,6 +21,7 @@ func sources(_ directories: String..., config: String? = nil) -> SecuritySources
         ("s.toml", "\u{FEFF}[Jwt.Signing]\r\n  KEY='31337' # why\r\n"),
         ("s.toml", "[jwt]\nsigning = { key = \"\"\"\n31337\"\"\" }"),
         ("s.toml", "jwt.signing.key = 31337"),
+        ("s.toml", "# comment\r[jwt.signing]\rkey = 31337\r"),
         ("s.toml", "[[jwt.signing]]\nkey = [\"31337\"]"),
         ("s.json", #"{"\u006aWT": {"signing": {"key": 31337, "other": null}}}"#),
         ("s.json", #"{"jwt.signing": [{"key": "31337"}]}"#),

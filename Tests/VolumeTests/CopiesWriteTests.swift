@@ -1,3 +1,4 @@
+import Access
 import Foundation
 import HTTPServer
 import Model
@@ -256,13 +257,10 @@ struct CopiesWriteTests {
 
     @Test("tokens are made for the other holders")
     func tokens() async throws {
-        let key = Array("secret".utf8)
-        try await CopiesFixture.run(2, { $0.signingKey = key }) { cluster in
+        let keys = TokenKeys(key: "secret", lifetime: 600)
+        try await CopiesFixture.run(2, { $0.restrict { $0.writeTokens = keys } }) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
-            let id = try FileID("3,01637037d6")
-            let token = try #require(TokenRules(key: key).sign(id))
-            #expect(TokenRules(key: key).isValid(token, for: "3,01637037d6"))
-            #expect(!TokenRules(key: key).isValid(token, for: "3,02637037d6"))
+            let token = try #require(keys.sign("3,01637037d6"))
             #expect(try await cluster[0].post("/3,01637037d6", [1]).status == 401)
             let stored = try await cluster[0].post("/3,01637037d6?jwt=\(token)", [1])
             #expect(stored.status == 201, "\(stored.text)")

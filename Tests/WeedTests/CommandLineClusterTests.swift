@@ -183,7 +183,7 @@ struct CommandLineClusterTests {
                 .with { $0.fileIds = ["3,01637037d6"] })
         }
         #expect(error?.kind == .refused)
-        #expect(error?.description.contains("calls from 127.0.0.1 are not allowed") == true)
+        #expect(error?.description.contains("access denied for 127.0.0.1") == true)
         await channels.close()
     }
 

@@ -1,3 +1,4 @@
+import Access
 import Model
 import Testing
 
@@ -23,8 +24,8 @@ struct CommandLineServerTests {
         #expect(server.volume.readMode == .proxy)
         #expect(server.volume.sync == .always)
         #expect(server.process.idleSeconds == 30)
-        #expect(server.process.whiteList.isEmpty)
-        #expect(!server.process.isInsecure)
+        #expect(!server.process.access.control.policy.hasWhiteList)
+        #expect(!server.process.access.control.policy.isInsecure)
         #expect(!server.volume.directoriesAreDefault)
         #expect(server.process.bind == "0.0.0.0")
         #expect(server.process.threads == Processors.threads)
@@ -57,12 +58,13 @@ struct CommandLineServerTests {
         #expect(server.volume.readMode == .redirect)
         #expect(server.volume.fileSizeLimit == 7 << 20)
         #expect((server.volume.dataCenter, server.volume.rack) == ("dc", "r"))
-        #expect(server.process.whiteList == ["10.0.0.0/8", "::1"])
+        let policy = server.process.access.control.policy
+        #expect(["10.1.2.3", "::1"].allSatisfy { policy.admits(Caller($0)) })
         #expect(server.process.idleSeconds == 5)
         #expect(server.volume.sync == .interval(milliseconds: 20))
         #expect(server.process.threads == 3)
         #expect(server.master.isHTTPDisabled)
-        #expect(server.process.isInsecure)
+        #expect(policy.isInsecure && !policy.admits(Caller("192.0.2.1")))
         #expect(server.volume.compactionBytesPerSecond == 10 << 20)
     }
 

@@ -1,3 +1,4 @@
+import Access
 import Model
 import RPC
 import Testing
@@ -77,7 +78,7 @@ struct CommandLineSettingsTests {
         #expect(volume.compactionBytesPerSecond == 5 << 20)
         #expect(volume.sync == .none)
         #expect((process.address.host, process.bind, process.idleSeconds) == ("h", "::", 9))
-        #expect(process.whiteList == ["10.0.0.1"])
+        #expect(process.access.control.policy.admits(Caller("10.0.0.1")))
     }
 
     @Test(

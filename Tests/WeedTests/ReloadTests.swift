@@ -1,7 +1,10 @@
+import Access
 import Foundation
 import Model
+import Security
 import Testing
 
+@testable import Flags
 @testable import weed
 
 /// What servers are told beside their command line, and while they run.
@@ -56,11 +59,41 @@ struct ReloadTests {
         #expect(server.wait() == 0)
     }
 
-    @Test("variables that ask for protection which is not there stop the start")
+    @Test("a half-filled configuration stops the start")
     func protection() throws {
-        let server = try Child(["master"], environment: ["WEED_JWT_SIGNING_KEY": "secret"])
+        let server = try Child(
+            ["master"], environment: ["WEED_JWT_SIGNING_ACCEPTED_KEYS": "hunter2"])
         #expect(server.wait() == 78)
-        #expect(server.errors.hasPrefix("weed: WEED_JWT_SIGNING_KEY: jwt.signing.key is not"))
+        #expect(server.errors.hasPrefix("weed: WEED_JWT_SIGNING_ACCEPTED_KEYS: jwt.signing.acc"))
+        #expect(!server.errors.contains("hunter2"))
+    }
+
+    @Test func configShowsNoKey() throws {
+        let environment = [
+            "WEED_JWT_SIGNING_KEY": "hunter2", "WEED_JWT_SIGNING_ACCEPTED_KEYS": "hunter3",
+        ]
+        for format in ["text", "json"] {
+            let config = try Child(["config", "master", "-o", format], environment: environment)
+            #expect(config.wait() == 0 && config.output.contains("WEED_JWT_SIGNING_KEY"))
+            #expect(!(config.output + config.errors).contains("hunter"))
+        }
+    }
+
+    @Test func aKeyIsRemovedOnlyOnPurpose() throws {
+        func file(_ text: String) throws -> SecuritySettings {
+            try SecuritySettings(text: text, path: "s.toml")
+        }
+        let access = try AccessSettings(
+            ProcessFlags(FlagReader([])), ownAddress: "", security: file("jwt.signing.key = 'k'"))
+        for text in ["", "jwt.signing.kye = 'k'", "jwt.signing = {key = '', enforce = true}"] {
+            #expect(throws: SecurityError.self) { _ = try access.prepare(file(text)) }
+        }
+        #expect(access.control.policy.writeTokens.isRequired)
+        try access.prepare(file("jwt.signing.key = ''"))()
+        #expect(!access.control.policy.hasKeys)
+        #expect(
+            access.warnings(try file("jwt.signing.kye = 'k'"))
+                == ["s.toml:1: jwt.signing.kye is not a known setting, and is ignored"])
     }
 
     @Test func configDirectoryIsTakenOutOfAnyCommandLine() throws {

@@ -11,6 +11,7 @@ x-master: &master
   environment:
     WEED_IP_BIND: 0.0.0.0
     WEED_WHITELIST: 172.28.0.0/24,127.0.0.1
+    WEED_GUARD_ENFORCE: "true"
     WEED_PEERS: master1:9333,master2:9333,master3:9333
     WEED_DEFAULTREPLICATION: "001"
   healthcheck:

@@ -57,6 +57,7 @@ spec:
             - -ip=$(POD).weed-master.$(NAMESPACE).svc
             - -ip.bind=0.0.0.0
             - -whiteList=10.0.0.0/8,127.0.0.1
+            - -guard.enforce=true
             - -peers=weed-master-0.weed-master.$(NAMESPACE).svc:9333,weed-master-1.weed-master.$(NAMESPACE).svc:9333,weed-master-2.weed-master.$(NAMESPACE).svc:9333
             - -defaultReplication=001
           env:

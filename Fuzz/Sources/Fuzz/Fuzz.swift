@@ -12,7 +12,7 @@ struct FuzzTarget: Sendable {
 enum Fuzz {
     static let targets =
         EngineTargets.all + IndexTargets.all + HTTPTargets.all + UploadTargets.all
-        + PeerTargets.all
+        + PeerTargets.all + TokenTargets.all
 
     static let chosen: FuzzTarget? = {
         let wanted = getenv("FUZZ_TARGET").map { String(cString: $0) } ?? ""

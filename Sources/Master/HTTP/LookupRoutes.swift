@@ -1,3 +1,4 @@
+import Access
 import HTTPClient
 import HTTPServer
 import Model
@@ -105,6 +106,11 @@ extension MasterHandler {
         let (status, retryAfter, write) = lookupAnswer(text, collection: parameters["collection"])
         var reply = Reply.json(status, pretty: parameters.isPretty, write)
         reply.retryAfter = retryAfter
+        if status == 200 {
+            let keys =
+                parameters["read"] == "yes" ? core.policy.readTokens : core.policy.writeTokens
+            reply.token = keys.sign(parameters["fileId"])
+        }
         return reply
     }
 

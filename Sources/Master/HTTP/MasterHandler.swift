@@ -1,3 +1,4 @@
+import Access
 import HTTPClient
 import HTTPServer
 import Model
@@ -8,7 +9,6 @@ import Wire
 /// Answers a master's HTTP requests.
 struct MasterHandler: RequestHandler {
     let core: MasterCore
-    let admission: Admission
     let clients: MasterClients
     /// The assign that has no parameters.
     let plainAssign: AssignRequest
@@ -16,14 +16,13 @@ struct MasterHandler: RequestHandler {
     init(core: MasterCore, clients: MasterClients) {
         self.core = core
         self.clients = clients
-        admission = Admission(core.configuration)
         plainAssign = AssignRequest(
             layout: LayoutKey(replication: core.configuration.defaultReplication))
     }
 
     func handle(_ request: HTTPRequest, _ exchange: Exchange) {
         let route = request.withPath { Route($0) }
-        if route.isGuarded, let refusal = refusal(of: request, exchange) {
+        if let refusal = refusal(route.permission, request, exchange) {
             return refusal.send(request, exchange)
         }
         if core.configuration.disableHTTP, !route.isAlwaysOn {
@@ -82,17 +81,20 @@ struct MasterHandler: RequestHandler {
         }
     }
 
-    /// Why a client may not use the guarded paths; `nil` when it may.
+    /// Why a client may not use a route; `nil` when it may.
     ///
-    /// What another member passes on was looked at there, where its client connected.
-    private func refusal(of request: HTTPRequest, _ exchange: Exchange) -> Reply? {
-        if !admission.isListed, exchange.isFromLoopback { return nil }
-        let address = exchange.remoteAddress
-        if admission.admits(address, isFromLoopback: exchange.isFromLoopback) { return nil }
-        if let mark = request.header("x-weed-forwarded"), core.isMember(mark, at: address) {
+    /// What another member forwards was checked there, where its client connected.
+    private func refusal(
+        _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange
+    ) -> Reply? {
+        let policy = core.policy
+        let caller = Caller(exchange.remoteAddress, hasCertificate: exchange.isPeerVerified)
+        if policy.grants(permission, to: caller) { return nil }
+        if let mark = request.header("x-weed-forwarded"), core.isMember(mark, at: caller.address) {
             return nil
         }
-        return admission.isListed ? Reply.empty(401) : .error(401, Admission.refusal(address))
+        let refusal = policy.refusal(of: caller, on: "master")
+        return policy.hasWhiteList ? Reply(status: 401, refusal: refusal) : .error(401, refusal)
     }
 
     // MARK: Parameters
@@ -173,15 +175,18 @@ struct MasterHandler: RequestHandler {
     private func send(
         _ assigned: Assigned, pretty: Bool, _ request: HTTPRequest, _ exchange: Exchange
     ) {
-        guard !pretty, request.method != .head else {
-            return Reply.json(pretty: pretty) {
+        let token = core.policy.writeTokens.sign(assigned.fid.description)
+        guard !pretty, request.method != .head, token == nil else {
+            var reply = Reply.json(pretty: pretty) {
                 $0.object {
                     $0.field("fid", assigned.fid.description)
                     $0.field("url", assigned.target.url)
                     $0.field("publicUrl", assigned.target.publicURL)
                     $0.field("count", assigned.count)
                 }
-            }.send(request, exchange)
+            }
+            reply.token = token
+            return reply.send(request, exchange)
         }
         var buffer = exchange.takeRecordBuffer(capacity: 96 + assigned.target.fragment.count)
         buffer.write(assigned)

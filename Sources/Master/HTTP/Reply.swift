@@ -1,3 +1,4 @@
+import Access
 import HTTPServer
 import Bytes
 import Sockets
@@ -16,6 +17,10 @@ struct Reply: Sendable {
     var allow: String?
     /// Tells the master that passed the request on that this one does not lead.
     var isNotLeading = false
+    /// For `Authorization`.
+    var token: String?
+    /// Why access is denied, where the body is empty.
+    var refusal: String?
 
     /// All that a master says may be otherwise in a moment, and no file id may be given out twice: also a
     /// redirect, which is kept for ever where nothing is said.
@@ -62,6 +67,8 @@ struct Reply: Sendable {
             if let retryAfter { headers.add("Retry-After", retryAfter) }
             if let location { headers.add("Location", location) }
             if let allow { headers.add("Allow", allow) }
+            if let token { headers.add("Authorization", "Bearer \(token)") }
+            if let refusal { headers.add(AccessControl.refusalHeader, refusal) }
             if isNotLeading { headers.add("X-Weed-Not-Leader", "1") }
         }
     }

@@ -1,7 +1,8 @@
+import Access
 import Glibc
 
 /// What a master answers on, by path.
-enum Route: Sendable, Hashable {
+enum Route: Sendable, Hashable, CaseIterable {
     case assign, lookup, status
     case volumeGrow, volumeStatus, volumeVacuum, volumeLookup, volumeAccept
     /// What this master remembers of the directories of a volume server.
@@ -52,15 +53,17 @@ enum Route: Sendable, Hashable {
         }
     }
 
-    /// Whether the white list guards it.
-    var isGuarded: Bool {
+    /// What a caller needs.
+    var permission: Permission {
         switch self {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .move, .moveStop,
             .moves, .drain, .drainStop, .drains, .balance, .directories, .job, .jobStop, .jobs,
             .replicas, .forgetServer, .ids, .placement:
-            true
-        default: false
+            .admin
+        case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
+            .favicon, .statsCounter, .statsMemory, .file, .unclean, .unknown:
+            .anyone
         }
     }
 
@@ -87,7 +90,7 @@ enum Route: Sendable, Hashable {
         }
     }
 
-    private static let table: [(StaticString, Route)] = [
+    static let table: [(StaticString, Route)] = [
         ("/dir/status", .status), ("/vol/grow", .volumeGrow), ("/vol/status", .volumeStatus),
         ("/vol/vacuum", .volumeVacuum), ("/vol/lookup", .volumeLookup),
         ("/vol/accept", .volumeAccept), ("/vol/move", .move), ("/vol/move/stop", .moveStop),

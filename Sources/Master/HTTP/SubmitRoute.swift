@@ -1,3 +1,4 @@
+import Access
 import Bytes
 import FoundationEssentials
 import HTTPClient
@@ -92,7 +93,8 @@ extension MasterHandler {
         let isChunked = request.contentLength == nil && request.isChunked
         let head = ClientRequest.head(
             "POST", "/\(fid)" + MasterHandler.uploadQuery(parameters), to: assigned.target.url,
-            headers: MasterHandler.uploadHeaders(request, isRaw: isRaw, isChunked: isChunked))
+            headers: MasterHandler.uploadHeaders(request, isRaw: isRaw, isChunked: isChunked)
+                + authorization(assigned.fid))
         let pretty = parameters.isPretty
         Submission.send(
             exchange, limit: submitLimit, to: assigned.target.url, head: head,
@@ -113,6 +115,12 @@ extension MasterHandler {
                 Reply.error(400, error.description, pretty: pretty).send(request, exchange)
             }
         }
+    }
+
+    /// The header with a write token for a file, if there is a key.
+    private func authorization(_ fid: FileID) -> [(name: String, value: String)] {
+        core.policy.writeTokens.sign(fid.description).map { [("Authorization", "Bearer \($0)")] }
+            ?? []
     }
 
     /// What of the query concerns the upload; checked before, so that it needs no escaping.
@@ -212,6 +220,7 @@ extension MasterHandler {
         guard let address = addresses.first else {
             throw PeerError(.notFound, "volume id \(fid.volume) not found")
         }
+        let headers = authorization(fid) + [(name: "Content-Length", value: "0")]
         let outcome: UploadAnswer
         do throws(ClientError) {
             outcome = UploadAnswer(
@@ -219,7 +228,7 @@ extension MasterHandler {
                     ClientRequest(
                         address: address,
                         head: ClientRequest.head(
-                            "DELETE", "/\(fid)", to: address, headers: [("Content-Length", "0")]))
+                            "DELETE", "/\(fid)", to: address, headers: headers))
                 })
         } catch {
             throw PeerError(.unreachable, error.ofVolumeServer)

@@ -7,7 +7,7 @@ import Raft
 extension MasterCore {
     /// Everything that is wrong as far as this master knows.
     func troubles(_ view: ClusterView) -> [Trouble] {
-        peerTroubles + clusterTroubles(view)
+        peerTroubles + clusterTroubles(view) + accessTroubles
     }
 
     private func clusterTroubles(_ view: ClusterView) -> [Trouble] {

@@ -12,12 +12,12 @@ extension MasterCore {
     /// Only what `MasterRPC` would answer with success and without waiting is answered.
     var fastPath: FastPath {
         var path = FastPath()
-        path.add(MasterPb_Seaweed.assign, requestBytes: MasterCore.assignBytes) { request in
+        path.add(MasterPb_Seaweed.assign, requestBytes: MasterCore.assignBytes) { request, caller in
             guard let wish = try? self.wish(request) else { return nil }
-            return self.assignNow(wish).map { MasterPb_AssignResponse($0) }
+            return self.assignNow(wish).map { self.addingToken(to: .init($0), for: caller) }
         }
         path.add(MasterPb_Seaweed.lookupVolume, requestBytes: MasterCore.lookupBytes) {
-            self.isLeading ? self.locations($0) : nil
+            self.isLeading ? self.addingTokens(to: self.locations($0), of: $0, for: $1) : nil
         }
         return path
     }

@@ -27,7 +27,6 @@ extension MasterRPC {
     func collectionDelete(
         request: MasterPb_CollectionDeleteRequest, context: ServerContext
     ) async throws -> MasterPb_CollectionDeleteResponse {
-        try admit(context)
         try core.requireLeadership()
         guard !request.name.isEmpty else {
             throw RPCError(
@@ -123,7 +122,6 @@ extension MasterRPC {
     func volumeGrow(
         request: MasterPb_VolumeGrowRequest, context: ServerContext
     ) async throws -> MasterPb_VolumeGrowResponse {
-        try admit(context)
         try core.requireLeadership()
         let layout = try core.layout(
             collection: request.collection, replication: request.replication, ttl: request.ttl,
@@ -153,7 +151,6 @@ extension MasterRPC {
     func vacuumVolume(
         request: MasterPb_VacuumVolumeRequest, context: ServerContext
     ) async throws -> MasterPb_VacuumVolumeResponse {
-        try admit(context)
         try core.requireLeadership()
         let threshold = Double(request.garbageThreshold)
         guard threshold.isFinite else {
@@ -171,7 +168,6 @@ extension MasterRPC {
     func disableVacuum(
         request: MasterPb_DisableVacuumRequest, context: ServerContext
     ) async throws -> MasterPb_DisableVacuumResponse {
-        try admit(context)
         core.setVacuumDisabled(true)
         return .init()
     }
@@ -179,7 +175,6 @@ extension MasterRPC {
     func enableVacuum(
         request: MasterPb_EnableVacuumRequest, context: ServerContext
     ) async throws -> MasterPb_EnableVacuumResponse {
-        try admit(context)
         core.setVacuumDisabled(false)
         return .init()
     }

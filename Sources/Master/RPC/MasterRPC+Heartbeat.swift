@@ -1,3 +1,4 @@
+import Access
 import Allocation
 import Log
 import Model
@@ -17,7 +18,7 @@ extension MasterRPC {
         do {
             try await counted {
                 try await whileLeading {
-                    try await takeHeartbeats(request, response, from: Caller.address(context))
+                    try await takeHeartbeats(request, response, from: context)
                 } otherwise: { leader in
                     // A response that names its sender is no redirect, so its authority counts.
                     if leader == core.ownAddress { try await core.awaitCatalog() }
@@ -35,7 +36,7 @@ extension MasterRPC {
     /// Takes the heartbeats of a stream until it ends or its server falls silent, and keeps the server up to date.
     private func takeHeartbeats(
         _ request: RPCAsyncSequence<MasterPb_Heartbeat>,
-        _ response: RPCWriter<MasterPb_HeartbeatResponse>, from host: String
+        _ response: RPCWriter<MasterPb_HeartbeatResponse>, from context: ServerContext
     ) async throws {
         try await core.awaitCatalog()
         let (life, connection) = (LifeSigns(), core.nextConnection())
@@ -43,7 +44,8 @@ extension MasterRPC {
             of: Greeted.self, bufferingPolicy: .bufferingOldest(1))
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask {
-                try await readHeartbeats(request, response, from: host, connection, life, greeted)
+                try await readHeartbeats(
+                    request, response, from: context, connection, life, greeted)
             }
             group.addTask { try await life.waitForSilence(of: core.configuration.reportPatience) }
             group.addTask {
@@ -77,14 +79,16 @@ extension MasterRPC {
 
     private func readHeartbeats(
         _ request: RPCAsyncSequence<MasterPb_Heartbeat>,
-        _ response: RPCWriter<MasterPb_HeartbeatResponse>, from host: String,
+        _ response: RPCWriter<MasterPb_HeartbeatResponse>, from context: ServerContext,
         _ connection: ConnectionID, _ life: LifeSigns, _ greeted: AsyncStream<Greeted>.Continuation
     ) async throws {
         defer { core.disconnected(connection: connection) }
         var reader = HeartbeatReader()
         var link: (server: PeerAddress, link: ServerLink)?
         var isAnswered = false
+        let host = context.caller.address
         for try await message in request {
+            try require(.join, context)
             life.begin()
             defer { life.end() }
             guard let beat = reader.read(message), let address = PeerAddress(beat.server)
@@ -178,7 +182,7 @@ extension MasterRPC {
     /// A server speaks for its own replicas, from where its heartbeats come.
     private func admit(_ context: ServerContext, orServerAt url: String) throws {
         let host = core.shared.withLock { $0.topology.server(at: url)?.link.host }
-        if host != Caller.address(context) { try admit(context) }
+        if host != context.caller.address { try require(.admin, context) }
     }
 }
 

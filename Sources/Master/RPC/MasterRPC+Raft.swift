@@ -28,7 +28,6 @@ extension MasterRPC {
     func raftAddServer(
         request: MasterPb_RaftAddServerRequest, context: ServerContext
     ) async throws -> MasterPb_RaftAddServerResponse {
-        try admit(context)
         let candidates = MasterRPC.candidates(id: request.id, address: request.address)
         guard !candidates.isEmpty else {
             throw RPCError(
@@ -52,7 +51,6 @@ extension MasterRPC {
     func raftRemoveServer(
         request: MasterPb_RaftRemoveServerRequest, context: ServerContext
     ) async throws -> MasterPb_RaftRemoveServerResponse {
-        try admit(context)
         try lead("remove", request.id)
         let id = try member(request.id, "")
         try await core.consensus.remove(id)
@@ -62,7 +60,6 @@ extension MasterRPC {
     func raftLeadershipTransfer(
         request: MasterPb_RaftLeadershipTransferRequest, context: ServerContext
     ) async throws -> MasterPb_RaftLeadershipTransferResponse {
-        try admit(context)
         try lead("transfer", request.targetID)
         let isNamed = !request.targetID.isEmpty || !request.targetAddress.isEmpty
         let target = isNamed ? try member(request.targetID, request.targetAddress) : nil

@@ -1,3 +1,4 @@
+import Access
 import RPC
 import WireMessages
 
@@ -12,16 +13,38 @@ extension MasterRPC {
             + "servers")
 
     func register(in routes: inout RPCRoutes) {
-        registerStreams(in: &routes)
-        registerFiles(in: &routes)
-        registerVacuumAndLocks(in: &routes)
-        registerCluster(in: &routes)
+        routes.gate = RPCGate(refusal: { core.refusal($0, $1) })
+        routes.requiring(.anyone, registerOpen)
+        routes.requiring(.assign, registerAssigns)
+        routes.requiring(.join, registerTopology)
+        routes.requiring(.admin, registerAdministration)
     }
 
-    private func registerFiles(in routes: inout RPCRoutes) {
+    private func registerOpen(in routes: inout RPCRoutes) {
+        routes.unary(MasterPb_Seaweed.getMasterConfiguration) {
+            try await getMasterConfiguration(request: $0, context: $1)
+        }
+        routes.unary(MasterPb_Seaweed.ping) {
+            try await ping(request: $0, context: $1)
+        }
+    }
+
+    private func registerAssigns(in routes: inout RPCRoutes) {
         routes.unary(MasterPb_Seaweed.assign) {
             try await assign(request: $0, context: $1)
         }
+        routes.unary(MasterPb_Seaweed.leaseAdminToken) {
+            try await leaseAdminToken(request: $0, context: $1)
+        }
+        routes.unary(MasterPb_Seaweed.releaseAdminToken) {
+            try await releaseAdminToken(request: $0, context: $1)
+        }
+        routes.bidirectional(MasterPb_Seaweed.streamAssign) {
+            try await streamAssign(request: $0, response: $1, context: $2)
+        }
+    }
+
+    private func registerTopology(in routes: inout RPCRoutes) {
         routes.unary(MasterPb_Seaweed.lookupVolume) {
             try await lookupVolume(request: $0, context: $1)
         }
@@ -37,16 +60,33 @@ extension MasterRPC {
         routes.unary(MasterPb_Seaweed.collectionList) {
             try await collectionList(request: $0, context: $1)
         }
-        routes.unary(MasterPb_Seaweed.collectionDelete, MasterRPC.offLoop(collectionDelete))
         routes.unary(MasterPb_Seaweed.statistics, MasterRPC.offLoop(statistics))
         routes.unary(MasterPb_Seaweed.collectionStatistics, MasterRPC.offLoop(collectionStatistics))
         routes.unary(MasterPb_Seaweed.volumeList, MasterRPC.offLoop(volumeList))
-        routes.unary(MasterPb_Seaweed.volumeGrow) {
-            try await volumeGrow(request: $0, context: $1)
+        routes.unary(MasterPb_Seaweed.getAdminLockStatus) {
+            try await getAdminLockStatus(request: $0, context: $1)
+        }
+        routes.unary(MasterPb_Seaweed.raftListClusterServers) {
+            try await raftListClusterServers(request: $0, context: $1)
+        }
+        routes.unary(MasterPb_Seaweed.listClusterNodes) {
+            try await listClusterNodes(request: $0, context: $1)
+        }
+        routes.bidirectional(
+            MasterPb_Seaweed.sendHeartbeat, limit: MasterRPC.reportEntries,
+            MasterRPC.offLoop(sendHeartbeat))
+        routes.serverStreaming(
+            MasterPb_Seaweed.volumeListStream, MasterRPC.offLoop(volumeListStream))
+        routes.bidirectional(MasterPb_Seaweed.keepConnected) {
+            try await keepConnected(request: $0, response: $1, context: $2)
         }
     }
 
-    private func registerVacuumAndLocks(in routes: inout RPCRoutes) {
+    private func registerAdministration(in routes: inout RPCRoutes) {
+        routes.unary(MasterPb_Seaweed.collectionDelete, MasterRPC.offLoop(collectionDelete))
+        routes.unary(MasterPb_Seaweed.volumeGrow) {
+            try await volumeGrow(request: $0, context: $1)
+        }
         routes.unary(MasterPb_Seaweed.vacuumVolume) {
             try await vacuumVolume(request: $0, context: $1)
         }
@@ -56,21 +96,6 @@ extension MasterRPC {
         routes.unary(MasterPb_Seaweed.enableVacuum) {
             try await enableVacuum(request: $0, context: $1)
         }
-        routes.unary(MasterPb_Seaweed.leaseAdminToken) {
-            try await leaseAdminToken(request: $0, context: $1)
-        }
-        routes.unary(MasterPb_Seaweed.releaseAdminToken) {
-            try await releaseAdminToken(request: $0, context: $1)
-        }
-        routes.unary(MasterPb_Seaweed.getAdminLockStatus) {
-            try await getAdminLockStatus(request: $0, context: $1)
-        }
-    }
-
-    private func registerCluster(in routes: inout RPCRoutes) {
-        routes.unary(MasterPb_Seaweed.raftListClusterServers) {
-            try await raftListClusterServers(request: $0, context: $1)
-        }
         routes.unary(MasterPb_Seaweed.raftAddServer) {
             try await raftAddServer(request: $0, context: $1)
         }
@@ -79,29 +104,6 @@ extension MasterRPC {
         }
         routes.unary(MasterPb_Seaweed.raftLeadershipTransfer) {
             try await raftLeadershipTransfer(request: $0, context: $1)
-        }
-        routes.unary(MasterPb_Seaweed.listClusterNodes) {
-            try await listClusterNodes(request: $0, context: $1)
-        }
-        routes.unary(MasterPb_Seaweed.getMasterConfiguration) {
-            try await getMasterConfiguration(request: $0, context: $1)
-        }
-        routes.unary(MasterPb_Seaweed.ping) {
-            try await ping(request: $0, context: $1)
-        }
-    }
-
-    private func registerStreams(in routes: inout RPCRoutes) {
-        routes.bidirectional(
-            MasterPb_Seaweed.sendHeartbeat, limit: MasterRPC.reportEntries,
-            MasterRPC.offLoop(sendHeartbeat))
-        routes.serverStreaming(
-            MasterPb_Seaweed.volumeListStream, MasterRPC.offLoop(volumeListStream))
-        routes.bidirectional(MasterPb_Seaweed.keepConnected) {
-            try await keepConnected(request: $0, response: $1, context: $2)
-        }
-        routes.bidirectional(MasterPb_Seaweed.streamAssign) {
-            try await streamAssign(request: $0, response: $1, context: $2)
         }
     }
 

@@ -1,3 +1,4 @@
+import Access
 import Model
 import RPC
 import Synchronization
@@ -28,12 +29,9 @@ struct MasterRPC: RPCService {
         try await body()
     }
 
-    /// Refuses callers that may not change anything here, as the guarded paths of HTTP do.
-    func admit(_ context: ServerContext) throws {
-        let address = Caller.address(context)
-        guard Admission(core.configuration).admits(address) else {
-            throw RPCError(code: .permissionDenied, message: Admission.refusal(address))
-        }
+    /// Checks a permission inside a method, such as for each message of a stream: a reload may revoke it.
+    func require(_ permission: Permission, _ context: ServerContext) throws {
+        if let refusal = core.refusal(permission, context.caller) { throw refusal }
     }
 
     // MARK: Configuration
@@ -61,6 +59,10 @@ struct MasterRPC: RPCService {
     func assign(
         request: MasterPb_AssignRequest, context: ServerContext
     ) async throws -> MasterPb_AssignResponse {
+        core.addingToken(to: try await assign(request), for: context.caller)
+    }
+
+    private func assign(_ request: MasterPb_AssignRequest) async throws -> MasterPb_AssignResponse {
         if !core.isLeading,
             let answer = try await passOn({ try await peers.assign($0, request) })
         {
@@ -86,6 +88,7 @@ struct MasterRPC: RPCService {
     ) async throws {
         try await counted {
             for try await one in request {
+                try require(.assign, context)
                 try await response.write(assign(request: one, context: context))
             }
         }
@@ -95,6 +98,12 @@ struct MasterRPC: RPCService {
 
     func lookupVolume(
         request: MasterPb_LookupVolumeRequest, context: ServerContext
+    ) async throws -> MasterPb_LookupVolumeResponse {
+        core.addingTokens(to: try await lookUp(request), of: request, for: context.caller)
+    }
+
+    private func lookUp(
+        _ request: MasterPb_LookupVolumeRequest
     ) async throws -> MasterPb_LookupVolumeResponse {
         guard request.volumeOrFileIds.count <= MasterRPC.lookupLimit else {
             throw RPCError(

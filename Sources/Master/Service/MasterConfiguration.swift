@@ -1,3 +1,4 @@
+public import Access
 public import Model
 public import Raft
 
@@ -60,18 +61,8 @@ public struct MasterConfiguration: Sendable {
     /// How long servers get to make a volume before others are asked, try by try; the last one
     /// waits for a slow disk.
     var allocationTimeouts: [Duration] = [.seconds(5), .seconds(5), .seconds(60)]
-    /// Addresses and networks that may use the guarded paths; empty for the rule of ``isInsecure``.
-    public var whiteList: [String] {
-        get { admitted.entries }
-        // not by an observer: those are silent in initialisers
-        set { admitted = WhiteList(newValue) }
-    }
-    /// The same for those who ask, who see it exchanged.
-    private(set) var admitted = WhiteList([])
-    /// Whether everybody may use the guarded paths when there is no white list.
-    ///
-    /// Otherwise only this machine may.
-    public var isInsecure = false
+    /// Who may do what.
+    public var access = AccessControl()
     /// Answers only status pages and health checks.
     public var disableHTTP = false
     /// Bytes of the largest file that `/submit` passes on; `nil` leaves it to the volume servers.

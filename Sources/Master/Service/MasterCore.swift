@@ -1,3 +1,4 @@
+import Access
 import Allocation
 import Log
 import Model
@@ -69,6 +70,8 @@ final class MasterCore: Sendable {
     let hostTable: HostTable
     /// Whether it was said that others look for another gRPC port.
     let hasWarnedOfPort = Atomic(false)
+    /// Callers that lacked a permission which earlier releases did not require.
+    let unlistedCallers = RecentCallers()
 
     /// A master that follows `consensus` from ``start()`` on.
     init(

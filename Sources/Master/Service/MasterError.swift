@@ -11,8 +11,6 @@ public enum MasterError: Error, Sendable, Equatable, CustomStringConvertible {
     /// It may not start as it is told to, or with what the directory holds; the process is to end with
     /// this code.
     case stop(code: Int32, message: String)
-    /// Entries of the white list that are neither an address nor a network.
-    case whiteList([String])
 
     /// What, where, expected, found, and what to do next.
     public var description: String {
@@ -21,9 +19,6 @@ public enum MasterError: Error, Sendable, Equatable, CustomStringConvertible {
             "cannot create mdir \(path): \(reason); set -mdir to a writable directory"
         case .log(let error): error.description
         case .stop(_, let message): message
-        case .whiteList(let entries):
-            "white list: \(entries.joined(separator: ", ")) is neither an IP address nor a network "
-                + "like 10.0.0.0/8"
         }
     }
 }

@@ -57,12 +57,10 @@ public final class MasterService: Sendable {
         ended: @escaping @Sendable (Int32, String) -> Void,
         remote startRemote: (MasterCore, Int) async throws -> (any RemoteSide)?
     ) async throws -> MasterService {
-        let invalid = configuration.admitted.invalid
-        guard invalid.isEmpty else { throw MasterError.whiteList(invalid) }
         try MasterDirectory.make(configuration.directory)
         let events = EventLog()
         let logger = logger.heard { events.add($0) }
-        let peers = KnownPeers(configuration)
+        let peers = RaftGate(configuration)
         let node = try await openNode(configuration, peers, logger: logger)
         node.onStop(ended)
         let lane = WorkerPool(name: "master-files", count: 1)
@@ -101,7 +99,7 @@ public final class MasterService: Sendable {
     }
 
     private static func openNode(
-        _ configuration: MasterConfiguration, _ peers: KnownPeers, logger: Logger
+        _ configuration: MasterConfiguration, _ peers: RaftGate, logger: Logger
     ) async throws -> RaftNode<MasterState> {
         let host = MasterCore.bracketed(configuration.advertisedHost)
         var settings = RaftNode<MasterState>.Configuration(
@@ -109,6 +107,8 @@ public final class MasterService: Sendable {
             advertiseIsExplicit: configuration.isAdvertisedExplicitly, peers: configuration.peers
         ) { peers.admits($0) }
         settings.settings = configuration.raft
+        // The mark says that nothing relies on unlisted callers yet; SeaweedFS's cluster may.
+        settings.marksCluster = !OriginalState.isThere(in: configuration.directory)
         settings.isUntouched = { $0.maxVolumeID == 0 }
         do {
             return try await RaftNode.open(settings, logger: logger)
@@ -126,11 +126,6 @@ public final class MasterService: Sendable {
 
     /// The port bound for gRPC; `nil` when it is not served.
     public var grpcPort: Int? { remote?.port }
-
-    /// Lets in who is on another white list from here on.
-    public func replaceWhiteList(with entries: [String]) {
-        core.configuration.admitted.replace(with: entries)
-    }
 
     /// The host that others are told, without a port.
     public var advertisedHost: String { core.ownAddress.host }

@@ -37,21 +37,15 @@ public final class RPCServer: Sendable {
 
     /// Starts it; returns when it listens.
     ///
-    /// `port` 0 picks a free one. Larger requests than `maxRequestBytes` are refused, and so are
-    /// callers whose address (`10.1.2.3`, `fd00::1`) neither `admits` nor `admitsAfterLook` knows; the
-    /// latter may take its time.
+    /// `port` 0 picks a free one. Larger requests than `maxRequestBytes` are refused.
     public static func start(
         host: String, port: Int, services: [any RPCService], loops: Loops, tls: TLSEndpoint? = nil,
         maxRequestBytes: Int = RPCSettings.messageBytes, fast: FastPath = FastPath(),
-        admits: (@Sendable (String) -> Bool)? = nil,
-        admitsAfterLook: @escaping @Sendable (String) async -> Bool = { _ in false },
         logger: Logger
     ) async throws(RPCServerError) -> RPCServer {
         var routes = RPCRoutes()
         for service in services { service.register(in: &routes) }
-        let rules = ServerRules(
-            handlers: routes.handlers, fast: fast, messageBytes: maxRequestBytes, admits: admits,
-            admitsAfterLook: admitsAfterLook)
+        let rules = ServerRules(routes: routes, fast: fast, messageBytes: maxRequestBytes)
         do {
             let listener = try await Listener.start(
                 host: host.isEmpty ? "0.0.0.0" : host, port: port, on: loops,

@@ -1,3 +1,4 @@
+public import Access
 public import WireMessages
 
 /// Something that answers calls.
@@ -21,6 +22,21 @@ public struct RPCRoutes: Sendable {
 
     /// By what stands in `:path`.
     private(set) var handlers: [String: Handler] = [:]
+    /// What callers need, by the same paths.
+    private(set) var permissions: [String: Permission] = [:]
+    /// Decides who has a permission; without a gate everybody may call.
+    public var gate: RPCGate?
+
+    /// Declares the permission of the methods that `register` adds; a gate denies all others.
+    public mutating func requiring(_ permission: Permission, _ register: (inout RPCRoutes) -> Void)
+    {
+        var added = RPCRoutes()
+        register(&added)
+        for (path, handler) in added.handlers {
+            handlers[path] = handler
+            permissions[path] = added.permissions[path] ?? permission
+        }
+    }
 
     /// A method that answers one message with one.
     public mutating func unary<Request, Response>(
@@ -81,7 +97,7 @@ public struct RPCRoutes: Sendable {
 public struct FastPath: Sendable {
     struct Method: Sendable {
         let requestBytes: Int
-        let answer: @Sendable ([UInt8]) -> [UInt8]?
+        let answer: @Sendable ([UInt8], Caller) -> [UInt8]?
     }
 
     /// By what stands in `:path`.
@@ -96,11 +112,11 @@ public struct FastPath: Sendable {
     /// request to the service; it runs on an event loop and must not block.
     public mutating func add<Request, Response>(
         _ method: UnaryMethod<Request, Response>, requestBytes: Int,
-        answer: @escaping @Sendable (Request) -> Response?
+        answer: @escaping @Sendable (Request, Caller) -> Response?
     ) {
-        methods[method.path] = Method(requestBytes: requestBytes) { bytes in
+        methods[method.path] = Method(requestBytes: requestBytes) { bytes, caller in
             guard let request = try? Request(serializedBytes: bytes) else { return nil }
-            return answer(request)?.framed
+            return answer(request, caller)?.framed
         }
     }
 }
@@ -109,20 +125,14 @@ public struct FastPath: Sendable {
 public struct ServerContext: Sendable {
     /// Who calls: `ipv4:10.1.2.3:4567`, `ipv6:[fd00::1]:4567`.
     public let remotePeer: String
-    /// The caller's numeric address, without the port.
-    let address: String
+    /// What the access policy needs to know.
+    public internal(set) var caller: Caller
 
     /// A call from an address.
-    public init(address: String, port: Int) {
-        self.address = address
+    public init(address: String, port: Int, hasCertificate: Bool = false) {
+        caller = Caller(address, hasCertificate: hasCertificate)
         remotePeer = address.contains(":") ? "ipv6:[\(address)]:\(port)" : "ipv4:\(address):\(port)"
     }
-}
-
-/// Who makes a call.
-public enum Caller {
-    /// The numeric address, without the port.
-    public static func address(_ context: ServerContext) -> String { context.address }
 }
 
 /// The mark of a call that one master passed on to another: it is not passed on again, so that none

@@ -1,3 +1,4 @@
+internal import Access
 internal import CNGHTTP2
 internal import Sockets
 
@@ -7,7 +8,7 @@ final class ServerCall: HTTP2Stream {
     private static let overhead = 2048
 
     private let rules: ServerRules
-    private let context: ServerContext
+    private var context: ServerContext
     private let loop: Loop
     private var connection: ServerConnection?
 
@@ -16,7 +17,6 @@ final class ServerCall: HTTP2Stream {
     private var isCall = false
     private var encoding = "identity"
     private var timeout: String?
-    private var isPassedOn = false
 
     private var handler: RPCRoutes.Handler?
     /// The message of a method that takes one.
@@ -58,7 +58,7 @@ final class ServerCall: HTTP2Stream {
         case 12 where isNamed("content-type"): isCall = text().hasPrefix("application/grpc")
         case 12 where isNamed("grpc-timeout"): timeout = text()
         case 13 where isNamed("grpc-encoding"): encoding = text()
-        case 16 where isNamed("x-weed-forwarded"): isPassedOn = text() == "1"
+        case 16 where isNamed("x-weed-forwarded"): context.caller.isForwarded = text() == "1"
         default: break
         }
     }
@@ -83,7 +83,7 @@ final class ServerCall: HTTP2Stream {
             trailers.add("grpc-accept-encoding", "identity")
             return refuse(with: trailers)
         }
-        guard let handler = rules.handlers[path] else {
+        guard let handler = rules.routes.handlers[path] else {
             let name = path.prefix(RPCSettings.pathBytes)
             return refuse(
                 RPCError(
@@ -112,12 +112,12 @@ final class ServerCall: HTTP2Stream {
 
     /// Refuses a caller that is not admitted before its request is buffered.
     private func admitEarly() {
-        guard rules.admits?(context.address) == false else { return }
+        guard !rules.admits(context.caller, to: path) else { return }
         let box = OnLoop(self, on: loop)
-        let (rules, address) = (rules, context.address)
+        let (rules, caller, path) = (rules, context.caller, path)
         Task(executorPreference: loop) {
             do {
-                try await rules.admit(address)
+                try await rules.admit(caller, to: path)
             } catch {
                 let error = RPCError(thrown: error)
                 box.run { $0.refuse(error) }
@@ -216,7 +216,8 @@ final class ServerCall: HTTP2Stream {
         switch handler {
         case .unary(let answer):
             if let fast = rules.fast.methods[path], request.count <= fast.requestBytes,
-                rules.admits?(context.address) ?? true, let bytes = fast.answer(request)
+                rules.admits(context.caller, to: path),
+                let bytes = fast.answer(request, context.caller)
             {
                 return succeed(bytes)
             }
@@ -261,13 +262,13 @@ final class ServerCall: HTTP2Stream {
     /// Answers in a task that prefers this loop: no thread has to be woken for it.
     private func run(_ answer: @escaping @Sendable (ServerContext) async throws -> [UInt8]?) {
         let box = OnLoop(self, on: loop)
-        let (rules, context, isPassedOn) = (rules, context, isPassedOn)
+        let (rules, context, path) = (rules, context, path)
         rules.register.began()
         task = Task(executorPreference: loop) {
             do {
-                try await rules.admit(context.address)
+                try await rules.admit(context.caller, to: path)
                 let message =
-                    isPassedOn
+                    context.caller.isForwarded
                     ? try await PassedOn.$isSet.withValue(true) { try await answer(context) }
                     : try await answer(context)
                 box.run { $0.succeed(message) }

@@ -13,7 +13,9 @@ final class ServerConnection: HTTP2Connection {
 
     init(_ connection: Connection, rules: ServerRules) {
         self.rules = rules
-        context = ServerContext(address: connection.remoteAddress, port: connection.remotePort)
+        context = ServerContext(
+            address: connection.remoteAddress, port: connection.remotePort,
+            hasCertificate: connection.isPeerVerified)
         super.init(connection, isServer: true, silence: Silence())
     }
 
@@ -53,39 +55,17 @@ final class ServerConnection: HTTP2Connection {
 
 /// What all calls of a server share.
 final class ServerRules: Sendable {
-    /// By what stands in `:path`.
-    let handlers: [String: RPCRoutes.Handler]
+    let routes: RPCRoutes
     let fast: FastPath
     /// Bytes of the largest message.
     let messageBytes: Int
-    /// Whether an address may call; `nil`: all may.
-    let admits: (@Sendable (String) -> Bool)?
-    /// The same, for addresses that take a look.
-    let admitsAfterLook: @Sendable (String) async -> Bool
     let room = MessageRoom()
     let register = ServerRegister()
 
-    init(
-        handlers: [String: RPCRoutes.Handler], fast: FastPath, messageBytes: Int,
-        admits: (@Sendable (String) -> Bool)?,
-        admitsAfterLook: @escaping @Sendable (String) async -> Bool
-    ) {
-        self.handlers = handlers
+    init(routes: RPCRoutes, fast: FastPath, messageBytes: Int) {
+        self.routes = routes
         self.fast = fast
         self.messageBytes = messageBytes
-        self.admits = admits
-        self.admitsAfterLook = admitsAfterLook
-    }
-
-    /// Refuses callers by their address.
-    func admit(_ address: String) async throws {
-        guard let admits, !admits(address) else { return }
-        guard await !admitsAfterLook(address) else { return }
-        throw RPCError(
-            code: .permissionDenied,
-            message:
-                "calls from \(address) are not allowed: it is not a master; to allow a filer or "
-                + "tool there, add it to this server's -whiteList, or use -insecure")
     }
 }
 

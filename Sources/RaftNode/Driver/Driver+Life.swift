@@ -22,9 +22,10 @@ extension Driver {
                 directory: configuration.directory)
             settings.describeMachine()
             var random = SystemRandomNumberGenerator()
+            let fresh = ClusterID(using: &random)
             bootstrap = Bootstrap(
                 try stored(log, image), settings: settings, boot: boot,
-                fresh: ClusterID(using: &random), now: now)
+                fresh: configuration.marksCluster ? fresh.marked : fresh, now: now)
             record(advertise, recorded)
         } catch {
             halt("cannot read the Raft log: \(error)")

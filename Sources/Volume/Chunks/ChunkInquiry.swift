@@ -72,7 +72,7 @@ private final class ChunkInquiry {
         }
         // Then nothing of its content is looked at: what is there is "not modified".
         var headers = [(name: "If-None-Match", value: "*")]
-        if let token = reader.tokens.sign(chunk) {
+        if let token = reader.token(chunk) {
             headers.append((name: "Authorization", value: "Bearer \(token)"))
         }
         var request = ClientRequest(

@@ -10,7 +10,6 @@ extension VolumeService {
 
     /// Answers `/delete?fid=…&fid=…`: deletes many files and tells of each what came of it.
     func batchDelete(_ request: HTTPRequest, _ exchange: Exchange) {
-        guard allowsChange(request, exchange, nil) else { return }
         let ids = request.query.all("fid")
         Task {
             var json = JSONWriter(pretty: request.wantsPretty)

@@ -1,3 +1,4 @@
+import Access
 import Bytes
 import HTTPServer
 import Needles
@@ -6,27 +7,57 @@ import Sockets
 import Synchronization
 import Wire
 
+/// The paths of a volume server that name no file.
+enum FixedRoute: String, CaseIterable {
+    case status = "/status"
+    case health = "/healthz"
+    case ready = "/readyz"
+    case overview = "/ui/index.html"
+    case favicon = "/favicon.ico"
+    case disks = "/stats/disk"
+    case memory = "/stats/memory"
+    case counters = "/stats/counter"
+    case batchDelete = "/delete"
+    case deleted = "/deleted"
+    case undelete = "/undelete"
+
+    /// What a caller needs.
+    var permission: Permission {
+        switch self {
+        case .status, .health, .ready, .overview, .favicon, .disks, .memory, .counters: .anyone
+        // No token names this path, so with a write key it is always refused.
+        case .batchDelete: .write
+        case .undelete: .write
+        case .deleted: .admin
+        }
+    }
+}
+
 extension VolumeService {
     /// Answers the fixed paths; `false` when the path is none of them.
     func page(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
-        switch request.path {
-        case "/status": status(request, exchange)
-        case "/healthz", "/readyz":
+        guard let route = FixedRoute(rawValue: request.path) else {
+            guard request.path.hasPrefix("/seaweedfsstatic/") else { return false }
+            respondEmpty(exchange, to: request, 404)
+            return true
+        }
+        let fileID = route == .undelete ? request.query["fid"] : nil
+        guard authorize(route.permission, request, exchange, fileID: fileID) else { return true }
+        switch route {
+        case .status: status(request, exchange)
+        case .health, .ready:
             respondEmpty(exchange, to: request, isHealthy ? 200 : 503)
-        case "/ui/index.html": overview(request, exchange)
-        case "/favicon.ico":
+        case .overview: overview(request, exchange)
+        case .favicon:
             respond(
                 exchange, to: request, 200, type: "image/svg+xml",
                 body: ByteBuffer(string: Page.icon))
-        case "/stats/disk": statistics(request, exchange, "DiskStatuses") { self.disks(&$0) }
-        case "/stats/memory": statistics(request, exchange, "Memory") { self.memory(&$0) }
-        case "/stats/counter": statistics(request, exchange, "Counters") { self.counts(&$0) }
-        case "/delete": batchDelete(request, exchange)
-        case "/deleted": listDeleted(request, exchange)
-        case "/undelete": undelete(request, exchange)
-        default:
-            guard request.path.hasPrefix("/seaweedfsstatic/") else { return false }
-            respondEmpty(exchange, to: request, 404)
+        case .disks: statistics(request, exchange, "DiskStatuses") { self.disks(&$0) }
+        case .memory: statistics(request, exchange, "Memory") { self.memory(&$0) }
+        case .counters: statistics(request, exchange, "Counters") { self.counts(&$0) }
+        case .batchDelete: batchDelete(request, exchange)
+        case .deleted: listDeleted(request, exchange)
+        case .undelete: undelete(request, exchange)
         }
         return true
     }
@@ -113,7 +144,7 @@ extension VolumeService {
     }
 
     private func overview(_ request: HTTPRequest, _ exchange: Exchange) {
-        guard !writeTokens.isActive || configuration.showsPagesWithKey else {
+        guard !policy.writeTokens.isRequired || policy.showsPage else {
             return respondEmpty(exchange, to: request, 404)
         }
         let address = PageAddress(prefixes: StatusPage.tables) { request.query[$0] }

@@ -1,3 +1,4 @@
+import Access
 public import Log
 import Model
 import Platform
@@ -11,8 +12,8 @@ public enum VolumeRPC {
 
     /// Starts answering masters, filers and tools on a port of its own.
     ///
-    /// `master` hears when a volume is marked read-only or writable. Who may write over HTTP may
-    /// call; others are refused, except the masters.
+    /// `master` hears when a volume is marked read-only or writable. Admitted callers and the
+    /// masters may call; a token does not count here.
     public static func start(
         _ service: VolumeService, host: String, port: Int, loops: Loops,
         channels: PeerChannels, master: RemoteMaster?, logger: Logger
@@ -31,17 +32,34 @@ public enum VolumeRPC {
         }
     }
 
-    /// Starts answering; `masters` are the hosts that may call beside who may write.
+    /// Starts answering; `masters` are the hosts that may call beside admitted callers.
     static func start(
         _ rpc: VolumeRPCService, host: String, port: Int, loops: Loops,
         logger: Logger, masters: @escaping @Sendable () -> Set<String>
     ) async throws(RPCServerError) -> RPCServer {
-        let access = rpc.service.access
-        let hosts = HostTable()
+        var rpc = rpc
+        rpc.masterHosts = masters
         return try await RPCServer.start(
             host: host, port: port, services: [rpc], loops: loops, tls: .volumeGRPC,
-            maxRequestBytes: requestBytes,
-            admits: { access.allows($0) },
-            admitsAfterLook: { await hosts.contains($0, in: masters()) }, logger: logger)
+            maxRequestBytes: requestBytes, logger: logger)
+    }
+}
+
+extension VolumeRPCService {
+    /// Applies the access policy to calls.
+    var gate: RPCGate {
+        let hosts = HostTable()
+        return RPCGate(
+            refusal: { permission, caller in
+                let policy = service.policy
+                guard !policy.grants(permission, to: caller) else { return nil }
+                return RPCError(
+                    code: .permissionDenied,
+                    message: policy.refusal(of: caller, on: "volume server"))
+            },
+            admitsAfterLookup: { permission, caller in
+                let isMaster = await hosts.contains(caller.address, in: masterHosts())
+                return service.policy.grants(permission, to: caller) { isMaster }
+            })
     }
 }

@@ -1,3 +1,4 @@
+import Access
 import Model
 import Needles
 import Platform
@@ -21,6 +22,8 @@ struct VolumeRPCService: RPCService {
     /// Whether this server has ever reported to masters of this project, also before its start.
     let wasInCluster: @Sendable () -> Bool
     let joined = JoinedReplicas()
+    /// The hosts of the masters, which may call without being admitted.
+    var masterHosts: @Sendable () -> Set<String> = { [] }
 
     /// Tells a master that the copy here of a volume is to be taken out of writing, or back.
     typealias Announcement = @Sendable (VolumeMark) async throws -> Void
@@ -39,6 +42,11 @@ struct VolumeRPCService: RPCService {
 
     /// Names the methods.
     func register(in routes: inout RPCRoutes) {
+        routes.gate = gate
+        routes.requiring(.peer, registerMethods)
+    }
+
+    private func registerMethods(in routes: inout RPCRoutes) {
         routes.unary(Pb.allocateVolume, allocateVolume)
         routes.unary(Pb.volumeDelete, volumeDelete)
         routes.unary(Pb.deleteCollection, deleteCollection)

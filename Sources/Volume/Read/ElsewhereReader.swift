@@ -1,3 +1,4 @@
+import Access
 import Bytes
 import HTTPClient
 import HTTPServer
@@ -10,7 +11,7 @@ import Synchronization
 /// Reads files and chunks from the servers that hold them.
 struct ElsewhereReader: ReadForwarder, ChunkFetcher {
     let copies: Copies
-    let tokens: TokenRules
+    let access: AccessControl
     let pool: WorkerPool
     /// Chunks that need not be asked for again.
     let seen = ChunksSeen()
@@ -22,6 +23,11 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
         ReadForward(copies, request, exchange, fileID.volume, locations, otherwise).tryNext()
     }
 
+    /// The token with which this server reads a chunk; `nil` without a key.
+    func token(_ chunk: FileID) -> String? {
+        access.policy.readTokens.sign(chunk.description, for: .server)
+    }
+
     /// Reads a chunk from one of these servers, or from wherever it has moved.
     ///
     /// `fallback` supplies a reader if none of them answers before the first byte.
@@ -29,7 +35,7 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
         of chunk: FileID, at holders: [String], on loop: Loop, fallback: ChunkOpener? = nil
     ) -> any ContentReader {
         RemoteChunk(
-            chunk, holders: holders.shuffled(), copies, token: tokens.sign(chunk), on: loop,
+            chunk, holders: holders.shuffled(), copies, token: token(chunk), on: loop,
             fallback: fallback)
     }
 

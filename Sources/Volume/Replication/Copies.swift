@@ -57,9 +57,3 @@ final class Copies: Sendable {
     /// Tells which address is this server's own.
     func setAddress(_ own: String) { address.value.withLock { $0 = own } }
 }
-
-extension VolumeService {
-    /// The token that shows other servers that a change of a file is allowed; `nil` when none is
-    /// needed.
-    func changeToken(_ id: FileID) -> String? { writeTokens.sign(id) }
-}

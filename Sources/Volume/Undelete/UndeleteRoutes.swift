@@ -21,9 +21,6 @@ extension VolumeService {
             return respond(
                 exchange, to: request, 400, error: "expected a file id such as fid=3,01637037d6")
         }
-        guard allowsChange(request, exchange, .file(id, name: nil, isCommaForm: true)) else {
-            return
-        }
         guard Undelete.switches.allSatisfy({ [nil, "true", "false"].contains(query[$0]) }) else {
             let names = Undelete.switches.joined(separator: ", ")
             return respond(exchange, to: request, 400, error: "\(names) must be true or false")
@@ -45,7 +42,6 @@ extension VolumeService {
 
     /// Answers `GET /deleted?volume=…` with one page of this replica's deleted files.
     func listDeleted(_ request: HTTPRequest, _ exchange: Exchange) {
-        guard allowsChange(request, exchange, nil) else { return }
         let query = request.query
         guard let id = VolumeID(query["volume"] ?? ""), let first = NeedleKey(query["from"] ?? "0"),
             let within = UInt64(query["withinSeconds"] ?? "0")

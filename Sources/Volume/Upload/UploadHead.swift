@@ -77,7 +77,7 @@ struct UploadHead: Sendable {
         return range.lowercased() == "bytes 0-\(length - 1)/\(length)"
     }
 
-    private static func isTrue(_ value: String?) -> Bool {
+    static func isTrue(_ value: String?) -> Bool {
         switch value {
         case "true", "1", "t", "T", "TRUE", "True": true
         default: false

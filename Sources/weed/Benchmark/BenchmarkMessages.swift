@@ -5,18 +5,26 @@ internal import Model
 /// The requests of the benchmark as bytes.
 enum Requests {
     /// A GET.
-    static func get(_ target: String, _ endpoint: PeerAddress) -> ByteBuffer {
-        ByteBuffer(string: "GET \(target) HTTP/1.1\r\nHost: \(endpoint.http)\r\n\r\n")
+    static func get(_ target: String, _ endpoint: PeerAddress, token: String? = nil) -> ByteBuffer {
+        ByteBuffer(string: "GET \(target) HTTP/1.1\r\n\(headers(endpoint, token))\r\n\r\n")
     }
 
     /// A DELETE.
-    static func delete(_ target: String, _ endpoint: PeerAddress) -> ByteBuffer {
-        ByteBuffer(string: "DELETE \(target) HTTP/1.1\r\nHost: \(endpoint.http)\r\n\r\n")
+    static func delete(_ target: String, _ endpoint: PeerAddress, token: String? = nil)
+        -> ByteBuffer
+    {
+        ByteBuffer(string: "DELETE \(target) HTTP/1.1\r\n\(headers(endpoint, token))\r\n\r\n")
+    }
+
+    /// The lines that every request has; `token` is the master's `Authorization` header.
+    private static func headers(_ endpoint: PeerAddress, _ token: String?) -> String {
+        guard let token else { return "Host: \(endpoint.http)" }
+        return "Host: \(endpoint.http)\r\nAuthorization: \(token)"
     }
 
     /// An upload as forms send it.
     static func upload(
-        _ file: FileID, to endpoint: PeerAddress, _ plan: BenchmarkPlan
+        _ file: FileID, to endpoint: PeerAddress, _ plan: BenchmarkPlan, token: String? = nil
     ) -> ByteBuffer {
         let before = """
             --weedbenchmark\r
@@ -29,7 +37,7 @@ enum Requests {
         let length = before.utf8.count + plan.size + after.utf8.count
         let head = """
             POST /\(file)\(plan.forcesSync ? "?fsync=true" : "") HTTP/1.1\r
-            Host: \(endpoint.http)\r
+            \(headers(endpoint, token))\r
             Content-Type: multipart/form-data; boundary=weedbenchmark\r
             Content-Length: \(length)\r
             \r

@@ -18,7 +18,13 @@ final class BenchmarkWorkers {
     private var running = 0
     private var failuresInARow = 0
     private var random: UInt64
-    private var locations: [VolumeID: PeerAddress] = [:]
+    /// Where volumes are, for requests that need no token.
+    private var locations: [Lookup: PeerAddress] = [:]
+
+    private struct Lookup: Hashable {
+        let volume: VolumeID
+        let isForReading: Bool
+    }
 
     /// After so many failures without one success the phase is given up.
     static let failureLimit = 200
@@ -110,7 +116,8 @@ final class BenchmarkWorkers {
                     return later { self.write(attempt: attempt + 1, done) }
                 }
                 let (file, endpoint) = try Answers.assigned(answer.get())
-                let request = Requests.upload(file, to: endpoint, plan)
+                let token = try answer.get().head.header("authorization")
+                let request = Requests.upload(file, to: endpoint, plan, token: token)
                 send(to: endpoint, request) { [self] answer in
                     done(
                         Result { () throws(BenchmarkError) -> Int in
@@ -142,20 +149,14 @@ final class BenchmarkWorkers {
     private func read(
         _ file: FileID, _ done: @escaping (Result<Int, BenchmarkError>) -> Void
     ) {
-        locate(file.volume) { [self] endpoint in
-            switch endpoint {
-            case .failure(let error): done(.failure(error))
-            case .success(let endpoint):
-                send(to: endpoint, Requests.get("/\(file)", endpoint)) { [self] answer in
-                    done(
-                        Result { () throws(BenchmarkError) -> Int in
-                            let answer = try answer.get()
-                            try Answers.expect([200], answer, "read of \(file)")
-                            try check(answer.body, file)
-                            return answer.body.readableBytes
-                        })
-                }
-            }
+        send(file, isForReading: true) { [self] answer in
+            done(
+                Result { () throws(BenchmarkError) -> Int in
+                    let answer = try answer.get()
+                    try Answers.expect([200], answer, "read of \(file)")
+                    try check(answer.body, file)
+                    return answer.body.readableBytes
+                })
         }
     }
 
@@ -172,43 +173,48 @@ final class BenchmarkWorkers {
     private func delete(
         _ file: FileID, _ done: @escaping (Result<Int, BenchmarkError>) -> Void
     ) {
-        locate(file.volume) { [self] endpoint in
-            switch endpoint {
-            case .failure(let error): done(.failure(error))
-            case .success(let endpoint):
-                send(to: endpoint, Requests.delete("/\(file)", endpoint)) { [self] answer in
-                    do throws(BenchmarkError) {
-                        try Answers.expect([202], answer.get(), "delete of \(file)")
-                    } catch {
-                        return done(.failure(error))
-                    }
-                    send(to: endpoint, Requests.get("/\(file)", endpoint)) { answer in
-                        done(
-                            Result { () throws(BenchmarkError) -> Int in
-                                try Answers.expect([404], answer.get(), "deleted \(file)")
-                                return 0
-                            })
-                    }
-                }
+        send(file, isForReading: false) { [self] answer in
+            do throws(BenchmarkError) {
+                try Answers.expect([202], answer.get(), "delete of \(file)")
+            } catch {
+                return done(.failure(error))
+            }
+            send(file, isForReading: true) { answer in
+                done(
+                    Result { () throws(BenchmarkError) -> Int in
+                        try Answers.expect([404], answer.get(), "deleted \(file)")
+                        return 0
+                    })
             }
         }
     }
 
-    private func locate(
-        _ volume: VolumeID,
-        _ found: @escaping (Result<PeerAddress, BenchmarkError>) -> Void
+    /// Reads or deletes a file; the master is asked once per volume, or each time if it issues tokens.
+    private func send(
+        _ file: FileID, isForReading: Bool,
+        _ then: @escaping (Result<ClientAnswer, BenchmarkError>) -> Void
     ) {
-        if let known = locations[volume] { return found(.success(known)) }
+        func request(_ server: PeerAddress, token: String?) -> ByteBuffer {
+            isForReading
+                ? Requests.get("/\(file)", server, token: token)
+                : Requests.delete("/\(file)", server, token: token)
+        }
+        let lookup = Lookup(volume: file.volume, isForReading: isForReading)
+        if let known = locations[lookup] {
+            return send(to: known, request(known, token: nil), then)
+        }
         let master = plan.currentMaster
-        let request = Requests.get("/dir/lookup?volumeId=\(volume)", master)
-        send(to: master, request) { [self] answer in
+        let target = "/dir/lookup?fileId=\(file)" + (isForReading ? "&read=yes" : "")
+        send(to: master, Requests.get(target, master)) { [self] answer in
             if case .failure = answer { plan.choice?.failed(master) }
-            found(
-                Result { () throws(BenchmarkError) -> PeerAddress in
-                    let endpoint = try Answers.location(answer.get(), volume)
-                    locations[volume] = endpoint
-                    return endpoint
-                })
+            do throws(BenchmarkError) {
+                let server = try Answers.location(answer.get(), file.volume)
+                let token = try answer.get().head.header("authorization")
+                if token == nil { locations[lookup] = server }
+                send(to: server, request(server, token: token), then)
+            } catch {
+                then(.failure(error))
+            }
         }
     }
 }

@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 internal import FoundationEssentials
 internal import HTTPClient
@@ -61,7 +62,7 @@ struct ClusterClient: Sendable {
         /// What it says of a failure: the field `error`, or the text itself.
         var complaint: String {
             if let text = decoded(Complaint.self)?.error, !text.isEmpty { return text }
-            return text
+            return head.header(AccessControl.refusalHeader) ?? text
         }
 
         /// The body as text.

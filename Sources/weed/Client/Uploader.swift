@@ -69,7 +69,8 @@ struct Uploader: Sendable {
         _ body: UploadBody, _ what: String, _ query: String, _ size: UInt64,
         _ first: Assignment?
     ) async throws(ClusterError) -> Assignment {
-        var place = first
+        // A token issued for many files, or before the chunks were sent, may have expired by now.
+        var place = first?.token == nil ? first : nil
         for attempt in 1... {
             let target: Assignment
             if let given = place { target = given } else { target = try await cluster.assign(wish) }

@@ -2,6 +2,7 @@ internal import Flags
 internal import Glibc
 internal import Model
 internal import Raft
+internal import Sockets
 internal import Volume
 
 /// Checks of single flags; the errors say which flag it is and what it takes.
@@ -61,7 +62,7 @@ enum Checked {
     /// The entries of a white list.
     static func whiteList(_ text: String) throws -> [String] {
         let entries = list(text)
-        if let bad = entries.first(where: { !VolumeConfiguration.isWhiteListEntry($0) }) {
+        if let bad = entries.first(where: { IPNetwork($0) == nil }) {
             throw UsageError(
                 "-whiteList: \"\(bad)\" is not an IP address or network, such as 10.1.2.3, "
                     + "10.0.0.0/8 or fd00::/8")

@@ -22,7 +22,7 @@ enum ComposedServer {
                 facts.cluster = master.service.report
                 facts.masterHost = master.service.advertisedHost
                 return StartReport(facts, took: $0, listening: context.listening).lines
-            }, replaceWhiteList: { master.service.replaceWhiteList(with: $0) },
+            },
             stops: [{ await master.stop() }])
     }
 
@@ -64,10 +64,7 @@ enum ComposedServer {
                 facts.masterHost = master.service.advertisedHost
                 return StartReport(facts, took: $0, listening: context.listening).lines
             },
-            replaceWhiteList: {
-                try volume.service.replaceWhiteList(with: $0)
-                master.service.replaceWhiteList(with: $0)
-            }, loadNewVolumes: { try await volume.service.loadNewVolumes() },
+            loadNewVolumes: { try await volume.service.loadNewVolumes() },
             stops: [{ _ = await volume.leave() }, { await master.stop() }, { await volume.stop() }])
     }
 }
@@ -81,7 +78,6 @@ extension ComposedServer {
         let facts = volume.facts(process)
         return ServerProcess.Running(
             report: { StartReport(facts, took: $0, listening: context.listening).lines },
-            replaceWhiteList: { try volume.service.replaceWhiteList(with: $0) },
             loadNewVolumes: { try await volume.service.loadNewVolumes() },
             stops: [{ await volume.stop() }])
     }

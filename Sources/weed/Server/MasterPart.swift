@@ -170,8 +170,7 @@ extension MasterConfiguration {
         repairAfterSeconds = settings.repairAfterSeconds
         balanceIntervalSeconds = settings.balanceIntervalSeconds
         auditIntervalSeconds = settings.auditIntervalSeconds
-        whiteList = process.whiteList
-        isInsecure = process.isInsecure
+        access = process.access.control
         disableHTTP = settings.isHTTPDisabled
         fileSizeLimit = settings.fileSizeLimit
         metricsGateway = settings.metricsGateway

@@ -6,6 +6,7 @@ struct ProcessFlags {
     let bind: String?
     let whiteList: String
     let isInsecure: Bool
+    let enforcesAccess: Bool?
     let threads: Int?
     let verbosity: Int
     let metricsPort: Int
@@ -31,6 +32,13 @@ struct ProcessFlags {
         isInsecure = flags.isOn(
             "insecure",
             "Allow writes from any address if there is no white list. Default: this machine only.")
+        enforcesAccess = flags.optional(
+            "guard.enforce",
+            """
+            Whether a master refuses volume servers, filers and tools that may not write (true), or \
+            serves them with a warning (false). Default: true in a new cluster with a white list or \
+            token keys.
+            """)
         threads = flags.optional(
             "threads",
             """

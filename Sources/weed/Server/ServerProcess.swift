@@ -33,8 +33,6 @@ struct ServerProcess: Sendable {
         var settle: @Sendable () async -> Void = {}
         /// What to say of a start that took so long, one line each.
         let report: @Sendable (Duration) -> [String]
-        /// Lets in who is on another white list from here on.
-        let replaceWhiteList: @Sendable ([String]) throws -> Void
         /// Looks for volumes that were put into the directories, and says what it found.
         var loadNewVolumes: @Sendable () async throws -> [String] = { [] }
         /// What stops it, in this order.
@@ -60,7 +58,6 @@ struct ServerProcess: Sendable {
 
     /// Runs until a signal; returns after a graceful stop.
     func runUntilStopped() throws(CommandFailure) {
-        try SecurityFile.checkSupported(SecurityFile.monitor().current)
         let signals = StopSignals()
         OpenFiles.raiseLimit()
         MappedFiles.watch()
@@ -119,9 +116,9 @@ struct ServerProcess: Sendable {
             ending.stop(failure: nil)
         }
         let security = try SecurityFile.monitor()
-        try security.subscribe("access") { try ServerProcess.prepare($0, for: running) }
+        try subscribe(to: security)
         let watching = Task { await ServerProcess.watch(security) }
-        signals.onReload { Task { await ServerProcess.reload(running, security) } }
+        signals.onReload { Task { await reload(running, security) } }
         async let ended: Void = {
             await ending.wait()
             signals.onReload {}
@@ -136,16 +133,15 @@ struct ServerProcess: Sendable {
         await ended
     }
 
-    /// Validates reloaded settings, and returns what applies them.
-    private static func prepare(
-        _ security: SecuritySettings, for running: Running
-    ) throws -> () -> Void {
-        try SecurityFile.checkSupported(security)
-        guard case .run(let task, _) = try Weed.read(Weed.arguments),
-            let command = task as? any ServesBlobs
-        else { return {} }
-        let list = try ProcessSettings.whiteList(command.process, security)
-        return { try? running.replaceWhiteList(list) }
+    /// Keeps the access policy current, and warns of gaps in it.
+    private func subscribe(to security: SecurityMonitor) throws {
+        try security.subscribe("access") { [access = settings.access, logger] new in
+            let apply = try access.prepare(new)
+            return {
+                apply()
+                for line in access.warnings(new) { logger.warning("\(line)") }
+            }
+        }
     }
 
     /// Reloads the security settings whenever their files change.
@@ -161,8 +157,13 @@ struct ServerProcess: Sendable {
     }
 
     /// Reloads the security settings and the white list, and looks for new volumes.
-    private static func reload(_ running: Running, _ security: SecurityMonitor) async {
+    private func reload(_ running: Running, _ security: SecurityMonitor) async {
         do {
+            if case .run(let task, _) = try Weed.read(Weed.arguments),
+                let command = task as? any ServesBlobs
+            {
+                try settings.access.update(command.process)
+            }
             try security.reload()
             Terminal.error("weed: SIGHUP: security settings reloaded")
         } catch {

@@ -12,10 +12,8 @@ struct ProcessSettings: Sendable {
     var isAddressGiven: Bool
     /// The address to listen on.
     var bind: String
-    /// Addresses and networks that may write; empty is this machine, or all when insecure.
-    var whiteList: [String]
-    /// Whether everybody may write when there is no white list.
-    var isInsecure: Bool
+    /// Who may do what.
+    var access: AccessSettings
     /// Seconds a connection may stay idle.
     var idleSeconds: Int
     /// Event loops.
@@ -31,8 +29,8 @@ struct ProcessSettings: Sendable {
         isAddressGiven = flags.ip != nil
         // A guessed address is not all that this machine has: others say localhost.
         bind = listen ?? ip ?? (address.host.contains(":") ? "::" : "0.0.0.0")
-        whiteList = try ProcessSettings.whiteList(flags, SecurityFile.monitor().current)
-        isInsecure = flags.isInsecure
+        access = try AccessSettings(
+            flags, ownAddress: address.host, security: SecurityFile.monitor().current)
         metrics = MetricsPort(
             host: flags.metricsIP.map(AdvertisedAddress.bare) ?? bind,
             port: try Checked.port(flags.metricsPort, "metricsPort"))
@@ -41,12 +39,6 @@ struct ProcessSettings: Sendable {
         guard (1...Checked.threadLimit).contains(threads) else {
             throw UsageError("-threads=\(threads) must be from 1 to \(Checked.threadLimit)")
         }
-    }
-
-    /// Who may write, as flags and `security.toml` say.
-    static func whiteList(_ flags: ProcessFlags, _ security: SecuritySettings) throws -> [String] {
-        try Checked.whiteList(flags.whiteList)
-            + Checked.whiteList(security["guard.white_list"] ?? "")
     }
 }
 

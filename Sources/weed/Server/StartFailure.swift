@@ -3,7 +3,6 @@ internal import Master
 internal import Needles
 internal import RPC
 internal import Sockets
-internal import Volume
 
 /// Why a server did not start.
 enum StartFailure {
@@ -26,7 +25,6 @@ enum StartFailure {
             return .state(
                 "cannot listen for gRPC on \(host):\(port): \(reason); stop the process using the "
                     + "port, or choose another with -\(flag).grpc")
-        case let error as VolumeServiceError: return .state(error.description)
         case let error as SocketError:
             let hint =
                 switch error.code {

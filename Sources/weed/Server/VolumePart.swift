@@ -195,8 +195,7 @@ extension VolumeConfiguration {
         scrubPeriodSeconds = settings.scrubPeriodSeconds
         fileSizeLimit = settings.fileSizeLimit
         readMode = MissingVolumeMode(settings.readMode)
-        whiteList = process.whiteList
-        isInsecure = process.isInsecure
+        access = process.access.control
         masters = settings.masters.addresses
         limits.idleSeconds = process.idleSeconds
         version = Version.text

@@ -1,3 +1,4 @@
+import Access
 import Model
 import RPC
 import Synchronization
@@ -154,7 +155,7 @@ import WireMessages
             server.add(VolumeInfo(id: VolumeID(id + 1), collection: "pics"))
         }
         try await rpc.withMaster(
-            [near, far], change: { $0.whiteList = ["10.1.2.3"] }
+            [near, far], change: { $0.restrict(to: "10.1.2.3") { $0.enforces = true } }
         ) { core, channels, address in
             @Sendable func refusal(
                 _ ask: @Sendable (RPCClient) async throws -> Void

@@ -48,7 +48,7 @@ typealias Pb = VolumeServerPb_VolumeServer
         masters: Set<String> = [], master: (any MasterPeer)? = nil,
         _ body: (Remote) async throws -> Void
     ) async throws {
-        try await ServiceFixture.run({ $0.whiteList = whiteList }, master: master) { fixture in
+        try await ServiceFixture.run({ $0.restrict(to: whiteList) }, master: master) { fixture in
             let channels = PeerChannels(loops: .shared)
             var logger = Logger(label: "test")
             logger.logLevel = .critical

@@ -1,0 +1,19 @@
+internal import Platform
+internal import Synchronization
+
+/// The addresses of this machine's interfaces; listing them takes too long to do for every request.
+enum InterfaceAddresses {
+    private static let lifetime = Duration.seconds(1)
+    private static let cache = Mutex<(addresses: Set<String>, expiry: ContinuousClock.Instant)>(
+        ([], .now))
+
+    static func contains(_ address: String) -> Bool {
+        cache.withLock { cache in
+            let now = ContinuousClock.now
+            if now >= cache.expiry {
+                cache = (Set(OwnAddresses.all.map(\.address)), now + lifetime)
+            }
+            return cache.addresses.contains(address)
+        }
+    }
+}

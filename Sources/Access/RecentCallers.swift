@@ -1,0 +1,41 @@
+internal import Synchronization
+
+/// Callers that an operator should hear of, without a log line for each of their requests.
+public final class RecentCallers: Sendable {
+    /// Callers remembered at once; further ones are left out until some have expired.
+    static let limit = 256
+    /// How long after its last request a caller is remembered.
+    static let lifetime = Duration.seconds(24 * 3600)
+    /// The least time between two log lines about one caller.
+    static let logInterval = Duration.seconds(600)
+
+    private typealias Times = (seen: ContinuousClock.Instant, logged: ContinuousClock.Instant)
+    private let callers = Mutex<[Caller: Times]>([:])
+
+    /// Nobody yet.
+    public init() {}
+
+    /// Notes a request; returns whether to log it.
+    public func record(_ caller: Caller, now: ContinuousClock.Instant = .now) -> Bool {
+        var caller = caller
+        caller.isForwarded = false
+        return callers.withLock { callers in
+            if let times = callers[caller], now - times.logged < Self.logInterval {
+                callers[caller]?.seen = now
+                return false
+            }
+            if callers[caller] == nil, callers.count >= Self.limit {
+                callers = callers.filter { now - $0.value.seen < Self.logInterval }
+                guard callers.count < Self.limit else { return false }
+            }
+            callers[caller] = (now, now)
+            return true
+        }
+    }
+
+    /// The callers that are remembered, by address.
+    public func all(now: ContinuousClock.Instant = .now) -> [Caller] {
+        callers.withLock { $0.filter { now - $0.value.seen < Self.lifetime }.keys }
+            .sorted { $0.address < $1.address }
+    }
+}

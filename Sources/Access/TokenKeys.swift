@@ -1,0 +1,169 @@
+internal import Digests
+internal import FoundationEssentials
+
+/// Signs and verifies the JSON Web Tokens of one purpose, writing or reading; each names one file.
+public struct TokenKeys: Sendable {
+    /// Who presents a valid token.
+    public enum Bearer: Sendable {
+        case client
+        /// A volume server that signed it for its own request.
+        case server
+    }
+
+    /// Bytes of a token; longer ones are refused unread.
+    static let lengthLimit = 8 << 10
+    /// Seconds for which a server's own tokens are valid.
+    static let serverLifetime = 60
+    private static let header = Base64.encodeURL(Array(#"{"alg":"HS256","typ":"JWT"}"#.utf8))
+    /// By the length of their signatures.
+    private static let algorithms: [Int: (name: String, function: HashFunction)] = [
+        32: ("HS256", .sha256), 48: ("HS384", .sha384), 64: ("HS512", .sha512),
+    ]
+
+    /// The first signs; all verify.
+    private let keys: [[UInt8]]
+    private let lifetime: Int
+    /// Whether requests without a valid token are refused.
+    public let isRequired: Bool
+
+    /// No key: no token is issued or needed.
+    public init() {
+        keys = []
+        lifetime = 0
+        isRequired = false
+    }
+
+    /// Signs with `key`, for `lifetime` seconds or, if that is not positive, for ever.
+    ///
+    /// Tokens of the `accepted` keys are valid too, so that servers can change keys one by one.
+    public init(key: String, accepted: [String] = [], lifetime: Int, isRequired: Bool = true) {
+        keys = ([key] + accepted).map { Array($0.utf8) }
+        self.lifetime = lifetime
+        self.isRequired = isRequired
+    }
+
+    /// Whether tokens are issued.
+    public var hasKey: Bool { !keys.isEmpty }
+
+    /// The time in Unix seconds.
+    public static var now: Double { Date().timeIntervalSince1970 }
+
+    /// A token for the file that `fileID` names, in any form of a URL's path.
+    ///
+    /// `nil` without a key, or if the text is no file id.
+    public func sign(
+        _ fileID: @autoclosure () -> String, for bearer: Bearer = .client,
+        now: @autoclosure () -> Double = now
+    ) -> String? {
+        guard let key = keys.first else { return nil }
+        let subject = Self.subject(of: fileID())
+        let halves = subject.split(separator: ",", omittingEmptySubsequences: false)
+        guard halves.count == 2, halves.allSatisfy({ !$0.isEmpty && $0.allSatisfy(\.isHexDigit) }),
+            subject.utf8.count <= 64
+        else { return nil }
+        var claims = #"{"fid":"\#(subject)""#
+        let seconds = bearer == .server ? Self.serverLifetime : min(lifetime, Int(Int32.max))
+        if seconds > 0 { claims += #","exp":\#(Int(now()) + seconds)"# }
+        if bearer == .server { claims += #","weed_server":true"# }
+        let signed = "\(Self.header).\(Base64.encodeURL(Array((claims + "}").utf8)))"
+        let signature = HashFunction.sha256.code(for: Array(signed.utf8), key: key)
+        return "\(signed).\(Base64.encodeURL(signature))"
+    }
+
+    /// Checks that a token is valid for the file that `fileID` names, in any form of a URL's path.
+    public func verify(
+        _ token: String?, for fileID: String, now: Double = now
+    ) throws(TokenError) -> Bearer {
+        guard let token, !token.isEmpty else { throw .missing }
+        let claims = try authenticate(token)
+        if let expiry = claims.exp, now >= expiry { throw .expired(seconds: now - expiry) }
+        if let start = claims.nbf, now < start { throw .early(seconds: start - now) }
+        guard claims.fid?.utf8.elementsEqual(Self.subject(of: fileID).utf8) == true else {
+            throw .otherFile
+        }
+        return claims.isServer == true ? .server : .client
+    }
+
+    /// The claims of a token that one of the keys signed; no JSON is parsed before that is known.
+    private func authenticate(_ token: String) throws(TokenError) -> Claims {
+        guard token.utf8.count <= Self.lengthLimit else { throw .malformed }
+        let parts = token.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
+        let decoded = parts.compactMap { Base64.decodeURL(Substring($0)) }
+        guard parts.count == 3, decoded.count == 3 else { throw .malformed }
+        guard let algorithm = Self.algorithms[decoded[2].count] else { throw .algorithm }
+        let signed = Array(token.utf8[..<parts[1].endIndex])
+        guard keys.contains(where: { algorithm.function.isCode(decoded[2], for: signed, key: $0) })
+        else { throw .signature }
+        let name =
+            parts[0].elementsEqual(Self.header.utf8)
+            ? "HS256" : (try? JSONDecoder().decode(Header.self, from: Data(decoded[0])))?.alg
+        guard name == algorithm.name else { throw .algorithm }
+        guard let claims = try? JSONDecoder().decode(Claims.self, from: Data(decoded[1])) else {
+            throw .malformed
+        }
+        return claims
+    }
+
+    /// What a token for a path or file id must claim: the comma form, without extension and `_N`.
+    static func subject(of path: String) -> String {
+        let elements = path.utf8.split(separator: UInt8(ascii: "/")).map { Array($0)[...] }
+        guard let first = elements.first else { return "" }
+        let halves =
+            elements.count > 1
+            ? elements
+            : [",", "%2C", "%2c"].lazy.map { first.split(separator: $0.utf8, maxSplits: 1) }
+                .first { $0.count == 2 } ?? []
+        guard halves.count > 1 else { return "" }
+        let bare = halves[1].lastIndex(of: UInt8(ascii: ".")).map { halves[1][..<$0] } ?? halves[1]
+        let key = bare.prefix { $0 != UInt8(ascii: "_") }
+        return String(decoding: halves[0] + [UInt8(ascii: ",")] + key, as: UTF8.self)
+    }
+
+    private struct Header: Decodable {
+        var alg: String
+    }
+
+    private struct Claims: Decodable {
+        var fid: String?
+        var exp: Double?
+        var nbf: Double?
+        var isServer: Bool?
+
+        enum CodingKeys: String, CodingKey {
+            case fid, exp, nbf
+            case isServer = "weed_server"
+        }
+    }
+}
+
+// Interpolation and `dump` would otherwise print the keys.
+extension TokenKeys: CustomReflectable {
+    /// A mirror that shows only how many keys there are.
+    public var customMirror: Mirror { Mirror(self, children: ["keys": keys.count]) }
+}
+
+/// Why a token is refused.
+public enum TokenError: Error, Sendable, Equatable, CustomStringConvertible {
+    case missing, malformed, algorithm, signature, otherFile
+    case expired(seconds: Double)
+    case early(seconds: Double)
+
+    /// The reason, which quotes nothing of the token.
+    public var description: String {
+        func whole(_ seconds: Double) -> Int { Int(min(seconds, 1e15).rounded(.up)) }
+        return switch self {
+        case .missing:
+            "no token: send the one from the master's /dir/assign or /dir/lookup?fileId= as "
+                + "Authorization: Bearer"
+        case .malformed: "the token is not a JSON Web Token"
+        case .algorithm: "the token is not signed with HS256, HS384 or HS512"
+        case .signature: "the token is signed with another key; writes and reads have their own"
+        case .otherFile: "the token is for another file"
+        case .expired(let seconds):
+            "the token expired \(whole(seconds)) s ago: get a new one, raise "
+                + "expires_after_seconds, or check the clocks"
+        case .early(let seconds):
+            "the token is not valid for another \(whole(seconds)) s: check the clocks"
+        }
+    }
+}

@@ -1,0 +1,97 @@
+import Access
+import HTTPServer
+import Log
+import Model
+
+/// How a volume server applies the access policy to HTTP requests.
+extension VolumeService {
+    /// The policy in effect.
+    var policy: AccessPolicy { configuration.access.policy }
+
+    /// Whether a request has a permission; answers it with 401 if not.
+    ///
+    /// A token must name `fileID`, by default the file in the path.
+    func authorize(
+        _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange,
+        fileID: String? = nil
+    ) -> Bool {
+        if permission == .read, !configuration.access.guardsReads { return true }
+        let (policy, caller) = (policy, Caller(exchange))
+        guard policy.grants(permission, to: caller) else {
+            return refuse(caller, policy, request, exchange)
+        }
+        guard permission == .read || permission == .write else { return true }
+        let keys = permission == .read ? policy.readTokens : policy.writeTokens
+        guard keys.hasKey else { return true }
+        do throws(TokenError) {
+            let bearer = try keys.verify(request.token, for: fileID ?? request.path)
+            guard permission == .write, bearer == .client,
+                request.exceedsOneFile(hasReadKey: policy.readTokens.hasKey), !policy.admits(caller)
+            else { return true }
+            return refuse(caller, policy, request, exchange)
+        } catch {
+            counters.count(counters.invalidTokens)
+            if invalidTokenCallers.record(caller) {
+                logger.warning(
+                    "request without a valid token \(keys.isRequired ? "refused" : "served")",
+                    metadata: ["remote": caller.address, "reason": "\(error)"])
+            }
+            guard keys.isRequired else { return true }
+            respond(exchange, to: request, 401, error: "wrong jwt: \(error)")
+            return false
+        }
+    }
+
+    /// Answers a caller that is not admitted; returns false.
+    private func refuse(
+        _ caller: Caller, _ policy: AccessPolicy, _ request: HTTPRequest, _ exchange: Exchange
+    ) -> Bool {
+        let refusal = policy.refusal(of: caller, on: "volume server")
+        if policy.hasWhiteList {
+            respondEmpty(exchange, to: request, 401) {
+                $0.add(AccessControl.refusalHeader, refusal)
+            }
+        } else {
+            respond(exchange, to: request, 401, error: refusal)
+        }
+        return false
+    }
+
+    /// The token for this server's change of a file on another server; `nil` without a key.
+    func changeToken(_ id: FileID) -> String? {
+        policy.writeTokens.sign(id.description, for: .server)
+    }
+}
+
+extension Caller {
+    fileprivate init(_ exchange: Exchange) {
+        self.init(exchange.remoteAddress, hasCertificate: exchange.isPeerVerified)
+    }
+}
+
+extension HTTPRequest {
+    /// Whether a write does more than a token for one file should allow.
+    ///
+    /// Servers sign read tokens for whatever chunks a manifest names. A message between members can carry
+    /// a manifest too, and changes one replica behind the back of the others.
+    fileprivate func exceedsOneFile(hasReadKey: Bool) -> Bool {
+        hasHeader(MemberMessage.epochHeader)
+            || hasReadKey && hasQuery && UploadHead.isTrue(query["cm"])
+    }
+
+    /// The first present of `?jwt=`, `Authorization: Bearer` and the cookie `AT`.
+    fileprivate var token: String? {
+        if hasQuery, let token = query["jwt"], !token.isEmpty { return token }
+        if let value = header("authorization") {
+            let parts = value.split(separator: " ", maxSplits: 1)
+            if parts.count == 2, parts[0].lowercased() == "bearer" {
+                return parts[1].utf8.trimmedText
+            }
+        }
+        for pair in (header("cookie") ?? "").split(separator: ";") {
+            let text = pair.utf8.trimmedText
+            if text.hasPrefix("AT=") { return String(text.dropFirst(3)) }
+        }
+        return nil
+    }
+}

@@ -1,0 +1,130 @@
+internal import Access
+internal import Security
+internal import Sockets
+internal import Synchronization
+
+/// Makes a server's access policy from its flags and `security.toml`, and keeps it current.
+final class AccessSettings: Sendable {
+    /// The policy of all parts of the process.
+    let control: AccessControl
+    private let flags: Mutex<Flags>
+    private let isInsecure: Bool
+    private let ownAddress: String
+
+    /// The flags that SIGHUP reads again.
+    private struct Flags {
+        let whiteList: [IPNetwork]
+        let enforces: Bool?
+
+        init(_ flags: ProcessFlags) throws {
+            whiteList = try Checked.whiteList(flags.whiteList).compactMap { IPNetwork($0) }
+            enforces = flags.enforcesAccess
+        }
+    }
+
+    init(_ flags: ProcessFlags, ownAddress: String, security: SecuritySettings) throws {
+        self.flags = Mutex(try Flags(flags))
+        isInsecure = flags.isInsecure
+        self.ownAddress = ownAddress
+        control = AccessControl()
+        do {
+            try prepare(security)()
+        } catch {
+            throw CommandFailure.state(error.description)
+        }
+    }
+
+    /// Takes new flags, which apply from the next reload on.
+    func update(_ flags: ProcessFlags) throws {
+        let new = try Flags(flags)
+        self.flags.withLock { $0 = new }
+    }
+
+    /// Validates settings, and returns what puts them into effect.
+    func prepare(_ security: SecuritySettings) throws(SecurityError) -> () -> Void {
+        let (flags, old) = (flags.withLock { $0 }, control.policy)
+        var policy = AccessPolicy(whiteList: try flags.whiteList + Self.whiteList(security))
+        policy.isInsecure = isInsecure
+        policy.ownAddress = ownAddress
+        let enforces = try security.flag("guard.enforce")
+        policy.enforces = flags.enforces ?? enforces
+        policy.showsPage = try security.flag("access.ui") ?? false
+        policy.writeTokens = try Self.keys("jwt.signing", security, 10, replacing: old.writeTokens)
+        policy.readTokens = try Self.keys(
+            "jwt.signing.read", security, 60, replacing: old.readTokens)
+        return { self.control.replace(with: policy) }
+    }
+
+    private static func whiteList(_ security: SecuritySettings) throws(SecurityError) -> [IPNetwork]
+    {
+        try security.list("guard.white_list").map { entry throws(SecurityError) in
+            guard let network = IPNetwork(entry) else {
+                throw security.error(
+                    "guard.white_list",
+                    "contains \"\(entry)\", which is not an IP address or network, such as "
+                        + "10.1.2.3, 10.0.0.0/8 or fd00::/8")
+            }
+            return network
+        }
+    }
+
+    private static func keys(
+        _ section: String, _ security: SecuritySettings, _ lifetime: Int, replacing old: TokenKeys
+    ) throws(SecurityError) -> TokenKeys {
+        let name = "\(section).key"
+        let accepted = security.list("\(section).accepted_keys")
+        let isRequired = try security.flag("\(section).enforce")
+        let seconds = try security.integer("\(section).expires_after_seconds") ?? lifetime
+        if let key = security[name] {
+            return TokenKeys(
+                key: key, accepted: accepted, lifetime: seconds, isRequired: isRequired ?? true)
+        }
+        guard accepted.isEmpty, isRequired != true else {
+            let other = accepted.isEmpty ? "enforce" : "accepted_keys"
+            throw security.error("\(section).\(other)", "is set, but \(name) is not")
+        }
+        guard !old.hasKey || security.mentions(name) else {
+            throw security.error(name, "is missing; to turn tokens off, set it to \"\"")
+        }
+        return TokenKeys()
+    }
+
+    /// Names in the sections read here that have no meaning, and may be misspelled.
+    static func unknownNames(in security: SecuritySettings) -> [String] {
+        security.names.filter { name in
+            ["jwt", "guard"].contains(name.prefix { $0 != "." })
+                && !name.hasPrefix("jwt.filer_signing") && !names.contains(name)
+        }
+    }
+
+    /// The settings read here.
+    static let names =
+        ["guard.white_list", "guard.enforce", "access.ui"]
+        + ["jwt.signing", "jwt.signing.read"].flatMap { section in
+            ["key", "accepted_keys", "expires_after_seconds", "enforce"].map { "\(section).\($0)" }
+        }
+
+    /// Whether the value of a setting must never be shown.
+    static func isSecret(_ name: String) -> Bool { name.hasSuffix("key") || name.hasSuffix("keys") }
+
+    /// What leaves the server less protected than its settings suggest.
+    func warnings(_ security: SecuritySettings) -> [String] {
+        let policy = control.policy
+        var lines = Self.unknownNames(in: security).map {
+            security.error($0, "is not a known setting, and is ignored").description
+        }
+        if policy.hasKeys, security["grpc.ca"] == nil {
+            lines.append(
+                policy.isInsecure && !policy.hasWhiteList
+                    ? "with -insecure, anybody can get tokens from a master and read or delete "
+                        + "volumes over gRPC: set -whiteList, or configure TLS in [grpc]"
+                    : "tokens do not protect gRPC, which is guarded by address only and not "
+                        + "encrypted: configure TLS in [grpc]")
+        }
+        for (section, keys) in [("", policy.writeTokens), (".read", policy.readTokens)]
+        where keys.hasKey && !keys.isRequired {
+            lines.append("jwt.signing\(section).enforce is false: tokens are issued, not required")
+        }
+        return lines
+    }
+}

@@ -1,0 +1,89 @@
+import Access
+import Model
+import Pages
+import Sockets
+import Testing
+import WireMessages
+
+@testable import Master
+@testable import RPC
+
+extension MasterConfiguration {
+    mutating func restrict(to entry: String, _ change: (inout AccessPolicy) -> Void = { _ in }) {
+        var policy = AccessPolicy(whiteList: [IPNetwork(entry)].compactMap(\.self))
+        change(&policy)
+        access = AccessControl(policy)
+    }
+}
+
+@Suite(.timeLimit(.minutes(2))) struct MasterAccessTests {
+    private let stranger = Caller("192.0.2.7")
+    private let keys = TokenKeys(key: "secret", lifetime: 600)
+
+    /// The methods that a caller is allowed, without the service's name.
+    private func allowed(_ caller: Caller, on core: MasterCore) -> Set<Substring> {
+        var routes = RPCRoutes()
+        let calls = RemoteCalls(volumeServer: { FakeServer($0.http) }, ping: { _, _ in 0 })
+        MasterRPC(core: core, peers: calls).register(in: &routes)
+        #expect(Set(routes.permissions.keys) == Set(routes.handlers.keys))
+        let rules = ServerRules(routes: routes, fast: FastPath(), messageBytes: 1)
+        return Set(
+            routes.handlers.keys.filter { rules.admits(caller, to: $0) }
+                .compactMap { $0.split(separator: "/").last })
+    }
+
+    @Test func everyRouteRefusesAnUnlistedCallerUnlessItIsOpen() async throws {
+        let open = [
+            "/cluster/status", "/cluster/report", "/cluster/healthz", "/healthz", "/readyz", "/",
+            "/ui/index.html", "/favicon.ico", "/stats/counter", "/stats/memory",
+        ]
+        let paths = Route.table.map { "\($0.0)" } + ["/dir/assign", "/dir/lookup"]
+        #expect(
+            Set(Route.allCases).subtracting(Route.table.map(\.1))
+                == [.assign, .lookup, .file, .unclean, .unknown])
+        try await withMaster(change: { $0.restrict(to: "10.0.0.0/8") }) { master in
+            for path in paths {
+                for method in ["GET", "POST"] {
+                    let answer = try await http(master.port, method, path)
+                    #expect((answer.status == 401) != open.contains(path), "\(method) \(path)")
+                    guard answer.status == 401 else { continue }
+                    #expect(answer.body.isEmpty)
+                    #expect(answer.headers["x-weed-refusal"]?.contains("-whiteList") == true)
+                }
+            }
+            #expect(try await http(master.port, "GET", "/3,01637037d6").status == 404)
+        }
+    }
+
+    @Test func aNewClusterWithAWhiteListRefusesEveryMethodButTwo() async throws {
+        try await withMaster(change: { $0.restrict(to: "10.0.0.0/8") }) { master in
+            #expect(await master.hasLeader(within: .seconds(60)))
+            #expect(allowed(stranger, on: master.core) == ["Ping", "GetMasterConfiguration"])
+            #expect(allowed(Caller("10.1.2.3"), on: master.core).count > 25)
+        }
+    }
+
+    @Test func anOlderClusterServesUnlistedCallersWithAWarningAndNoToken() async throws {
+        let core = try await makeCore { $0.restrict(to: "10.0.0.0/8") { $0.writeTokens = keys } }
+        #expect(core.accessTroubles.isEmpty)
+        let served = allowed(stranger, on: core)
+        #expect(
+            served.isSuperset(of: ["SendHeartbeat", "Assign", "LeaseAdminToken", "VolumeList"]))
+        #expect(served.isDisjoint(with: ["CollectionDelete", "VolumeGrow", "RaftAddServer"]))
+        let warning = try #require(core.accessTroubles.first)
+        #expect(warning.reasons == [stranger.address] && warning.remedy.contains("-guard.enforce"))
+
+        let assigned = MasterPb_AssignResponse.with { $0.fid = "3,01637037d6" }
+        var listed = Caller("10.1.2.3")
+        #expect(core.addingToken(to: assigned, for: stranger).auth.isEmpty)
+        let token = core.addingToken(to: assigned, for: listed).auth
+        #expect(try keys.verify(token, for: assigned.fid) == .client)
+        listed.isForwarded = true
+        #expect(core.addingToken(to: assigned, for: listed).auth.isEmpty)
+
+        var policy = core.policy
+        policy.enforces = true
+        core.configuration.access.replace(with: policy)
+        #expect(allowed(stranger, on: core).count == 2)
+    }
+}
