@@ -9,11 +9,17 @@ groups:
           summary: "{{ $labels.instance }} is down"
           action: Restart it. A volume server's replicas are repaired on other servers after 15 minutes.
       - alert: WeedNoLeader
-        expr: sum(SeaweedFS_master_is_leader) < 1
+        expr: absent(SeaweedFS_master_is_leader == 1)
         for: 1m
         annotations:
           summary: There is no leader, so uploads fail
           action: "Start the missing masters. `weed cluster status` names them."
+      # A Pushgateway keeps a dead server's last values, so no other rule notices it.
+      - alert: WeedPushesStopped
+        expr: time() - push_time_seconds{job=~"master|volumeServer"} > 300
+        annotations:
+          summary: "{{ $labels.instance }} has pushed no metrics for 5 minutes"
+          action: Restart it. If it was removed, delete its group from the Pushgateway.
       - alert: WeedVolumesUnavailable
         expr: weed_volumes_unavailable > 0
         for: 2m

@@ -10,3 +10,8 @@ scrape_configs:
   - job_name: seaweedfs-volume
     static_configs:
       - targets: [volume1:9327, volume2:9327]
+  # Instead of the two jobs above, if the masters have -metrics.address. With both, sums count twice.
+  # - job_name: seaweedfs-push
+  #   honor_labels: true
+  #   static_configs:
+  #     - targets: [pushgateway:9091]

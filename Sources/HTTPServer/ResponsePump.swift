@@ -26,6 +26,15 @@ final class ResponsePump {
     private var content: PumpContent
     private var isDone = false
 
+    /// What it has still to hand to the connection; 0 if the length is not known.
+    var remainingBytes: UInt64 {
+        switch content {
+        case .bytes(let bytes): UInt64(bytes.readableBytes)
+        case .stream(_, let remaining, _): remaining ?? 0
+        case .slices(_, let remaining): remaining
+        }
+    }
+
     init(connection: ConnectionHandler, content: PumpContent) {
         handler = connection
         self.content = content

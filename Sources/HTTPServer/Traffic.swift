@@ -1,4 +1,5 @@
 public import Metrics
+internal import Sockets
 
 /// What a server has answered since it started, and what it is about to.
 public struct Traffic: Sendable {
@@ -17,7 +18,11 @@ public struct Traffic: Sendable {
     /// Requests without a whole answer, by method.
     public internal(set) var underWay: [String: Int] = [:]
 
+    /// Bytes of responses that have begun and are not sent yet.
+    package internal(set) var unsentBytes: UInt64 = 0
+
     mutating func add(_ other: Traffic) {
+        unsentBytes += other.unsentBytes
         requests.merge(other.requests) { $0 + $1 }
         underWay.merge(other.underWay) { $0 + $1 }
         for (method, more) in other.durations { durations[method, default: Durations()].add(more) }
@@ -59,6 +64,9 @@ final class TrafficCounter {
         }
         for connection in connections where connection.phase == .serving {
             traffic.underWay[connection.method.label, default: 0] += 1
+        }
+        traffic.unsentBytes = connections.reduce(0) {
+            $0 + UInt64($1.connection.unsentBytes) + ($1.pump?.remainingBytes ?? 0)
         }
         return traffic
     }

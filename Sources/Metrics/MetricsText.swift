@@ -53,6 +53,25 @@ public struct MetricsText: Sendable {
             add("_count", labels, String(durations.count))
         }
 
+        /// Adds every series of a counter.
+        package mutating func add(_ counter: EventCounter) {
+            for (values, count) in counter.series {
+                add("", zip(counter.labels, values).map { ($0, $1) }, String(count))
+            }
+        }
+
+        /// Adds a histogram with the buckets 1 to `last`; `counts[n]` is how often n was seen.
+        package mutating func add(counts: [UInt64], upTo last: Int) {
+            for bound in 1...last {
+                add("_bucket", [("le", "\(bound)")], String(counts.prefix(bound + 1).reduce(0, +)))
+            }
+            let total = String(counts.reduce(0, +))
+            let sum = counts.enumerated().reduce(0) { $0 + UInt64($1.offset) * $1.element }
+            add("_bucket", [("le", "+Inf")], total)
+            add("_sum", [], String(sum))
+            add("_count", [], total)
+        }
+
         private mutating func add(
             _ suffix: String, _ labels: [(key: String, value: String)], _ value: String
         ) {

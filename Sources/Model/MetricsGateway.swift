@@ -1,19 +1,33 @@
-/// Where the servers of a cluster send their metrics, if not only to who asks for them: a Prometheus push gateway.
+/// A Prometheus Pushgateway to which the servers of a cluster send their metrics.
 public struct MetricsGateway: Sendable, Hashable {
     /// `host:port`.
     public let address: String
-    /// Seconds from one time to the next.
+    /// Seconds from one push to the next.
     public let intervalSeconds: Int
+    /// Whether it is reached by HTTPS.
+    package let isSecure: Bool
+    /// What stands before `/metrics` in its URLs; empty, or begins with a slash.
+    package let path: String
 
-    /// A gateway at `address`; `nil` when that is not `host:port`, which may stand behind `http://`, or the interval is
-    /// not from 1 to 86,400.
+    /// A gateway at `[http[s]://]host[:port][/path]`.
+    ///
+    /// `nil` for anything else, or when the interval is not from 1 to 86,400.
     public init?(address: String, intervalSeconds: Int) {
-        var plain = address.hasPrefix("http://") ? address.dropFirst(7) : address[...]
-        if plain.hasSuffix("/") { plain.removeLast() }
-        guard let place = HostPort(plain), (1...86_400).contains(intervalSeconds) else {
-            return nil
-        }
+        let scheme = ["http://", "https://"].first { address.lowercased().hasPrefix($0) } ?? ""
+        var rest = address.dropFirst(scheme.count)
+        while rest.hasSuffix("/") { rest.removeLast() }
+        let host = rest.prefix { $0 != "/" }
+        isSecure = scheme == "https://"
+        let hasPort = host.contains(":") && !host.hasSuffix("]")
+        guard let place = HostPort(hasPort ? String(host) : "\(host):\(isSecure ? 443 : 80)"),
+            rest.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7f && !"@?#".utf8.contains($0) }),
+            (1...86_400).contains(intervalSeconds)
+        else { return nil }
         self.address = "\(place)"
         self.intervalSeconds = intervalSeconds
+        path = String(rest.dropFirst(host.count))
     }
+
+    /// The form in which masters announce it.
+    package var url: String { (isSecure ? "https://" : "") + address + path }
 }

@@ -183,6 +183,9 @@ public final class Volume: Sendable {
         observeDamage(in: data)
     }
 
+    /// Whether its disk has less than the minimum of free space.
+    package var isLowOnSpace: Bool { environment.space.reason != nil }
+
     /// What the volume reports of itself.
     public var info: VolumeInfo {
         state.withLock { state in

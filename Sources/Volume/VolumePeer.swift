@@ -50,7 +50,10 @@ public struct VolumePeer: VolumeServerPeer {
 
     /// Copies the live needles of a volume aside; the volume keeps serving.
     public func vacuumCompact(_ id: VolumeID) async throws(PeerError) {
-        try await run { store in try volume(id, store).compact() }
+        try await run { store in
+            let volume = try volume(id, store)
+            try service.instruments.compactions.measure { try volume.compact() }
+        }
     }
 
     /// Switches the volume to the copy.
@@ -60,7 +63,7 @@ public struct VolumePeer: VolumeServerPeer {
         try await run { store in
             let volume = try volume(id, store)
             let before = volume.info.size
-            try volume.commitCompaction()
+            try service.instruments.commits.measure { try volume.commitCompaction() }
             let info = volume.info
             service.logger.info(
                 "volume \(id) was vacuumed from \(Quantity.size(before)) to \(Quantity.size(info.size))"

@@ -145,6 +145,7 @@ public final class VolumeService: Sendable {
         self.loops = loops
         self.master = master
         self.copies = copies
+        copies.instruments.isEnabled.store(configuration.isMeasured, ordering: .relaxed)
         self.serverState = serverState
         self.logger = logger
         self.events = events

@@ -2,6 +2,17 @@ import Metrics
 import Testing
 
 @Suite struct MetricsTests {
+    @Test func `an event counter starts at zero and stops growing at its limit`() {
+        let counter = EventCounter("a", "b", starting: ["x", "y"])
+        for number in 0..<2 * EventCounter.limit { counter.add("n", "\(number)") }
+        counter.add("n", "0")
+        var text = MetricsText()
+        text.counter("c", "Help.") { $0.add(counter) }
+        let lines = text.text.split(separator: "\n").dropFirst(2)
+        #expect(lines.count == EventCounter.limit)
+        #expect(lines.first == #"c{a="n",b="0"} 2"# && lines.last == #"c{a="x",b="y"} 0"#)
+    }
+
     @Test func `a metric has its values and nothing is written without any`() {
         var text = MetricsText()
         text.gauge("a", "One.") {

@@ -56,13 +56,14 @@ extension BlackBox {
             let port = try await gateway.start()
             let server = try Child(
                 Child.serverArguments(directory) + [
-                    "-master.metrics.address=http://127.0.0.1:\(port)",
+                    "-master.metrics.address=http://127.0.0.1:\(port)/gw",
                     "-master.metrics.intervalSeconds=1", "-log_json",
                 ])
             try wait(server, "both parts sent metrics") { gateway.texts.count == 2 }
             let texts = gateway.texts.sorted { $0.key < $1.key }
-            #expect(texts[0].key.hasPrefix("PUT /metrics/job/master/instance/127.0.0.1%3A"))
-            #expect(texts[1].key.hasPrefix("PUT /metrics/job/volumeServer/instance/127.0.0.1%3A"))
+            #expect(texts[0].key.hasPrefix("PUT /gw/metrics/job/master/instance/127.0.0.1%3A"))
+            #expect(
+                texts[1].key.hasPrefix("PUT /gw/metrics/job/volumeServer/instance/127.0.0.1%3A"))
             #expect(texts[0].value.contains("\nSeaweedFS_master_is_leader "))
             #expect(!texts[0].value.contains("volumeServer"))
             #expect(texts[1].value.contains("\nSeaweedFS_volumeServer_max_volumes "))

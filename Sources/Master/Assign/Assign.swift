@@ -1,5 +1,6 @@
 import Allocation
 import Cluster
+import Metrics
 import Model
 import Synchronization
 
@@ -175,6 +176,7 @@ extension MasterCore {
                     throw AssignRefusal(error)
                 }
             case .noVolume:
+                counters.failedPicks.add()
                 if try await awaitHeartbeat(after: news, until: warmDeadline) { continue }
                 guard waits < MasterCore.growthsAwaited else {
                     throw .growing(request.layout, why: why)

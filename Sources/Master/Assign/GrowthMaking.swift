@@ -1,6 +1,7 @@
 import Allocation
 import Cluster
 import Log
+import Metrics
 import Model
 import ReplicaControl
 import Synchronization
@@ -138,6 +139,7 @@ extension MasterCore {
                 }
                 guard let (volume, problem) = await group.next() else { break }
                 running -= 1
+                counters.volumeCreations.add(problem == nil ? "success" : "failure")
                 if let problem { failure = problem } else { made(volume) }
             }
         }

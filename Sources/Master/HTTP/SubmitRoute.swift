@@ -3,6 +3,7 @@ import Bytes
 import FoundationEssentials
 import HTTPClient
 import HTTPServer
+import Metrics
 import Model
 import Sockets
 import Wire
@@ -102,11 +103,13 @@ extension MasterHandler {
         ) { result in
             switch result {
             case .success(let answer):
+                if answer.status >= 400 { EventCounter.uploadErrors.add(String(answer.status)) }
                 MasterHandler.submitted(
                     answer, fid: fid, publicURL: assigned.target.publicURL, isRaw: isRaw,
                     pretty: pretty
                 ).send(request, exchange)
             case .failure(.server(let error)):
+                EventCounter.uploadErrors.add("0")
                 Reply.error(500, error.ofVolumeServer, pretty: pretty).send(request, exchange)
             case .failure(.body(.tooLarge)):
                 self.tooLarge(pretty).send(request, exchange)

@@ -1,6 +1,7 @@
 import Allocation
 import Cluster
 import Log
+import Metrics
 import Model
 import Synchronization
 import Wire
@@ -12,6 +13,8 @@ extension MasterCore {
     /// ``HeartbeatRefusal`` when it is not taken and ``ProposalError`` when this master does not lead or
     /// the log does not work.
     func take(_ beat: Heartbeat, from link: ServerLink) async throws {
+        var isTaken = false
+        defer { if !isTaken { counters.heartbeats.add("error") } }
         try await awaitCatalog()
         guard beat.topologyID.isEmpty || beat.topologyID == topologyID else {
             let refusal = HeartbeatRefusal.foreignTopology(
@@ -39,6 +42,8 @@ extension MasterCore {
             }
         }.get()
         heartbeatNews.tell()
+        isTaken = true
+        counters.count(beat, isNew: isNew)
         guard isNew else { return }
         logger.info(
             "volume server connected",

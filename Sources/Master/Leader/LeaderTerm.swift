@@ -1,5 +1,6 @@
 import Allocation
 import Log
+import Metrics
 import Model
 import Raft
 import Sockets
@@ -145,6 +146,7 @@ extension MasterCore {
             (others + configuration.peers.addresses).compactMap { PeerAddress($0)?.host })
         let isNew = masters.withLock { view in
             if standing.isHandover, standing.term != view.standing.term { view.handoverAt = .now }
+            let previous = view.shownLeader
             view.standing = standing
             view.isOwn = isOwn
             if isOwn {
@@ -157,6 +159,9 @@ extension MasterCore {
             } else {
                 view.leader = nil
                 view.shownLeader = nil
+            }
+            if let leader = view.shownLeader, leader != previous {
+                counters.leaderChanges.add(leader.http)
             }
             if view.leader != nil {
                 (view.startedAt, view.leaderlessSince) = (nil, nil)

@@ -1,3 +1,4 @@
+import Metrics
 import Model
 import Synchronization
 
@@ -120,6 +121,9 @@ struct Watchers: Sendable {
     /// Groups whose filers have changed since their ring was told.
     private var changedGroups: Set<String> = []
 
+    /// Updates that a client's queue had no room for.
+    let overflows = EventCounter(starting: [])
+
     var count: Int { watchers.count }
 
     /// A client has connected; `nil` when there are too many.
@@ -212,7 +216,9 @@ struct Watchers: Sendable {
     private func tell(_ news: WatcherNews, to isMeant: (ClientIdentity) -> Bool = { _ in true }) {
         for watcher in watchers.values where isMeant(watcher.client) {
             // What one misses cannot be told again: it connects anew and gets everything.
-            if !watcher.tell(news) { watcher.finish() }
+            guard !watcher.tell(news) else { continue }
+            watcher.finish()
+            overflows.add()
         }
     }
 }

@@ -232,7 +232,7 @@ extension MasterCore {
             $0.masters = memberNames
             $0.catalogAuthority = catalogAuthority
             guard let gateway = configuration.metricsGateway else { return }
-            $0.metricsAddress = gateway.address
+            $0.metricsAddress = gateway.url
             $0.metricsIntervalSeconds = UInt32(gateway.intervalSeconds)
         }
     }

@@ -41,7 +41,7 @@ struct MasterRPC: RPCService {
     ) async throws -> MasterPb_GetMasterConfigurationResponse {
         .with {
             let gateway = core.configuration.metricsGateway
-            $0.metricsAddress = gateway?.address ?? ""
+            $0.metricsAddress = gateway?.url ?? ""
             $0.metricsIntervalSeconds = UInt32(gateway?.intervalSeconds ?? 15)
             let replication = core.configuration.defaultReplication
             $0.defaultReplication = replication == .single ? "" : replication.description

@@ -51,6 +51,7 @@ final class MasterCore: Sendable {
     let isSuccessor: Bool
     /// What the log said last.
     let events: EventLog
+    let counters = MasterCounters()
     let shared: Mutex<MasterShared>
     /// `host:port` as others reach this master; known once the port is bound.
     let address: Mutex<(host: String, port: Int, grpcPort: Int)>

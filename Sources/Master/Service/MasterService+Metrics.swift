@@ -24,9 +24,14 @@ extension MasterCore {
             "weed_raft_commit_seconds", "Time to commit a Raft proposal."
         ) { $0.add(consensus.commitTimes) }
         MasterCore.write(consensus.standing.timing, to: &text)
+        counters.write(overflows: shared.withLock { $0.watchers.overflows }, to: &text)
         guard isLeading else { return }
         var short: [LayoutKey: Int] = [:]
+        var misplaced: [VolumeRow] = []
         let cluster = clusterView { volume in
+            if volume.has(.misplaced), misplaced.count < EventCounter.limit {
+                misplaced.append(volume.set.row)
+            }
             guard volume.has(.underReplicated), let info = volume.set.members.first?.info else {
                 return
             }
@@ -35,6 +40,11 @@ extension MasterCore {
         guard let leader = cluster.leader else { return }
         text.gauge("SeaweedFS_master_admin_lock", "1 while a client holds the admin lock.") {
             if let client = leader.view.conditions.lockHolder { $0.add(["client": client], 1) }
+        }
+        text.gauge(
+            "SeaweedFS_master_replica_placement_mismatch", "1 for each volume that is misplaced."
+        ) {
+            for row in misplaced { $0.add(["collection": row.collection, "id": "\(row.id)"], 1) }
         }
         MasterCore.write(leader.view.topology, short: short, to: &text)
         MasterCore.write(leader.health, now: leader.view.conditions.now, to: &text)

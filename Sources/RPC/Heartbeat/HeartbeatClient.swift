@@ -97,6 +97,7 @@ public final class HeartbeatClient: Sendable {
         var waiters: [UInt64: CheckedContinuation<Void, Never>] = [:]
         var nextWaiter: UInt64 = 0
         var isStopping = false
+        var disconnections: [String: Int] = [:]
         var task: Task<Void, Never>?
     }
 
@@ -258,13 +259,21 @@ public final class HeartbeatClient: Sendable {
         if isNew { logger.info("sending heartbeats to master \(master)") }
     }
 
+    /// How often an established stream has broken, by the master's address.
+    package var disconnections: [(key: String, value: Int)] {
+        state.withLock { $0.disconnections }.sorted { $0.key < $1.key }
+    }
+
     /// Reports are no longer taken.
     func left(_ problem: String) {
         let wasMember = state.withLock { state in
             state.problem = problem
-            defer { state.membership = nil }
             // a stop is no news to whoever asked for it
-            return state.membership != nil && !state.isStopping
+            guard let master = state.membership.take()?.master, !state.isStopping else {
+                return false
+            }
+            state.disconnections[master.http, default: 0] += 1
+            return true
         }
         if wasMember { logger.warning("heartbeat failed: \(problem)") }
     }

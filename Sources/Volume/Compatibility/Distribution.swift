@@ -46,6 +46,9 @@ final class Distribution<Local: Sendable> {
     private let turn: Turn
     private let completion: (Outcome) -> Void
 
+    /// Hears each response, and from which replica.
+    var observer: ((Result<ClientAnswer, ClientError>, String) -> Void)?
+
     /// A change of a file on `holders` others; `completion` is called on the loop.
     init(
         _ id: FileID, _ copies: Copies, holders: Int, _ turn: Turn,
@@ -83,6 +86,7 @@ final class Distribution<Local: Sendable> {
     ) {
         let message = request()
         copies.client.send(message, on: loop) { [self] result in
+            observer?(result, message.address)
             switch result {
             case .success(let answer):
                 if let problem = problemOf(answer) {

@@ -71,6 +71,7 @@ struct FanOut: Sendable {
             guard turn.mustRepeat(outcome) else { return unlock(slot, outcome, replicas) }
             copies.hintLog.giveWay(id, slot, turn, on: loop) { lock(replicas, turn.next) }
         }
+        distribution.observer = { change.note($0, from: $1) }
         let message = ReplicaRequest(
             id, file: CopyMessage(mutation), version: copies.hintLog.newVersion(id))
         let token = change.service.changeToken(id)

@@ -49,7 +49,7 @@ extension VolumeService {
     ) {
         guard let stamp = mutation.appendedAt, case .put(let content) = mutation.kind,
             case .catalog = replicas.masters, volume.readOnlyReason == nil, volume.refusal() == nil
-        else { return mutation.apply(to: volume, completion) }
+        else { return apply(mutation, to: volume, completion) }
         let id = mutation.id
         Task {
             let checksum = try? await diskPool.run { () -> UInt32? in
@@ -62,7 +62,7 @@ extension VolumeService {
                 return content.checksum ?? content.body.checksum
             }
             // An ordinary write says what is in the way.
-            guard let checksum else { return mutation.apply(to: volume, completion) }
+            guard let checksum else { return apply(mutation, to: volume, completion) }
             completion(.success(Mutation.Receipt(checksum: checksum)))
         }
     }

@@ -1,6 +1,8 @@
 import Log
+import Metrics
 import Model
 import Needles
+import Platform
 import RPC
 import WireMessages
 import Synchronization
@@ -56,6 +58,7 @@ extension VolumeRPCService {
             answer.totalFiles += result.files
             guard result.problemCount > 0 else { continue }
             answer.brokenVolumeIds.append(volume.id)
+            service.instruments.scrubFailures.add("\(mode)".uppercased())
             answer.details += result.problems
             let more = result.problemCount - result.problems.count
             if more > 0 { answer.details.append("volume \(volume.id): \(more) more are damaged") }
@@ -73,6 +76,7 @@ extension VolumeRPCService {
                 }
             }
         }
+        service.instruments.scrubTimes.withLock { $0["\(mode)".uppercased()] = WallClock.seconds }
         return answer
     }
 }

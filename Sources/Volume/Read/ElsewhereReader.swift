@@ -2,6 +2,7 @@ import Access
 import Bytes
 import HTTPClient
 import HTTPServer
+import Metrics
 import Model
 import Needles
 import Platform
@@ -20,6 +21,7 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
         otherwise: @escaping (ReadMisses) -> Void
     ) {
+        copies.instruments.handlers.add("proxyReadRequest")
         ReadForward(copies, request, exchange, fileID.volume, locations, otherwise).tryNext()
     }
 

@@ -73,6 +73,8 @@ final class ReadFailureLog: Sendable {
 
     private let memory = Mutex(Memory())
     private let logger: Logger
+    /// Reads that met a damaged record.
+    let damagedReads = Atomic<UInt64>(0)
 
     /// An empty memory.
     init(_ logger: Logger) { self.logger = logger }
@@ -86,6 +88,7 @@ final class ReadFailureLog: Sendable {
             if memory.told.count >= ReadFailureLog.maxRemembered { memory = Memory() }
             if case .damaged(_, let offset, _, _)? = error as? NeedleError {
                 memory.damaged[id] = (offset, "\(error)")
+                damagedReads.add(1, ordering: .relaxed)
             }
             return memory.told.insert(id).inserted
         }

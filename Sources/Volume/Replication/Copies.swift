@@ -12,6 +12,7 @@ final class Copies: Sendable {
     let client: HTTPClient
     let holders: LocationCache
     let hintLog: HintLog
+    let instruments = Instruments()
     /// Own address, once the server is bound.
     private let address: AddressBox
 

@@ -45,7 +45,16 @@ struct ScrubSummary {
         }
     }
 
-    func write(to text: inout MetricsText) {
+    func write(to text: inout MetricsText, _ instruments: Instruments) {
+        text.gauge("SeaweedFS_volumeServer_scrub_last_time_seconds", "When a scrub last ended.") {
+            var times = instruments.scrubTimes.withLock { $0 }
+            times["BACKGROUND"] = volumes.compactMap(\.status.scrubbedAt).max()
+            for (mode, time) in times.sorted(by: <) { $0.add(["mode": mode], time) }
+        }
+        text.counter(
+            "SeaweedFS_volumeServer_scrub_volume_failures",
+            "Volumes in which a requested scrub found damage."
+        ) { $0.add(instruments.scrubFailures) }
         text.gauge("weed_scrub_period_seconds", "The scrub period; 0 if the scrub is disabled.") {
             $0.add(period)
         }

@@ -143,7 +143,9 @@ final class DirectUpload: Sendable {
             return
         }
         let id = upload.fileID
+        let start = service.instruments.begin(service.instruments.localWrites)
         let mustCommit = volume.gather(id.key, cookie: id.cookie, upload.content(body)) { result in
+            self.service.instruments.endLocalWrite(start, result)
             if case .success = result { self.service.changedAlone(id, in: self.volume) }
             admission.end()
             self.finish(result)

@@ -76,6 +76,8 @@ struct Mutation: Sendable {
         isRepeated = request.hasHeader(Mutation.repeatedHeader)
     }
 
+    var isPut: Bool { if case .put = kind { true } else { false } }
+
     var isFromClient: Bool { if case .client = origin { true } else { false } }
 
     /// How many servers have forwarded it.

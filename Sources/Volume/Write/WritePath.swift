@@ -57,7 +57,7 @@ extension VolumeService {
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
     ) {
         let id = mutation.id
-        mutation.apply(to: volume) { result in
+        apply(mutation, to: volume) { result in
             if case .success = result { self.changedAlone(id, in: volume) }
             admission.end()
             completion(result.mapError(ChangeError.local))
@@ -69,7 +69,7 @@ extension VolumeService {
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
     ) {
         replicas.receive(mutation.id.key, stamp, in: volume) { done in
-            mutation.apply(to: volume, done)
+            self.apply(mutation, to: volume, done)
         } _: { (result: ReceivedChange<Mutation.Receipt>) in
             switch result {
             case .applied(let receipt): completion(.success(receipt))
@@ -90,6 +90,8 @@ final class Submission: Change {
         var deletedSize: UInt64?
         /// That of the first try that was sent.
         var firstStamp: ChangeStamp?
+        /// The other replicas that it was sent to; counted only for metrics.
+        var targets: Set<String> = []
     }
 
     /// How long a member may be silent over a small change if two others can go on without it.
@@ -104,6 +106,8 @@ final class Submission: Change {
     let loop: Loop
     private let completion: @Sendable (Mutation.Outcome) -> Void
     private let progress = Mutex(Progress())
+    /// `nil` while metrics are off.
+    private let began: ContinuousClock.Instant?
 
     init(
         _ service: VolumeService, _ mutation: Mutation, _ volume: Volume, on loop: Loop,
@@ -114,6 +118,7 @@ final class Submission: Change {
         self.volume = volume
         self.loop = loop
         self.completion = completion
+        began = service.instruments.begin(service.instruments.replication(of: mutation))
     }
 
     func start() {
@@ -148,7 +153,7 @@ final class Submission: Change {
     ) {
         // An earlier try may have been made in another mode.
         let isRepeated = isRepeated || progress.withLock { $0.mayHaveEffect }
-        mutation.apply(to: volume, isRepeated: isRepeated) { [self] result in
+        service.apply(mutation, to: volume, isRepeated: isRepeated) { [self] result in
             switch result {
             case .success(let receipt): note(deleted: receipt.deletedSize)
             case .failure(let error): if !error.isRefusal { note(deleted: nil) }
@@ -176,6 +181,7 @@ final class Submission: Change {
         // The client itself repeats other requests whose kept-alive connection turns out closed.
         let retries = if case .source = request.body { mayRetry } else { false }
         service.copies.client.send(request, on: loop) { [self] result in
+            note(result, from: peer)
             switch result {
             case .success(let answer):
                 // Whatever else a member had did not meet the condition here.
@@ -201,6 +207,13 @@ final class Submission: Change {
         }
     }
 
+    /// Counts a replica's response for metrics.
+    func note(_ reply: Result<ClientAnswer, ClientError>, from replica: String) {
+        guard began != nil else { return }
+        progress.withLock { _ = $0.targets.insert(replica) }
+        service.instruments.noteReply(reply, isPut: mutation.isPut)
+    }
+
     /// A replica may have made the change.
     func note(deleted size: UInt64?) {
         progress.withLock {
@@ -219,6 +232,8 @@ final class Submission: Change {
     }
 
     func finish(_ outcome: Mutation.Outcome) {
+        service.instruments.endReplication(
+            of: mutation, began, targets: progress.withLock { $0.targets.count }, outcome)
         guard case .delete = mutation.kind, case .success(var receipt) = outcome else {
             return completion(outcome)
         }

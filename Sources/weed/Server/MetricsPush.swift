@@ -9,11 +9,13 @@ struct MetricsPush: Sendable {
     /// Seconds between two looks whether a master names a gateway.
     static let lookSeconds = 5
     /// How long a gateway may take.
-    static let patience = Duration.seconds(10)
+    static let timeout = Duration.seconds(10)
 
     private let part: String
     private let instance: String
     private let sources: MetricsSources
+    /// The cluster's certificates mean nothing to a gateway, so it has an endpoint of its own.
+    private let endpoint = TLSEndpoint("metrics_client", .client)
     private let client: HTTPClient
     private let logger: Logger
 
@@ -22,7 +24,7 @@ struct MetricsPush: Sendable {
         self.part = part
         self.instance = instance
         sources = context.metrics
-        client = HTTPClient(loops: context.loops, tls: nil)
+        client = HTTPClient(loops: context.loops, tls: endpoint)
         logger = context.logger
     }
 
@@ -33,15 +35,15 @@ struct MetricsPush: Sendable {
             while !Task.isCancelled {
                 let gateway = gateway()
                 if let gateway {
-                    let problem = await send(to: gateway.address)
+                    let problem = await send(to: gateway)
                     if let problem, !wasFailure {
                         logger.warning(
                             "cannot push metrics to the push gateway, retrying: \(problem)",
-                            metadata: ["gateway": gateway.address])
+                            metadata: ["gateway": gateway.url])
                     } else if problem == nil, wasFailure {
                         logger.info(
                             "the push gateway accepts metrics again",
-                            metadata: ["gateway": gateway.address])
+                            metadata: ["gateway": gateway.url])
                     }
                     wasFailure = problem != nil
                 }
@@ -53,19 +55,30 @@ struct MetricsPush: Sendable {
     }
 
     /// Replaces what the gateway has of this instance; returns why that failed.
-    private func send(to address: String) async -> String? {
+    private func send(to gateway: MetricsGateway) async -> String? {
+        if gateway.isSecure == endpoint.policy.allowsPlaintext {
+            var options = TLSOptions(side: .client, identity: nil, trust: .system)
+            options.verifiesHost = true
+            do {
+                endpoint.apply(gateway.isSecure ? .required(try TLSContext(options)) : .plaintext)
+            } catch {
+                return "\(error)"
+            }
+        }
+        let address = gateway.address
+        let path = "\(gateway.path)/metrics/job/\(part)/instance/\(instance.queryEscaped)"
         let text = await ByteBuffer(string: sources.text(of: part))
         do throws(ClientError) {
-            let answer = try await client.send { [part, instance] in
+            let answer = try await client.send {
                 let head = ClientRequest.head(
-                    "PUT", "/metrics/job/\(part)/instance/\(instance.queryEscaped)", to: address,
+                    "PUT", path, to: address,
                     headers: [
                         ("Content-Type", MetricsSources.contentType),
                         ("Content-Length", "\(text.readableBytes)"),
                     ])
                 var request = ClientRequest(
                     address: address, head: head, body: .bytes(text, tail: ByteBuffer()))
-                request.patience = MetricsPush.patience
+                request.patience = MetricsPush.timeout
                 return request
             }
             guard !(200..<300).contains(answer.status) else { return nil }

@@ -45,7 +45,12 @@ final class MetricsSources: Sendable {
                 [
                     "version": Version.text, "goos": String(platform[0]),
                     "goarch": platform.count > 1 ? String(platform[1]) : "",
+                    "commit": "unknown", "sizelimit": "8000GB",
                 ], 1)
+        }
+        text.counter("SeaweedFS_upload_error_total", "Failed uploads to other servers, by status.")
+        {
+            $0.add(EventCounter.uploadErrors)
         }
         text.counter("process_cpu_seconds_total", "Total CPU time in seconds.") {
             $0.add(MetricsSources.clock(CLOCK_PROCESS_CPUTIME_ID))

@@ -162,7 +162,7 @@ struct MasterFlags {
             "Maximum file size for /submit, in megabytes. Default: the volume servers' limit.")
         metricsAddress = flags.value(
             prefix + "metrics.address", default: "",
-            "host:port of a Prometheus push gateway for master and volume server metrics."
+            "host:port or URL of a Prometheus push gateway for master and volume server metrics."
         )
         metricsIntervalSeconds = flags.value(
             prefix + "metrics.intervalSeconds", default: 15, "Metrics push interval in seconds.")

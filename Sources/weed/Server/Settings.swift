@@ -121,8 +121,8 @@ struct MasterSettings: Sendable {
             metricsGateway = MetricsGateway(address: flags.metricsAddress, intervalSeconds: seconds)
             guard metricsGateway != nil else {
                 throw UsageError(
-                    "-\(prefix)metrics.address=\(flags.metricsAddress) is not the host:port of a "
-                        + "push gateway"
+                    "-\(prefix)metrics.address=\(flags.metricsAddress) is not the address of a "
+                        + "push gateway: use [http[s]://]host[:port][/path]"
                 )
             }
         }

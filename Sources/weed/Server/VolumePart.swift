@@ -1,5 +1,6 @@
 internal import HTTPServer
 internal import Log
+internal import Metrics
 internal import Model
 internal import Needles
 internal import RPC
@@ -48,7 +49,15 @@ struct VolumePart: Sendable {
             let remote = try await serve(service, link, channels, settings, process, context)
             link.open(grpcPort: remote.port)
             service.reportSoon()
-            context.metrics.add("volumeServer") { await service.write(to: &$0) }
+            context.metrics.add("volumeServer") { text in
+                await service.write(to: &text)
+                text.counter(
+                    "SeaweedFS_volumeServer_master_disconnections", "Heartbeat streams that broke."
+                ) {
+                    let counts = link.remote.heartbeat.disconnections
+                    for (address, count) in counts { $0.add(["address": address], count) }
+                }
+            }
             let own = HostPort(host: process.address.host, port: service.port)
             let push = MetricsPush(part: "volumeServer", instance: "\(own)", context).start {
                 let gateway = link.remote.heartbeat.membership?.metrics

@@ -10,16 +10,14 @@ import Synchronization
 extension VolumeService {
     /// Counts answers from here on, if none were counted before.
     public func measure() {
+        instruments.isEnabled.store(true, ordering: .relaxed)
         for server in state.withLock({ [$0.server, $0.publicServer] }) { server?.measure() }
     }
 
     /// Writes what a dashboard asks of a volume server, by the names that the original's know.
     public func write(to text: inout MetricsText) async {
-        let servers = state.withLock { [$0.server, $0.publicServer] }
-        for (server, port) in zip(servers, ["main", "public"]) {
-            guard let traffic = await server?.traffic() else { continue }
-            VolumeService.write(traffic, port: port, to: &text)
-        }
+        await writeRequests(to: &text)
+        instruments.write(to: &text)
         let slots = store.maxVolumesByDirectory.reduce(0, +)
         text.gauge("SeaweedFS_volumeServer_max_volumes", "Maximum number of volumes.") {
             $0.add(slots)
@@ -27,13 +25,7 @@ extension VolumeService {
         writeVolumes(to: &text)
         writeDirectories(to: &text)
         writeCopies(to: &text)
-        ScrubSummary(self).write(to: &text)
-        text.counter(
-            "SeaweedFS_volumeServer_file_write_failures", "Uploads and deletes that failed."
-        ) { $0.add(counters.failures.load(ordering: .relaxed)) }
-        text.gauge(
-            "SeaweedFS_volumeServer_in_flight_upload_size", "Bytes of uploads held in memory."
-        ) { $0.add(budget.used + memberBudget.used) }
+        ScrubSummary(self).write(to: &text, instruments)
         text.counter(
             "weed_invalid_tokens_total", "Requests without a valid token, refused or not."
         ) { $0.add(counters.invalidTokens.load(ordering: .relaxed)) }
@@ -42,32 +34,12 @@ extension VolumeService {
         }
     }
 
-    private static func write(_ traffic: Traffic, port: String, to text: inout MetricsText) {
-        let prefix = port == "main" ? "SeaweedFS_volumeServer_" : "weed_public_port_"
-        text.counter(prefix + "request_total", "Requests by method and status.") {
-            for (kind, count) in traffic.requests.sorted(by: { $0.key < $1.key }) {
-                $0.add(["type": kind.method, "code": "\(kind.status)"], count)
-            }
-        }
-        text.histogram(
-            prefix + "request_seconds", "Time from request to the start of the response."
-        ) {
-            for (method, durations) in traffic.durations.sorted(by: { $0.key < $1.key }) {
-                $0.add(["type": method], durations)
-            }
-        }
-        text.gauge(prefix + "in_flight_requests", "Requests in flight.") {
-            for (method, count) in traffic.underWay.sorted(by: { $0.key < $1.key }) {
-                $0.add(["type": method], count)
-            }
-        }
-    }
-
     private func writeVolumes(to text: inout MetricsText) {
         let collections = Dictionary(grouping: store.volumes.map(\.info)) {
             ExactName($0.collection)
         }
         .sorted { $0.key < $1.key }.map { (key: $0.key.text, value: $0.value) }
+        let lowOnSpace = Set(store.volumes.filter(\.isLowOnSpace).map(\.id))
         text.gauge("SeaweedFS_volumeServer_volumes", "Volumes by collection.") {
             for (name, volumes) in collections {
                 $0.add(["collection": name, "type": "volume"], volumes.count)
@@ -84,6 +56,8 @@ extension VolumeService {
                 $0.add(["collection": name, "type": "noWriteCanDelete"], deletable)
                 $0.add(
                     ["collection": name, "type": "noWriteOrDelete"], closed.count - deletable)
+                let low = volumes.count { lowOnSpace.contains($0.id) }
+                $0.add(["collection": name, "type": "isDiskSpaceLow"], low)
             }
         }
         text.gauge(
@@ -142,11 +116,5 @@ extension VolumeService {
             let first = min(hints.values.min() ?? now, now)
             $0.add(now - first)
         }
-    }
-}
-
-extension Traffic.Kind {
-    fileprivate static func < (left: Self, right: Self) -> Bool {
-        (left.method, left.status) < (right.method, right.status)
     }
 }

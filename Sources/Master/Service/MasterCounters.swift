@@ -1,0 +1,33 @@
+import Metrics
+
+/// Events that a master counts from its start on, whether it leads or not.
+struct MasterCounters: Sendable {
+    /// By the address of the new leader.
+    let leaderChanges = EventCounter("type")
+    let heartbeats = EventCounter("type", starting: ["total"], ["error"])
+    let volumeCreations = EventCounter("result", starting: ["success"], ["failure"])
+    /// Assigns that found no writable volume at first.
+    let failedPicks = EventCounter(starting: [])
+
+    func count(_ beat: Heartbeat, isNew: Bool) {
+        let kinds = [
+            ("total", true), ("dataNode", isNew), ("Volumes", beat.volumes != nil),
+            ("newVolumes", !beat.added.isEmpty), ("changedVolumes", !beat.changed.isEmpty),
+            ("deletedVolumes", !beat.removed.isEmpty),
+        ]
+        for (kind, applies) in kinds where applies { heartbeats.add(kind) }
+    }
+
+    func write(overflows: EventCounter, to text: inout MetricsText) {
+        let counters = [
+            ("leader_changes", "Changes of the leader, by its address.", leaderChanges),
+            ("received_heartbeats", "Heartbeats, by what they carried.", heartbeats),
+            ("volume_creation_total", "Attempts to create a volume.", volumeCreations),
+            ("pick_for_write_error", "Times that an assign found no writable volume.", failedPicks),
+            ("broadcast_to_full", "Updates that a slow client had no room for.", overflows),
+        ]
+        for (name, help, counter) in counters {
+            text.counter("SeaweedFS_master_" + name, help) { $0.add(counter) }
+        }
+    }
+}

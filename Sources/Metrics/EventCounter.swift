@@ -1,0 +1,33 @@
+import Synchronization
+
+/// A counter with labels, for events that are rare enough to share one lock.
+///
+/// Its label values must come from a bounded set; beyond ``limit`` new ones are not counted.
+package final class EventCounter: Sendable {
+    /// Series of one counter.
+    package static let limit = 1024
+
+    /// Uploads to other servers that failed, by HTTP status; 0 stands for no response.
+    package static let uploadErrors = EventCounter("code", starting: ["0"])
+
+    let labels: [String]
+    private let counts: Mutex<[[String]: UInt64]>
+
+    /// The series in `starting` exist from the start, so that a rate sees their first event.
+    package init(_ labels: String..., starting: [String]...) {
+        self.labels = labels
+        counts = Mutex(Dictionary(uniqueKeysWithValues: starting.map { ($0, 0) }))
+    }
+
+    /// Counts events, with one value for each label.
+    package func add(_ values: String..., count: Int = 1) {
+        counts.withLock { counts in
+            guard counts[values] != nil || counts.count < EventCounter.limit else { return }
+            counts[values, default: 0] += UInt64(count)
+        }
+    }
+
+    var series: [(key: [String], value: UInt64)] {
+        counts.withLock { $0 }.sorted { $0.key.lexicographicallyPrecedes($1.key) }
+    }
+}

@@ -1,0 +1,157 @@
+import HTTPClient
+import Metrics
+import Needles
+import Replication
+import Synchronization
+
+/// What a volume server counts for metrics beyond its HTTP traffic.
+///
+/// Writes are timed only once metrics are enabled.
+final class Instruments: Sendable {
+    /// The duration and number in flight of one part of a write.
+    final class Stage: Sendable {
+        let durations = SharedDurations()
+        let inFlight = Atomic(0)
+
+        fileprivate func begin() -> ContinuousClock.Instant {
+            inFlight.add(1, ordering: .relaxed)
+            return .now
+        }
+
+        fileprivate func end(_ start: ContinuousClock.Instant) {
+            inFlight.subtract(1, ordering: .relaxed)
+            durations.add(since: start)
+        }
+    }
+
+    /// The two halves of a vacuum.
+    final class VacuumStep: Sendable {
+        let outcomes = EventCounter("success", starting: ["true"], ["false"])
+        let durations = SharedDurations()
+
+        func measure(_ work: () throws -> Void) throws {
+            let result = durations.measure { Result(catching: work) }
+            outcomes.add((try? result.get()) == nil ? "false" : "true")
+            try result.get()
+        }
+    }
+
+    let isEnabled = Atomic(false)
+    let (localWrites, replicatedWrites, replicatedDeletes) = (Stage(), Stage(), Stage())
+    let (compactions, commits) = (VacuumStep(), VacuumStep())
+    let handlers = EventCounter(
+        "type", starting: ["errorWriteToLocalDisk"], ["errorWriteToReplicas"], ["proxyReadRequest"])
+    let replications = EventCounter(
+        "operation", "result", starting: ["write", "success"], ["write", "failure"],
+        ["delete", "success"], ["delete", "failure"])
+    let replicaFailures = EventCounter(
+        "operation", "reason", starting: ["write", "server_error"], ["delete", "server_error"])
+    /// How many changes went to 0, 1, 2 … other replicas.
+    let targets = Mutex<[UInt64]>([])
+    /// Volumes in which `ScrubVolume` found damage.
+    let scrubFailures = EventCounter("mode", starting: ["FULL"])
+    /// When `ScrubVolume` last ended, by mode; Unix seconds.
+    let scrubTimes = Mutex<[String: UInt64]>([:])
+
+    /// `nil` while metrics are off.
+    func begin(_ stage: Stage) -> ContinuousClock.Instant? {
+        isEnabled.load(ordering: .relaxed) ? stage.begin() : nil
+    }
+
+    func endLocalWrite<Value>(
+        _ start: ContinuousClock.Instant?, _ result: Result<Value, NeedleError>
+    ) {
+        guard let start else { return }
+        localWrites.end(start)
+        if case .failure(let error) = result, !error.isRefusal {
+            handlers.add("errorWriteToLocalDisk")
+        }
+    }
+
+    func replication(of mutation: Mutation) -> Stage {
+        mutation.isPut ? replicatedWrites : replicatedDeletes
+    }
+
+    /// A change that was refused here before any other replica heard of it is no replication.
+    func endReplication(
+        of mutation: Mutation, _ start: ContinuousClock.Instant?, targets count: Int,
+        _ outcome: Mutation.Outcome
+    ) {
+        guard let start else { return }
+        replication(of: mutation).end(start)
+        let hasFailed =
+            switch outcome {
+            case .failure(.replicas), .failure(.busy): true
+            default: false
+            }
+        if case .check = mutation.kind { return }
+        guard hasFailed || count > 0 else { return }
+        replications.add(mutation.isPut ? "write" : "delete", hasFailed ? "failure" : "success")
+        if hasFailed, mutation.isPut { handlers.add("errorWriteToReplicas") }
+        guard count > 0 else { return }
+        targets.withLock { targets in
+            while targets.count <= count { targets.append(0) }
+            targets[count] += 1
+        }
+    }
+
+    /// Counts one replica's response to a change, if it is a failure.
+    func noteReply(_ result: Result<ClientAnswer, ClientError>, isPut: Bool) {
+        let status = (try? result.get())?.status ?? 0
+        if isPut, status == 0 || status >= 400 { EventCounter.uploadErrors.add(String(status)) }
+        let reason: String? =
+            switch result {
+            case .success: status >= 500 ? "server_error" : nil
+            case .failure(.timedOut): "timeout"
+            case .failure(.connect): "connection_refused"
+            case .failure(.cancelled): "context_cancelled"
+            case .failure: "server_error"
+            }
+        if let reason { replicaFailures.add(isPut ? "write" : "delete", reason) }
+    }
+
+    func write(to text: inout MetricsText) {
+        let prefix = "SeaweedFS_volumeServer_"
+        text.counter(prefix + "replication_operations_total", "Changes of replicated volumes.") {
+            $0.add(replications)
+        }
+        text.counter(prefix + "replication_failures_total", "Failed requests to other replicas.") {
+            $0.add(replicaFailures)
+        }
+        text.histogram(prefix + "replication_seconds", "Time until all replicas have a change.") {
+            $0.add(["operation": "write"], replicatedWrites.durations.value)
+            $0.add(["operation": "delete"], replicatedDeletes.durations.value)
+        }
+        text.histogram(prefix + "replication_targets", "Other replicas that a change went to.") {
+            $0.add(counts: targets.withLock { $0 }, upTo: 5)
+        }
+        text.counter(prefix + "vacuuming_compact_count", "Compactions.") {
+            $0.add(compactions.outcomes)
+        }
+        text.counter(prefix + "vacuuming_commit_count", "Switches to a compacted data file.") {
+            $0.add(commits.outcomes)
+        }
+        text.histogram(prefix + "vacuuming_seconds", "Duration of the steps of a vacuum.") {
+            $0.add(["type": "compact"], compactions.durations.value)
+            $0.add(["type": "commit"], commits.durations.value)
+        }
+    }
+}
+
+extension VolumeService {
+    var instruments: Instruments { copies.instruments }
+
+    /// Makes a change in the local replica alone, and measures it.
+    func apply(
+        _ mutation: Mutation, to volume: Volume, isRepeated: Bool = false,
+        _ completion: @escaping @Sendable (Result<Mutation.Receipt, NeedleError>) -> Void
+    ) {
+        guard mutation.isPut, let start = instruments.begin(instruments.localWrites) else {
+            return mutation.apply(to: volume, isRepeated: isRepeated, completion)
+        }
+        mutation.apply(to: volume, isRepeated: isRepeated) { [instruments] result in
+            instruments.endLocalWrite(start, result)
+            completion(result)
+        }
+    }
+}

@@ -1,0 +1,19 @@
+# promtool test rules: alerts that must fire although series stand still or are gone.
+rule_files: [../../deploy/alerts.yml]
+tests:
+  - name: all masters are down
+    interval: 1m
+    input_series:
+      - {series: 'SeaweedFS_master_is_leader{instance="a"}', values: 1 1 1 stale}
+      - {series: 'SeaweedFS_master_is_leader{instance="b"}', values: 0 0 0 stale}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedNoLeader"})', eval_time: 2m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedNoLeader", alertstate="firing"})', eval_time: 5m, exp_samples: [{value: 1}]}
+  - name: pushes stop
+    interval: 1m
+    input_series:
+      - {series: 'push_time_seconds{job="master", instance="a"}', values: 0+60x10 600x10}
+      - {series: 'push_time_seconds{job="volumeServer", instance="b"}', values: 0+60x21}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedPushesStopped"})', eval_time: 12m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedPushesStopped", alertstate="firing"})', eval_time: 17m, exp_samples: [{value: 1}]}
