@@ -95,14 +95,14 @@ import Wire
             masters.cluster.elect(nil)
             await settled { follower.leader == nil }
             #expect(!given())
-            #expect(follower.patienceForLeader(since: .now) <= MasterCore.leaderPatience)
+            #expect(follower.timeLeftForLeader(since: .now) <= MasterCore.leaderTimeout)
             let before = ContinuousClock.now
             masters.cluster.elect(nil, isHandover: true)
             await settled { given() }
-            let left = follower.patienceForLeader(since: before - .seconds(1))
-            #expect(left > .zero || ContinuousClock.now - before > MasterCore.leaderPatience)
-            #expect(left <= MasterCore.handoverPatience)
-            await settled { follower.patienceForLeader(since: before) <= .zero }
+            let left = follower.timeLeftForLeader(since: before - .seconds(1))
+            #expect(left > .zero || ContinuousClock.now - before > MasterCore.leaderTimeout)
+            #expect(left <= MasterCore.handoverTimeout)
+            await settled { follower.timeLeftForLeader(since: before) <= .zero }
         }
     }
 

@@ -131,12 +131,12 @@ import Wire
         cluster.elect(nil)
         let core = try makeMember(cluster, 1)
         let began = ContinuousClock.now
-        let left = core.patienceForLeader(since: began)
+        let left = core.timeLeftForLeader(since: began)
         #expect(
-            left > MasterCore.leaderPatience || ContinuousClock.now - began > .milliseconds(500))
+            left > MasterCore.leaderTimeout || ContinuousClock.now - began > .milliseconds(500))
         cluster.elect(2)
         cluster.elect(nil)
-        #expect(core.patienceForLeader(since: .now) <= MasterCore.leaderPatience)
+        #expect(core.timeLeftForLeader(since: .now) <= MasterCore.leaderTimeout)
     }
 
     @Test func newsOfOtherThingsDoesNotEndTheWaitForALeader() async throws {

@@ -12,7 +12,7 @@ extension MasterHandler {
     static let passedBytes: UInt64 = 1 << 30
     /// How long nothing may move before a request that was passed on fails: as long as the slowest
     /// answer of a leader takes, a vacuum that was asked for apart.
-    static let passPatience = Duration.seconds(70)
+    static let forwardTimeout = Duration.seconds(70)
 
     /// Passes a request on to the leader; called on the exchange's event loop.
     func passOn(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
@@ -30,7 +30,7 @@ extension MasterHandler {
         _ route: Route, _ request: HTTPRequest, _ exchange: Exchange,
         since start: ContinuousClock.Instant
     ) {
-        let left = core.patienceForLeader(since: start - MasterCore.leaderPatience)
+        let left = core.timeLeftForLeader(since: start - MasterCore.leaderTimeout)
         guard core.isElected, left > .zero else {
             return noLeader(request, exchange, isPassedOn: true)
         }
@@ -53,7 +53,7 @@ extension MasterHandler {
         if core.isLeading || core.leader == nil && isRemembered(route, request) {
             return serve(route, request, exchange)
         }
-        let left = core.patienceForLeader(since: start)
+        let left = core.timeLeftForLeader(since: start)
         let isOver = left <= .zero
         if let leader = core.leader?.http, leader != failed?.leader || isOver {
             return PassedRequest(

@@ -50,12 +50,12 @@ extension MasterCore {
     }
 
     /// How long a request waits for a leader before it is answered that there is none.
-    static let leaderPatience = Duration.milliseconds(85)
+    static let leaderTimeout = Duration.milliseconds(85)
     /// How long requests wait after a leader gave up for another one, or after this master started.
     ///
-    /// On a slow disk an election takes longer than ``leaderPatience``, and a leader needs time to find a
+    /// On a slow disk an election takes longer than ``leaderTimeout``, and a leader needs time to find a
     /// master that has just started.
-    static let handoverPatience = Duration.seconds(1)
+    static let handoverTimeout = Duration.seconds(1)
     /// The pause before a leader is asked again that has only just been elected.
     static let leaderPause = Duration.milliseconds(5)
 
@@ -64,12 +64,12 @@ extension MasterCore {
 
     /// How much longer a request waits for a leader that has done so since `start`; not positive when it
     /// is to be answered that there is none.
-    func patienceForLeader(since start: ContinuousClock.Instant) -> Duration {
-        let usual = start + Self.leaderPatience
+    func timeLeftForLeader(since start: ContinuousClock.Instant) -> Duration {
+        let usual = start + Self.leaderTimeout
         let (handover, started) = masters.withLock { ($0.handoverAt, $0.startedAt) }
         // Handovers that follow one another are no reason to wait for ever.
         let expected = [handover, started].compactMap { $0 }
-            .map { min($0, usual) + Self.handoverPatience }
+            .map { min($0, usual) + Self.handoverTimeout }
         return expected.reduce(usual, max) + extraWait - .now
     }
 

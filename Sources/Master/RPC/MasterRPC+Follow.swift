@@ -21,7 +21,7 @@ extension MasterRPC {
         var start = ContinuousClock.now
         var failed: (leader: PeerAddress, error: PeerError)?
         while true {
-            let left = core.patienceForLeader(since: start)
+            let left = core.timeLeftForLeader(since: start)
             let pause = failed == nil ? left : min(left, MasterCore.leaderPause)
             let leader = await core.leader(within: pause, otherThan: failed?.leader)
             if core.isLeading { return nil }

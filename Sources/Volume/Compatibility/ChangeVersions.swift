@@ -12,7 +12,7 @@ struct ChangeVersions {
     /// case, as it is looked for.
     static let header: StaticString = "x-change-version"
     /// How long a version is remembered at least: as long as an older change can be on its way.
-    static let keepTime = CopyMessage.largePatience
+    static let keepTime = CopyMessage.largeTimeout
     /// Files in each of the two tables; beyond it those are forgotten that changed first.
     static let limit = 1 << 17
 

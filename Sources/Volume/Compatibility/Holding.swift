@@ -15,12 +15,12 @@ import Wire
 /// comes. What waited goes on where the volume is then.
 extension VolumeService {
     /// How long a change waits before its client is asked to try again.
-    static let holdPatience = Duration.seconds(10)
+    static let holdTimeout = Duration.seconds(10)
     /// Time between two looks whether changes go on.
     private static let holdPause = Duration.milliseconds(10)
     /// How long changes under way are waited for while new ones wait: for a client that takes longer to send its
     /// file the others are not kept waiting, and the move is tried again later.
-    static let settlePatience = Duration.milliseconds(500)
+    static let settleTimeout = Duration.milliseconds(500)
     /// How long a newer leader's word counts more than an older one's.
     private static let termTime = Duration.seconds(60)
 
@@ -43,7 +43,7 @@ extension VolumeService {
         exchange.subject = UInt64(volume.id)
         guard !isReplicate, isHeld(volume) else { return false }
         exchange.subject = 0
-        wait(request, exchange, volume.id, until: .now + VolumeService.holdPatience, again)
+        wait(request, exchange, volume.id, until: .now + VolumeService.holdTimeout, again)
         return true
     }
 
@@ -67,7 +67,7 @@ extension VolumeService {
     /// waited.
     @discardableResult
     func changesGoOn(_ id: VolumeID) async -> Bool {
-        let end = ContinuousClock.now + VolumeService.holdPatience
+        let end = ContinuousClock.now + VolumeService.holdTimeout
         var hasWaited = false
         while let volume = store.volume(id), isHeld(volume), ContinuousClock.now < end {
             hasWaited = true
@@ -122,7 +122,7 @@ extension VolumeService {
 
     /// Waits until no change of a volume is under way; those that clients send from here on wait.
     private func settle(_ volume: Volume) async throws(PeerError) {
-        let end = ContinuousClock.now + VolumeService.settlePatience
+        let end = ContinuousClock.now + VolumeService.settleTimeout
         while true {
             let requests = await state.withLock { $0.server }?.underWay(UInt64(volume.id)) ?? 0
             let count = max(requests, replicas.admittedChanges(of: volume))

@@ -39,7 +39,7 @@ struct CopyMessage: Sendable {
     /// How long a holder may be silent over a change.
     static let patience = Duration.seconds(10)
     /// The same for a large body, which it first has to bring to its disk.
-    static let largePatience = Duration.seconds(60)
+    static let largeTimeout = Duration.seconds(60)
 
     var fileID: FileID
     var body: Body
@@ -265,7 +265,7 @@ extension CopyMessage.Body {
         }
         request.patience =
             length <= UInt64(UploadContext.memoryLimit)
-            ? CopyMessage.patience : CopyMessage.largePatience
+            ? CopyMessage.patience : CopyMessage.largeTimeout
         return request
     }
 
