@@ -17,6 +17,8 @@ final class Reporter: Sendable {
     private let task: Task<Void, Never>
     private let pulse: Task<Void, Never>
     private let checks: Task<Void, Never>
+    /// What the last check has found wrong, by place; every report includes it.
+    let findings = Mutex<[String: String]>([:])
 
     /// `check` runs once a period too, and never delays a report.
     init(
@@ -59,6 +61,7 @@ extension VolumeService {
         } check: {
             await self.deleteExpiredVolumes()
             await self.checkMissingVolumes()
+            await self.checkDataFiles()
         }
         state.withLock { $0.reporter = reporter }
         store.onChange { reporter.changed() }
@@ -72,6 +75,8 @@ extension VolumeService {
         let port = self.port
         var problems = store.unservedProblems.merging(damagedVolumes) { "\($0); \($1)" }
         problems.merge(store.missingVolumeProblems) { "\($0); \($1)" }
+        let findings = state.withLock { $0.reporter }?.findings.withLock { $0 }
+        problems.merge(findings ?? [:]) { "\($0); \($1)" }
         // before the others: one that is open now is in one of the lists at least
         let opening = store.openingVolumes
         let types = configuration.store.directories.map(\.diskType)

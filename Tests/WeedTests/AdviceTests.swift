@@ -124,9 +124,11 @@ extension BlackBox {
 
         @Test("a stale replica is accepted when no current one is left")
         func stale() throws {
-            let (cluster, fid, _) = try unlisted(hasOwnFile: false)
+            let (cluster, fid, id) = try unlisted(hasOwnFile: false)
             cluster.kill(0)
-            try cluster.succeed(try cluster.advice("volume accept"))
+            let accept = try cluster.advice("volume accept")
+            #expect(try cluster.run("volume forget \(id)").errors.contains("weed \(accept)"))
+            try cluster.succeed(accept)
             try cluster.waitUntil("accepted", "volume verify \(fid.prefix { $0 != "," })") {
                 $0.code == 0
             }

@@ -95,5 +95,35 @@ extension BlackBox {
             #expect(try cluster.get(fid, on: 0) == "unmistakable")
             try cluster.succeed(merge + " -force")
         }
+
+        @Test("a replica that cannot be opened is deleted and copied again")
+        func unopenable() throws {
+            let cluster = try AdminCluster(servers: 2)
+            let (fid, id) = try cluster.firstFile("001")
+            cluster.kill(0)
+            let file = try FileHandle(
+                forUpdating: URL(filePath: "\(cluster.directory(0))/\(id).dat"))
+            try file.write(contentsOf: Data([0xff]))
+            try file.close()
+            try cluster.start(0)
+            try cluster.succeed(try cluster.advice("volume delete"))
+            try cluster.succeed(try cluster.advice("volume repair"))
+            try cluster.awaitHealth()
+            #expect(try cluster.get("\(fid)?proxied=true", on: 2) == "unmistakable")
+        }
+
+        @Test(
+            "a data file that is removed while it is open is a fault, and a drain saves its files")
+        func removedWhileOpen() throws {
+            let cluster = try AdminCluster(servers: 1)
+            let (fid, id) = try cluster.firstFile("000")
+            try FileManager.default.removeItem(atPath: "\(cluster.directory(0))/\(id).dat")
+            try cluster.start()
+            try cluster.waitUntil("noticed", "cluster status") {
+                $0.code == 1 && $0.output.contains("no longer in its directory")
+            }
+            try cluster.succeed("drain \(try cluster.server(0))")
+            #expect(try cluster.get("\(fid)?proxied=true", on: 1) == "unmistakable")
+        }
     }
 }

@@ -72,6 +72,13 @@ extension Planner {
             guard set.members.isEmpty else {
                 throw Obstacle(.refused, "volume \(id) is not lost: it is on \(set.urls)")
             }
+            // Without a row it would be adopted at once, as if it were current.
+            if let url = set.replicas.lazy.compactMap(\.observed).first?.server.url {
+                throw Obstacle(
+                    .refused,
+                    "volume \(id) has a stale replica on \(url): go on with it (weed volume accept "
+                        + "-node=\(url) \(id)), or delete the volume")
+            }
             return Job(.forget, set, [.record(.drop(id, revision: set.row.revision))])
         }
     }

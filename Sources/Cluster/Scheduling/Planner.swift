@@ -254,6 +254,8 @@ struct Planner<Map: ClusterMap> {
             let rank = (
                 completes ? 0 : 1, server.takesDirectives ? 0 : 1,
                 server.location.dataCenter == center ? 0 : 1,
+                // The emptiest server may be so because it has lost a disk, and refuse every copy.
+                scheduler.notes[set.id]?.failedTargets.firstIndex(of: server.key) ?? -1,
                 scheduler.hasRoom(.transfer, on: [server.key]) ? 0 : 1,
                 fill(server.key, set.row.diskType)
             )

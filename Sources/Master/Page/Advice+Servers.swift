@@ -2,6 +2,7 @@ import Allocation
 import Cluster
 import Model
 import Pages
+import ReplicaControl
 import Wire
 
 /// What is said of servers, their directories and their drains.
@@ -42,7 +43,23 @@ extension Advice {
             remedy:
                 "Affected files are read from other replicas, if any, and repaired from them. See "
                 + "the volume server's status page for the remedy. To check all volumes: "
-                + command("volume verify -all"))
+                + command("volume verify -all") + (unopenable ?? ""))
+    }
+
+    /// What to do about a replica that cannot be opened, and so is neither repaired nor replaced in place.
+    private var unopenable: String? {
+        for server in view.topology.sortedServers {
+            let failed = server.absences.filter { $0.value == .failed }.keys.sorted()
+            let spare = failed.first { id in
+                ReplicaSet(id, in: view.topology).map { set in
+                    set.hasSource && set.replicas.contains { $0.server?.key == server.key }
+                } ?? false
+            }
+            guard let spare else { continue }
+            return ". If a replica stays unavailable, delete it, so that it can be copied again: "
+                + command("volume delete -node=\(server.url.shellWord) \(spare)")
+        }
+        return nil
     }
 
     private var directories: Trouble? {

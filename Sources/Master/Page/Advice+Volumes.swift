@@ -26,7 +26,7 @@ extension Advice {
         var (places, stopped) = ([String: [VolumeID]](), Set<String>())
         var others: [(id: VolumeID, reason: String)] = []
         for volume in volumes {
-            for member in volume.set.missing {
+            for member in volume.set.awaited {
                 let (id, url) = (volume.set.id, view.url(of: member))
                 let path = view.topology.catalog.directories[member.directory]?.path ?? ""
                 if member.server != nil {
