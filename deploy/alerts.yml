@@ -84,3 +84,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has had unreplicated writes for 10 minutes"
           action: Its log names the replica that rejects them.
+      - alert: WeedCertificateExpires
+        expr: min by (instance) (weed_tls_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        for: 10m
+        annotations:
+          summary: "A certificate of {{ $labels.instance }}, or its CA, expires within 14 days"
+          action: Replace the files. The server reloads them, and its log says why if it cannot.
+      - alert: WeedTLSNotRequired
+        expr: weed_tls_mode{mode=~"allow|prefer"} == 1
+        for: 1d
+        annotations:
+          summary: "{{ $labels.instance }} still accepts plaintext"
+          action: "Finish the rollout: `weed cluster status` lists the plaintext peers."
