@@ -35,7 +35,7 @@ extension MasterConfiguration {
     @Test func everyRouteRefusesAnUnlistedCallerUnlessItIsOpen() async throws {
         let open = [
             "/cluster/status", "/cluster/report", "/cluster/healthz", "/healthz", "/readyz", "/",
-            "/ui/index.html", "/favicon.ico", "/stats/counter", "/stats/memory",
+            "/ui/index.html", "/favicon.ico", "/stats/counter", "/stats/memory", "/stats/tls",
         ]
         let paths = Route.table.map { "\($0.0)" } + ["/dir/assign", "/dir/lookup"]
         #expect(

@@ -21,7 +21,7 @@ extension VolumeConfiguration {
     @Test func everyRouteRefusesAnUnlistedCallerUnlessItIsOpen() async throws {
         let open = [
             "/status", "/healthz", "/readyz", "/ui/index.html", "/favicon.ico", "/stats/disk",
-            "/stats/memory", "/stats/counter",
+            "/stats/memory", "/stats/counter", "/stats/tls",
         ]
         try await ServiceFixture.run({ $0.restrict(to: ["10.0.0.0/8"]) }) { server async throws in
             for path in FixedRoute.allCases.map(\.rawValue) + ["/3,01637037d6", "/3/01/a", "/x"] {

@@ -4,6 +4,8 @@ import Log
 import Model
 import Bytes
 import Pages
+import RPC
+import Sockets
 import Synchronization
 import Wire
 
@@ -35,6 +37,7 @@ extension MasterHandler {
                 status: 200, contentType: "image/svg+xml", body: Array(Page.icon.utf8))
         case .statsCounter: return counters(pretty: !(request.query["pretty"] ?? "").isEmpty)
         case .statsMemory: return memory(pretty: !(request.query["pretty"] ?? "").isEmpty)
+        case .statsTLS: return tlsStatus(pretty: !(request.query["pretty"] ?? "").isEmpty)
         default: return .notFound
         }
     }
@@ -57,6 +60,16 @@ extension MasterHandler {
                     $0.field("Assigned", assigned)
                     $0.field("LookedUp", lookedUp)
                 }
+                $0.field("Version", core.configuration.version)
+            }
+        }
+    }
+
+    private func tlsStatus(pretty: Bool) -> Reply {
+        .json(pretty: pretty) {
+            $0.object {
+                $0.key("TLS")
+                TLSStatus().write(to: &$0)
                 $0.field("Version", core.configuration.version)
             }
         }

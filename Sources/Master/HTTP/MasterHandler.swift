@@ -63,7 +63,7 @@ struct MasterHandler: RequestHandler {
         // It judges every volume, which must not hold up the event loop.
         case .clusterReport: Task { simpleReply(route, request).sendLater(request, exchange) }
         case .health, .favicon, .clusterStatus, .clusterHealth, .ready, .unknown,
-            .statsCounter, .statsMemory, .directories:
+            .statsCounter, .statsMemory, .statsTLS, .directories:
             simpleReply(route, request).send(request, exchange)
         case .status, .volumeStatus, .volumeGrow, .volumeVacuum, .volumeLookup,
             .collectionDelete, .collectionInfo, .delete:

@@ -15,7 +15,7 @@ enum Route: Sendable, Hashable, CaseIterable {
     case clusterStatus, clusterReport, clusterHealth, health, ready
     /// The cluster's page, which the leader makes if there is one, and that of this master.
     case page, ownPage, favicon
-    case statsCounter, statsMemory
+    case statsCounter, statsMemory, statsTLS
     /// One segment that is no other route: a file id.
     case file
     /// `//` or `/./` in the path.
@@ -38,7 +38,7 @@ enum Route: Sendable, Hashable, CaseIterable {
             .replicas, .forgetServer, .ids, .placement:
             .leader
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .ownPage, .favicon,
-            .statsCounter, .statsMemory, .unclean, .unknown, .directories:
+            .statsCounter, .statsMemory, .statsTLS, .unclean, .unknown, .directories:
             .anyone
         }
     }
@@ -62,7 +62,7 @@ enum Route: Sendable, Hashable, CaseIterable {
             .replicas, .forgetServer, .ids, .placement:
             .admin
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
-            .favicon, .statsCounter, .statsMemory, .file, .unclean, .unknown:
+            .favicon, .statsCounter, .statsMemory, .statsTLS, .file, .unclean, .unknown:
             .anyone
         }
     }
@@ -71,7 +71,7 @@ enum Route: Sendable, Hashable, CaseIterable {
     var isAlwaysOn: Bool {
         switch self {
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
-            .favicon:
+            .favicon, .statsTLS:
             true
         default: false
         }
@@ -105,6 +105,7 @@ enum Route: Sendable, Hashable, CaseIterable {
         ("/cluster/healthz", .clusterHealth), ("/healthz", .health), ("/readyz", .ready),
         ("/", .page), ("/ui/index.html", .ownPage), ("/favicon.ico", .favicon),
         ("/stats/counter", .statsCounter), ("/stats/memory", .statsMemory),
+        ("/stats/tls", .statsTLS),
     ]
 
     private static func rare(_ path: Span<UInt8>) -> Route {

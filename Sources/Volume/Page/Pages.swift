@@ -3,6 +3,7 @@ import Bytes
 import HTTPServer
 import Needles
 import Pages
+import RPC
 import Sockets
 import Synchronization
 import Wire
@@ -17,6 +18,7 @@ enum FixedRoute: String, CaseIterable {
     case disks = "/stats/disk"
     case memory = "/stats/memory"
     case counters = "/stats/counter"
+    case tls = "/stats/tls"
     case batchDelete = "/delete"
     case deleted = "/deleted"
     case undelete = "/undelete"
@@ -24,7 +26,8 @@ enum FixedRoute: String, CaseIterable {
     /// What a caller needs.
     var permission: Permission {
         switch self {
-        case .status, .health, .ready, .overview, .favicon, .disks, .memory, .counters: .anyone
+        case .status, .health, .ready, .overview, .favicon, .disks, .memory, .counters, .tls:
+            .anyone
         // No token names this path, so with a write key it is always refused.
         case .batchDelete: .write
         case .undelete: .write
@@ -55,6 +58,7 @@ extension VolumeService {
         case .disks: statistics(request, exchange, "DiskStatuses") { self.disks(&$0) }
         case .memory: statistics(request, exchange, "Memory") { self.memory(&$0) }
         case .counters: statistics(request, exchange, "Counters") { self.counts(&$0) }
+        case .tls: statistics(request, exchange, "TLS") { TLSStatus().write(to: &$0) }
         case .batchDelete: batchDelete(request, exchange)
         case .deleted: listDeleted(request, exchange)
         case .undelete: undelete(request, exchange)

@@ -42,7 +42,13 @@ enum ClusterCommand {
                         + "version, or SeaweedFS, whose shell has cluster.check")
             }
             switch admin.format {
-            case .text: Terminal.out(report.text)
+            case .text:
+                Terminal.out(report.text)
+                let tls = try ClusterClient.with(masters: masters) {
+                    client async throws(CommandFailure) in
+                    await TLSReport.table(for: report, client)
+                }
+                if let tls { Terminal.out("\n" + tls) }
             case .json: Terminal.out(answer.whole)
             }
             let count = report.troubles.count { !$0.isNote }
