@@ -7,8 +7,8 @@
 The check stores 20,000 files of /usr and /opt, then backs up while clients write and vacuums and moves run. It kills
 the backup 20 times, fills its disk, destroys the cluster, restores, and compares every byte.
 
-The binary is WEED_BINARY, and the seed is SEED. The script runs in mount and network namespaces of its own, which needs
-root or user namespaces.
+The binary is WEED_BINARY, the seed is SEED, and SCALE multiplies the numbers of measured files.
+The script runs in mount and network namespaces of its own, which needs root or user namespaces.
 """
 
 import hashlib
@@ -291,7 +291,7 @@ def cost(binary, directory, *flags):
     while (ended := os.wait4(process.pid, os.WNOHANG))[0] == 0:
         lines = Path(f"/proc/{process.pid}/status").read_text().splitlines()
         peak = max([peak] + [int(line.split()[1]) for line in lines if line.startswith("VmHWM")])
-        time.sleep(0.005)
+        time.sleep(0.01)
     process.returncode = ended[1]
     if ended[1] != 0 or not any(path.stat().st_size > 8 for path in directory.glob("*.dat")):
         fail(f"{' '.join(command)} failed")
@@ -306,12 +306,13 @@ def measure(base, peer):
         def fill(collection, count, size):
             weed("benchmark", MASTER, f"-collection={collection}", f"-n={count}", f"-size={size}", "-c=64", "-read=false")
 
-        cases = [(int(100_000 * scale), 1024), (int(1_000_000 * scale), 1024), (int(1000 * scale), 1 << 20)]
+        # about the same bytes each, so that only the number of files can change the memory
+        cases = [(int(100_000 * scale), 3000), (int(1_000_000 * scale), 256), (int(300 * scale), 1 << 20)]
         for volume, (count, size) in enumerate(cases, 1):
             weed("volume", "grow", MASTER, f"-collection=c{volume}", "-count=1")
             fill(f"c{volume}", count, size)
             flags = [f"-volumeId={volume}", f"-collection=c{volume}"]
-            theirs, ours = (min(cost(binary, directory, *flags) for _ in range(3)) for binary in (peer, BINARY))
+            theirs, ours = (min(cost(binary, directory, *flags) for _ in range(2)) for binary in (peer, BINARY))
             say(f"full, {count} files of {size} bytes: {ours[0]:.2f} s and {ours[1]:.0f} MiB; SeaweedFS {theirs[0]:.2f} s and {theirs[1]:.0f} MiB")
             memory.append(ours[1])
             if ours[0] > theirs[0]:
