@@ -94,9 +94,9 @@ struct EffectiveSettingsTests {
     @Test func everyCommandWithAResultPrintsJSON() {
         // Servers, commands that write files of another format, and those that only confirm a change.
         let without = [
-            "server", "master", "volume", "scaffold", "certs", "index export", "raft add",
-            "raft remove",
-            "raft transfer", "raft readdress", "raft reset", "raft recover", "raft adopt",
+            "server", "master", "volume", "scaffold", "certs", "export", "index export",
+            "raft add", "raft remove", "raft transfer", "raft readdress", "raft reset",
+            "raft recover", "raft adopt",
         ]
         func check(_ command: Command, _ path: [String]) {
             for next in command.commands { check(next, path + [next.name]) }
