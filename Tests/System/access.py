@@ -246,7 +246,14 @@ def commands(lab):
     fid = json.loads(lab.tool("upload", master, "-maxMB=1", "source"))[0]["fid"]
     lab.tool("download", master, f"-dir={lab.place('downloads')}", fid)
     assert (lab.place("downloads") / "source").read_bytes() == data
-    lab.tool("delete", master, fid)
+    lab.tool("backup", master, "-dir=backup")
+    lab.tool("export", master, "-o=files.tar")
+    for command in (["undelete"], ["restore", "-dir=backup"]):
+        lab.tool("delete", master, fid)
+        assert fid in lab.tool("volume", "files", master, "-deleted", fid.split(",")[0])
+        lab.tool(*command, master, fid)
+        assert lab.http("GET", f"http://{LOCAL}:8080/{fid}", token=sign(fid, READ_KEY)).body == data, command
+    lab.tool("compare", f"{LOCAL}:8080", f"{LOCAL}:8081")
     lab.tool("benchmark", master, "-n=50", "-c=2", "-deletePercent=50")
     lab.tool("volume", "verify", master, "-all")
 
