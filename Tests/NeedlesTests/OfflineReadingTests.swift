@@ -89,6 +89,19 @@ private struct ClosedVolume {
         #expect(try !sample.reindex().isRebuilt)
     }
 
+    @Test func `a truncation that only the idx shows brings no old version back`() throws {
+        let sample = try ClosedVolume()
+        #expect(try sample.reindex().hasLegacyIndex)
+        sample.bench.removeIndexes()
+        try sample.bench.scratch.edit(sample.bench.dataFile) {
+            $0.removeSubrange((sample.offsets[7] + 100)...)
+        }
+        #expect(try sample.scan().lost == [2, 7])
+        #expect(try !sample.reindex().isRebuilt)
+        try PosixDisk().remove(sample.bench.paths.legacyIndex)
+        #expect(try sample.scan().damages.contains { $0.contains("may reappear") })
+    }
+
     @Test func `a rebuild replaces a wrong idx`() throws {
         let sample = try ClosedVolume()
         #expect(try sample.reindex().hasLegacyIndex)

@@ -45,8 +45,13 @@ package struct ReadOnlyVolume {
         }
         var recovery = Recovery(
             paths: paths, disk: ReadOnlyDisk(base: PosixDisk()), logger: .silent)
-        let state = try recovery.open()
-        length = try disk { () throws(DiskError) in try state.generation.data.file.length() }
+        let hasIndex = !paths.indexGenerations().isEmpty || PosixDisk().exists(paths.legacyIndex)
+        var state = try recovery.open()
+        let file = state.generation.data.file
+        let length = try disk { () throws(DiskError) in try file.length() }
+        // only an index shows that an incomplete last record was never acknowledged
+        if !hasIndex { state.counts.damagedBytes += length - min(state.end, length) }
+        self.length = length
         self.state = state
         id = name.id
     }

@@ -151,12 +151,26 @@ package struct OfflineReindex {
                 "volume \(data.volume): at offset \(walk.end) expected a needle, found "
                     + "\(walk.tailReason); no needle follows")
         }
+        let covered = max(walk.end, old?.mark.watermark ?? 0)
+        var cutOff: UInt64 = 0
+        try legacy?.forEachRow { (row) throws(NeedleError) in
+            guard !row.isDelete, row.offset >= covered else { return }
+            // a corrupt row hardly names the very next record, or a file that exists
+            let isKnown = try builder.entry(row.key) != nil
+            guard row.offset == covered || isKnown else { return }
+            cutOff += data.length(size: UInt32(row.size))
+        }
         if let legacy, !walk.damages.isEmpty {
             try recovery.addLegacy(legacy, &walk, into: &builder)
         } else if let legacy {
             try addUnrecordedDeletes(legacy, end: walk.end, into: &builder)
         }
-        let unknown = walk.gapBytes() + walk.unexplainedTail
+        if cutOff > 0 {
+            walk.damages.append(
+                "volume \(data.volume): its .idx names records from offset \(covered) on, which "
+                    + "the data file lacks")
+        }
+        let unknown = walk.gapBytes() + walk.unexplainedTail + cutOff
         guard let (index, mark) = old else { return unknown }
         guard mark.watermark <= length + 8 else {
             walk.damages.append(
@@ -166,7 +180,7 @@ package struct OfflineReindex {
         }
         guard try recovery.salvage(index, &walk, into: &builder) else { return unknown }
         guard walk.end < mark.watermark else {
-            return walk.gapBytes(behind: mark.watermark) + walk.unexplainedTail
+            return walk.gapBytes(behind: mark.watermark) + walk.unexplainedTail + cutOff
         }
         if walk.unexplainedTail == 0 {
             walk.damages.append(
@@ -175,7 +189,7 @@ package struct OfflineReindex {
         }
         // no new record may take the place of a lost one
         walk.end = mark.watermark
-        return try data.isZero(from: walk.end, to: length) ? 0 : length - walk.end
+        return try cutOff + (data.isZero(from: walk.end, to: length) ? 0 : length - walk.end)
     }
 
     /// Applies the deletes that SeaweedFS noted in `.idx` alone; nothing else of it outweighs an intact data

@@ -80,7 +80,6 @@ struct ExportCommand: Runnable {
     }
 
     func check() throws {
-        try selection.check(needsTarget: masters == nil)
         guard masters == nil || !selection.hasDirFlag else {
             throw UsageError("pass either -master or -dir")
         }
@@ -99,6 +98,7 @@ struct ExportCommand: Runnable {
             throw UsageError(
                 "-o=\(output) must end in .tar, or in / for a new directory, or be '-' or 'json'")
         }
+        try selection.check(needsTarget: masters == nil)
     }
 
     func run() throws {
