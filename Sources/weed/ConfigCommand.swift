@@ -45,7 +45,9 @@ private struct ShownSettings<Task: Runnable>: Runnable {
         let security = try SecurityFile.monitor().current
         // a flag that is also a security setting is shown once, with the value that counts
         let given = Set(self.settings.filter { $0.value != nil }.map(\.name))
-        let names = AccessSettings.names.filter { security[$0] != nil && !given.contains($0) }
+        let names = (AccessSettings.names + TLSConfiguration.names).filter {
+            security[$0] != nil && !given.contains($0)
+        }
         let settings = self.settings.filter { !names.contains($0.name) }
         let more = names.map { name in
             let value = AccessSettings.isSecret(name) ? "(hidden)" : security[name] ?? ""

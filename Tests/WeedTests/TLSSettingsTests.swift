@@ -95,6 +95,13 @@ import Testing
         }
     }
 
+    @Test func misspelledNamesAreFound() throws {
+        let written = try String(contentsOfFile: "\(host)/security.toml", encoding: .utf8)
+        let more = "[https.volumes]\ncert = 'a'\n[https.filer]\ncert = 'a'\n[grpc.x]\ncert = ''\n"
+        let settings = try SecuritySettings(text: written + more, path: "s.toml")
+        #expect(TLSConfiguration.unknownNames(in: settings) == ["https.volumes.cert"])
+    }
+
     @Test func theModeDecidesWhoStillUsesPlaintext() throws {
         for (mode, accepts, dials) in [
             ("allow", true, true), ("prefer", true, false), ("", false, false),

@@ -70,7 +70,9 @@ struct Cluster: Sendable {
             }
             guard answer.status == 200, let status = answer.decoded(MasterStatus.self) else {
                 reasons.append(
-                    "\(master.http) is not a master: it returned status \(answer.status)")
+                    answer.status == 400 && answer.text.contains("requires TLS")
+                        ? "\(master.http) requires TLS: set [https.client] in security.toml"
+                        : "\(master.http) is not a master: it returned status \(answer.status)")
                 continue
             }
             guard let leader = status.leader.flatMap({ PeerAddress($0) }) else { continue }

@@ -110,7 +110,8 @@ final class AccessSettings: Sendable {
     /// What leaves the server less protected than its settings suggest.
     func warnings(_ security: SecuritySettings) -> [String] {
         let policy = control.policy
-        var lines = Self.unknownNames(in: security).map {
+        let unknown = Self.unknownNames(in: security) + TLSConfiguration.unknownNames(in: security)
+        var lines = unknown.map {
             security.error($0, "is not a known setting, and is ignored").description
         }
         if policy.hasKeys, security["grpc.ca"] == nil {

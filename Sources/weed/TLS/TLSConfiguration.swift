@@ -25,6 +25,30 @@ struct TLSConfiguration {
 
     private static let identityKeys = ["cert", "key", "client_cert", "client_key"]
 
+    /// The settings read here.
+    static let names: [String] = {
+        let mutual = identityKeys + ["allowed_commonNames"]
+        let https = ["cert", "key", "ca"]
+        let sections: [(String, [String])] = [
+            ("tls", ["mode", "min_version", "max_version", "cipher_suites"]),
+            ("grpc", ["ca", "allowed_wildcard_domain"]), ("grpc.master", mutual),
+            ("grpc.volume", mutual), ("grpc.client", identityKeys), ("https.master", https),
+            ("https.volume", https), ("https.client", ["enabled", "insecure_skip_verify"] + https),
+        ]
+        return sections.flatMap { section, keys in keys.map { "\(section).\($0)" } }
+    }()
+
+    /// Names in the sections read here that neither weed nor another SeaweedFS program uses.
+    static func unknownNames(in settings: SecuritySettings) -> [String] {
+        let known = Set(names.map { $0.lowercased() })
+        let otherRoles = ["filer", "s3", "admin", "worker", "mq", "msg_broker", "msg_agent"]
+        return settings.names.filter { name in
+            let parts = name.split(separator: ".").map(String.init)
+            return parts.count > 1 && ["grpc", "https", "tls"].contains(parts[0])
+                && !otherRoles.contains(parts[1]) && !known.contains(name) && settings[name] != nil
+        }
+    }
+
     /// What an endpoint is to speak; the context of `previous` is kept if nothing about it has changed.
     func policy(
         for endpoint: TLSEndpoint, previous: TLSContext? = nil
