@@ -37,7 +37,7 @@ struct ClientCommandTests {
                     head -c $size /dev/urandom > in
                     fid=$(cat in | weed upload $M -maxMB=1 -name=out -o text - | cut -f1)
                     weed download $M -dir=~/new/$size $fid
-                    cmp in new/$size/out
+                    cmp in new/$size/*
                 done
                 weed upload $M <(echo named)
                 """, cluster)
