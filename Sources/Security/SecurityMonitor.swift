@@ -58,7 +58,10 @@ package final class SecurityMonitor: Sendable {
         try state.withLock { state in
             state.subscribers.removeAll { $0.name == name }
             state.subscribers.append(Subscriber(name: name, files: files, prepare: prepare))
-            state.attempted = snapshot(of: .success(current), for: state.subscribers)
+            // Otherwise a file that changed since an earlier subscriber read it would count as applied.
+            if !files(current).isEmpty {
+                state.attempted = snapshot(of: .success(current), for: state.subscribers)
+            }
             try prepare(current)()
         }
     }

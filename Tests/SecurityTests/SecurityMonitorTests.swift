@@ -35,6 +35,13 @@ import Testing
         #expect(values == ["one", "two", "two"])
     }
 
+    @Test func aFileThatChangesBetweenTwoSubscriptionsIsReloaded() throws {
+        try directory.write("renewed", to: "certificate")
+        try monitor.subscribe("later") { _ in {} }
+        poll(times: 4)
+        #expect(values == ["one", "one"])
+    }
+
     @Test func oneRefusalKeepsEverything() throws {
         try monitor.subscribe("strict") { new in
             guard new["a"] != "bad" else { throw new.error("a", "is bad") }
