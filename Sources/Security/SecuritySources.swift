@@ -42,6 +42,9 @@ package struct SecuritySources: Sendable {
                 return found
             }
         }
+        if let configDirectory {
+            warn("there is no security.toml in \(configDirectory) (-config_dir) or elsewhere")
+        }
         return SecuritySettings(path: nil, entries: [:], environment: environment)
     }
 

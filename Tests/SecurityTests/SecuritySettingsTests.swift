@@ -97,4 +97,13 @@ func sources(_ directories: String..., config: String? = nil) -> SecuritySources
         #expect(try sources(loop + "/below").load { warnings.append($0) }.path == nil)
         #expect(warnings.map { $0.hasPrefix("cannot look for security.toml in \(loop)") } == [true])
     }
+
+    @Test func aConfigDirectoryWithoutTheFileIsReported() throws {
+        let directory = try TemporaryDirectory()
+        var warnings: [String] = []
+        _ = try sources(directory.path).load { warnings.append($0) }
+        #expect(warnings.isEmpty)
+        _ = try sources(config: directory.path).load { warnings.append($0) }
+        #expect(warnings.map { $0.contains(directory.path) } == [true])
+    }
 }
