@@ -41,9 +41,15 @@ extension FlagReader {
             written = WrittenValue(written.text)
         }
         let meant = written.problem == nil ? items(written.text) : []
-        let kept = items(written.literal).first { !meant.contains($0) && sources.holdsStore($0) }
-        if let kept {
-            warnOfLiteral(kept, found)
+        let literal = items(written.literal).filter { !meant.contains($0) }
+        if let kept = literal.firstIndex(where: sources.holdsStore) {
+            guard !literal[..<kept].contains(where: { $0.contains("#") }) else {
+                reject(
+                    "\(found.origin)-\(found.name): \(literal[kept]) is in a comment, but holds a "
+                        + "store; list it, or put the comment on a line of its own", found)
+                return nil
+            }
+            warnOfLiteral(literal[kept], found)
             return written.literal
         }
         guard accept(written, found) else { return nil }

@@ -174,4 +174,10 @@ struct SpellingTests {
     func literalItem() throws {
         #expect(try read(["-dir=~/a,~/b"], stores: ["~/b"]).serve.dir == "/people/me/a,~/b")
     }
+
+    @Test func aStoreThatIsCommentedOutDoesNotDisplaceTheOthers() throws {
+        let file = "dir=/e # ,/d"
+        #expect(throws: UsageError.self) { try read(file: file, stores: ["/e", "/d"]) }
+        #expect(try read(file: file, stores: ["/e"]).serve.dir == "/e")
+    }
 }
