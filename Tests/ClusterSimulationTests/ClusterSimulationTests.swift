@@ -66,6 +66,7 @@ import Testing
         print("never met: \(outcome.coverage.unmet.count) pairs of a fault and a step")
         print("trace \(String(outcome.trace, radix: 16))")
         #expect(outcome.failures.map(\.seed) == [])
+        if outcome.lastSeed - first + 1 >= 200 { #expect(outcome.coverage.unmet == []) }
     }
 
     @Test func theSameSeedGivesTheSameRun() {

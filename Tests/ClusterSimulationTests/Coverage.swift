@@ -1,13 +1,5 @@
-@testable import Cluster
-
 /// How often each situation came up, and which disturbances met which steps of jobs.
 struct Coverage: Sendable, CustomStringConvertible {
-    static let steps = [
-        "record", "create", "copy", "catchUp", "reconfigure", "notify", "prepare", "heal",
-        "compare",
-        "verify", "remove", "compact", "configure", "resume", "pause",
-    ]
-
     private(set) var counts: [String: Int] = [:]
     /// By disturbance, then by step.
     private(set) var meetings: [Disturbance: [String: Int]] = [:]
@@ -23,10 +15,18 @@ struct Coverage: Sendable, CustomStringConvertible {
         meetings.merge(other.meetings) { $0.merging($1, uniquingKeysWith: +) }
     }
 
-    /// The pairs of a fault and a step that never met.
+    /// The names of all steps, also of one that ``StepKind`` lacks.
+    var steps: [String] {
+        let known = StepKind.allCases.map(\.rawValue)
+        return known + Set(meetings.values.flatMap(\.keys)).subtracting(known).sorted()
+    }
+
+    /// The pairs of a fault and a step that could have met, and never did.
     var unmet: [String] {
         Disturbance.faults.flatMap { fault in
-            Coverage.steps.filter { meetings[fault]?[$0] == nil }.map { "\(fault) during \($0)" }
+            steps.filter {
+                meetings[fault]?[$0] == nil && StepKind(rawValue: $0).map(fault.canMeet) ?? true
+            }.map { "\(fault) during \($0)" }
         }
     }
 
@@ -36,11 +36,11 @@ struct Coverage: Sendable, CustomStringConvertible {
         }
         let rows = Disturbance.allCases.map { disturbance in
             padded("\(disturbance)", 20)
-                + Coverage.steps.map { padded("\(meetings[disturbance]?[$0] ?? 0)", $0.count + 2) }
+                + steps.map { padded("\(meetings[disturbance]?[$0] ?? 0)", $0.count + 2) }
                 .joined()
         }
         let totals = counts.sorted { $0.key < $1.key }.map { "\($0) \($1)" }.joined(separator: ", ")
-        let head = padded("", 20) + Coverage.steps.joined(separator: "  ")
+        let head = padded("", 20) + steps.joined(separator: "  ")
         return ([totals, head] + rows).joined(separator: "\n")
     }
 }

@@ -192,8 +192,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         guard let connection = connection(server) else { return capacity }
         let report = connection.report
         capacity.isClosed = isDrained(connection.facts)
-        capacity.maxVolumes = 16
-        capacity.freeVolumes = report.isFull || capacity.isClosed ? 0 : 16 - report.replicas.count
+        capacity.maxVolumes = 24
+        capacity.freeVolumes = report.isFull || capacity.isClosed ? 0 : 24 - report.replicas.count
         capacity.usedBytes = report.replicas.values.reduce(0) { $0 + $1.info.size }
         capacity.freeBytes = report.isFull ? 0 : (1 << 24) - capacity.usedBytes
         return capacity
@@ -245,7 +245,13 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
 
     func commit(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome {
         try requireTerm()
-        if let id = change.volume { world.disturbJob(of: id, on: nil) }
+        if let id = change.volume {
+            // A job that copies begins with a commit.
+            if let job = scheduler.running[id], job.begunAt == conditions.now {
+                world.checkRoute(of: job, self)
+            }
+            world.disturbJob(of: id, on: nil)
+        }
         return try await world.timeline.suspend { (answer: @escaping Answer<CatalogOutcome>) in
             world.timeline.after(world.commitTime) { [self] in
                 guard let outcome = world.commit(change, by: self) else {

@@ -39,11 +39,11 @@ final class Machine: @unchecked Sendable {
     var directives: [(directive: Directive, permit: Permit?)] = []
     private var startAt: Ticks = 0
 
-    init(_ world: World, number: Int) {
+    init(_ world: World, number: Int, location: Location) {
         self.world = world
         self.number = number
         address = PeerAddress(host: "s\(number)", port: 8080)
-        location = Location(dataCenter: "dc", rack: number < 3 ? "a" : "b")
+        self.location = location
         indexes = world.makeDirectory()
         directory = PlaceID(directoryName)
     }
@@ -98,8 +98,8 @@ final class Machine: @unchecked Sendable {
         if world.syncMode != .always { world.noteRollback(of: self) }
     }
 
-    /// Has the process die in the middle of one of its next disk operations, or else after a moment.
-    func die(_ end: @escaping Action) {
+    /// Has the process die in the middle of one of its next disk operations, or else after `delay`.
+    func die(within delay: Ticks, _ end: @escaping Action) {
         guard let server, server.isAlive else { return }
         let disk = disk
         disk.whenCut.withLock { handler in
@@ -117,7 +117,7 @@ final class Machine: @unchecked Sendable {
             }
         }
         disk.cut(after: world.pick(1...4))
-        world.timeline.after(world.pick(0...30) * millisecond) { [self] in
+        world.timeline.after(delay) { [self] in
             if self.server === server, server.isAlive { end() }
         }
     }
@@ -155,6 +155,11 @@ final class Machine: @unchecked Sendable {
         diskNumber = world.nextNumber()
         directory = PlaceID(directoryName)
         world.touchAll()
+    }
+
+    func loseIndex(of id: VolumeID) {
+        for number in paths(id).indexGenerations() { paths(id).removeIndex(number) }
+        world.noteRollback(of: self, only: id)
     }
 
     private func replaceIndexes(_ directory: String) {

@@ -143,7 +143,9 @@ extension World {
         {
             oracle.volumes[id]?.isPublished = true
         }
-        guard oracle.volumes[id]?.isPublished == true else { return }
+        guard oracle.volumes[id]?.isPublished == true,
+            aim?.idle.contains(id) != true || steps(of: id).contains("remove")
+        else { return }
         let key = pick(0...History.keyCount - 1)
         for _ in 0..<(chance(30) ? pick(2...3) : 1) {
             guard let server = pick(from: servers(with: id)) else { return }
@@ -159,11 +161,11 @@ extension World {
     }
 
     func change(
-        _ key: Int, of id: VolumeID, on server: Server,
+        _ key: Int, of id: VolumeID, on server: Server, isDelete: Bool? = nil,
         _ completion: (@Sendable (Bool) -> Void)? = nil
     ) {
         guard let volume = server.volumes[id], !server.isOver(volume) else { return }
-        let operation = oracle.begin(id, key: key, isDelete: chance(25), on: server)
+        let operation = oracle.begin(id, key: key, isDelete: isDelete ?? chance(25), on: server)
         let change = ClientChange(
             operation: operation, server: server, volume: volume,
             expected: completion == nil && chance(15) ? server.contents(id)?[key] : nil)

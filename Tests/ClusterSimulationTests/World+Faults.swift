@@ -15,7 +15,7 @@ enum Disturbance: CaseIterable, Sendable {
     case wipe, restore, damage, damageWithoutIndex, fullDisk, clockStep, changeWithoutEpoch
 
     case create, move, repair, setReplication, configure, toolCopy, handCopy, remove, forceRemove
-    case delete, merge, accept, forget, vacuum, drain, balance, stop, lock
+    case delete, merge, accept, forget, vacuum, drain, drainRack, balance, stop, lock
 
     static let faults = Array(allCases.prefix { $0 != .create })
 
@@ -41,19 +41,23 @@ extension World {
     func disturbRepeatedly() {
         guard isFaulty else { return }
         if let machine = pick(from: machines), machine.backup == nil || chance(25),
-            machine.server?.isAlive == true, disturbances.contains(.restore)
+            machine.server?.isAlive == true, (disturbances + (aim?.faults ?? [])).contains(.restore)
         {
             machine.takeBackup()
         }
         if let disturbance = pick(from: disturbances), let id = pick(from: oracle.ids) {
             disturb(disturbance, id, on: nil)
         }
-        timeline.after(pick(50...1800) * millisecond) { self.disturbRepeatedly() }
+        let pause = pick(50...1800) * (aim?.faults.isEmpty == false ? 2 : 1)
+        timeline.after(pause * millisecond) { self.disturbRepeatedly() }
     }
 
     /// Most steps take milliseconds, so faults and requests are also aimed at their messages.
     func disturbJob(of id: VolumeID, on machine: Machine?) {
         guard isFaulty else { return }
+        if aim?.faults.isEmpty == false, aim?.step == .record || chance(50) {
+            timeline.after(pick(0...2500)) { self.strike(id, on: self.chance(70) ? machine : nil) }
+        }
         let (isRequest, isFault) = (chance(10), chance(12))
         guard isRequest || isFault else { return }
         timeline.after(pick(0...2500)) { [self] in
@@ -68,23 +72,65 @@ extension World {
         }
     }
 
-    private func steps(of id: VolumeID) -> [String] {
+    func steps(of id: VolumeID) -> [String] {
         guard let scheduler = leader?.scheduler else { return [] }
         return [scheduler.running[id], scheduler.controlling[id]].compactMap { $0?.step?.name }
     }
 
-    private func disturb(_ disturbance: Disturbance, _ id: VolumeID, on aim: Machine?) {
+    /// Returns whether it was possible.
+    @discardableResult
+    func disturb(
+        _ disturbance: Disturbance, _ id: VolumeID, on target: Machine?, isAimed: Bool = false
+    ) -> Bool {
         let holders = machines.filter { $0.has(id) }
-        guard let machine = aim ?? pick(from: holders.isEmpty || chance(15) ? machines : holders)
-        else { return }
-        let steps = steps(of: id)
+        let isElsewhere = holders.isEmpty || !isAimed && chance(15)
+        guard let machine = target ?? pick(from: isElsewhere ? machines : holders) else {
+            return false
+        }
+        let isInvolved = target != nil || machine.has(id)
+        guard isInvolved || !isAimed else { return false }
+        var steps = steps(of: id)
         tell("* \(disturbance), volume \(id), \(machine.address.host), during \(steps)")
-        let hasHappened =
-            Disturbance.faults.contains(disturbance)
-            ? inject(disturbance, id, machine) : command(disturbance, id, machine)
-        guard hasHappened else { return tell("* not possible") }
+        let hasHappened: Bool
+        if disturbance == .crash || disturbance == .powerCut {
+            // It meets what is under way when the process dies, a moment later.
+            steps = []
+            hasHappened = kill(machine, disturbance, within: isAimed ? 200 : 30_000) { [self] in
+                if isInvolved { count(disturbance, during: self.steps(of: id)) }
+            }
+        } else if Disturbance.faults.contains(disturbance) {
+            hasHappened = inject(disturbance, id, machine)
+        } else {
+            hasHappened = command(disturbance, id, machine)
+        }
+        guard hasHappened else {
+            tell("* not possible")
+            return false
+        }
         lastDisturbance = now
+        if isInvolved { count(disturbance, during: steps) }
+        return true
+    }
+
+    private func count(_ disturbance: Disturbance, during steps: [String]) {
         for step in steps { coverage.count(disturbance, during: step) }
+        guard let step = aim?.step, steps.contains(step.rawValue) else { return }
+        aim?.faults.removeAll { $0 == disturbance }
+    }
+
+    private func kill(
+        _ machine: Machine, _ fault: Disturbance, within limit: Ticks, _ onDeath: @escaping Action
+    ) -> Bool {
+        guard machine.server?.isAlive == true,
+            fault == .crash || syncMode == .always || isTolerable(machine)
+        else { return false }
+        let duration = faultDuration
+        machine.die(within: pick(0...limit)) {
+            onDeath()
+            if fault == .crash { machine.crash() } else { machine.cutPower() }
+            machine.start(after: duration)
+        }
+        return true
     }
 
     /// How long a fault lasts: mostly a moment, sometimes beyond every timeout.
@@ -151,15 +197,6 @@ extension World {
     ) -> Bool {
         guard let server = machine.server, server.isAlive else { return false }
         switch fault {
-        case .crash, .powerCut:
-            guard fault == .crash || syncMode == .always || isTolerable(machine) else {
-                return false
-            }
-            machine.die {
-                if fault == .crash { machine.crash() } else { machine.cutPower() }
-                machine.start(after: duration)
-            }
-            return true
         case .fullDisk:
             let disk = machine.disk
             if chance(50) { _ = server.space.close("the disk is full") }
@@ -182,10 +219,7 @@ extension World {
                 return false
             }
             machine.crash()
-            for number in machine.paths(id).indexGenerations() {
-                machine.paths(id).removeIndex(number)
-            }
-            noteRollback(of: machine, only: id)
+            machine.loseIndex(of: id)
         }
         machine.start(after: duration)
         return true
@@ -209,7 +243,7 @@ extension World {
     }
 
     /// Changes a byte of a key's newest record: in its data, or anywhere.
-    private func damage(_ id: VolumeID, on server: Server, isAnywhere: Bool) -> Bool {
+    func damage(_ id: VolumeID, on server: Server, isAnywhere: Bool) -> Bool {
         guard let volume = server.volumes[id], let contents = server.contents(id),
             let key = pick(
                 from: contents.indices.filter {
@@ -219,7 +253,12 @@ extension World {
             let (generation, entry) = try? volume.locate(NeedleKey(key + 1)),
             let file = generation.data.file as? SimulatedFile
         else { return false }
-        let place = isAnywhere ? pick(0...RecordHeader.length + 5) : RecordHeader.length + 4
+        // Without a full seal nothing shows a changed cookie or key, which is a stated limit.
+        let padding =
+            Int(generation.data.length(size: entry.size)) - RecordHeader.length - Int(entry.size)
+            - Record.footerLength(generation.data.version)
+        let first = padding >= 4 ? 0 : RecordHeader.length - 4
+        let place = isAnywhere ? pick(first...RecordHeader.length + 5) : RecordHeader.length + 4
         file.inode.rot(at: Int(entry.offset) + place)
         tell("byte \(place) of key \(key), \(contents[key]), is damaged")
         server.readings[id] = nil

@@ -55,6 +55,11 @@ extension World {
         guard let history = oracle.volumes[id] else { return }
         let before = history.row?.members ?? []
         history.row = register.catalog[id]
+        // The operator has accepted a stale replica, and with it the loss of what that lacks.
+        if leader?.scheduler.running[id]?.kind == .accept {
+            history.rolledBack.formUnion(
+                (history.row?.members ?? []).filter { !before.contains($0) })
+        }
         review(id)
         checkMembers(of: id, invariant: history.row?.members == before ? 1 : 2)
     }
@@ -111,8 +116,10 @@ extension World {
     func isOnItsOwn(_ server: Server, _ id: VolumeID) -> Bool {
         guard let history = oracle.volumes[id] else { return true }
         let directory = server.machine.directory
+        // A change that it admitted while it was alone may end after it has learned better.
+        let wasAlone = server.status(id).map { $0.phase == .single || $0.hasUnreplicatedChanges }
         return history.row?[directory] == nil
-            || history.rolledBack.contains(directory) && server.status(id)?.phase == .single
+            || history.rolledBack.contains(directory) && wasAlone == true
     }
 
     // MARK: 1 and 2: every member has every acknowledged change

@@ -4,8 +4,8 @@ import ReplicaControl
 /// What is wrong with the network, each until some time.
 struct Network {
     /// Servers have the first numbers, masters the rest.
-    static let nodes = 10
-    static let firstMaster = 7
+    static let nodes = 12
+    static let firstMaster = 9
 
     var lossUntil: Ticks = 0
     var delayUntil: Ticks = 0

@@ -9,14 +9,16 @@ import ReplicaControl
 
 /// What operators and tools do, at any moment.
 extension World {
-    /// 000, 001, 010, 002 and 011.
+    /// 000, 001, 010, 002 and 011; with a second data center also 100 and 101.
     private var anyPlacement: ReplicaPlacement {
-        ReplicaPlacement(stored: pick(from: plant?.placements ?? [0, 0, 1, 1, 10, 2, 2, 11]) ?? 0)
+        let hasSecondCenter = machines.last?.location.dataCenter != machines[0].location.dataCenter
+        let all: [UInt8] = [0, 0, 1, 1, 10, 2, 2, 11] + (hasSecondCenter ? [100, 101] : [])
+        return ReplicaPlacement(stored: pick(from: plant?.placements ?? all) ?? 0)
     }
 
     @discardableResult
-    func createVolume() -> Bool {
-        guard let leader, oracle.ids.count < 5 else { return false }
+    func createVolume(limit: Int = 5, ttl: TimeToLive? = nil) -> Bool {
+        guard let leader, oracle.ids.count < limit else { return false }
         let replication = anyPlacement
         var pool = leader.connectedServers.filter { !leader.isDrained($0) }
         pool.shuffle(using: &generator)
@@ -33,7 +35,13 @@ extension World {
             }
         }
         guard chosen.count == replication.copies else { return false }
-        let ttl = plant == nil && chance(12) ? TimeToLive(minutes: 1) : .none
+        let usual: TimeToLive = plant == nil && chance(12) ? TimeToLive(minutes: 1) : .none
+        return createVolume(replication, ttl: ttl ?? usual, on: chosen)
+    }
+
+    func createVolume(_ replication: ReplicaPlacement, ttl: TimeToLive, on chosen: [ServerFacts])
+        -> Bool
+    {
         let id = oracle.addVolume(ttl: ttl)
         let info = VolumeInfo(
             id: id, collection: "", replication: replication, ttl: ttl, diskType: "")
@@ -78,7 +86,8 @@ extension World {
             timeline.spawn {
                 _ = await Executor(leader).vacuum([id], threshold: 0, queueTimeout: .seconds(5))
             }
-        case .drain: drain(leader.drains.isEmpty ? machine : nil)
+        case .drain: drain(leader.drains.isEmpty ? [machine] : [])
+        case .drainRack: drain(machines.filter { $0.location == machine.location })
         case .balance:
             leader.scheduler.requestBalance()
             leader.wake()
@@ -95,12 +104,12 @@ extension World {
         return true
     }
 
-    /// Drains one machine, or none.
-    func drain(_ machine: Machine?) {
-        let marks = machine.map {
+    /// Drains these machines, and no others.
+    func drain(_ machines: [Machine]) {
+        let marks = machines.flatMap {
             DrainMark.server(id: $0.directoryName, directories: [$0.directoryName])
         }
-        propose(.setHolders(VolumeHolders.drained, (marks ?? []).sorted()))
+        propose(.setHolders(VolumeHolders.drained, marks.sorted()))
         leader?.marks = register.holders
         leader?.wake()
     }
@@ -111,13 +120,7 @@ extension World {
         guard command != .configure else {
             let replication = anyPlacement
             for server in servers(with: id) {
-                server.after(pick(1...20) * millisecond) {
-                    guard let volume = server.volumes[id],
-                        (try? server.host.prepare(volume, for: replication)) != nil,
-                        (try? volume.configure(replication)) != nil
-                    else { return }
-                    server.host.configured(volume)
-                }
+                server.after(pick(1...20) * millisecond) { server.configure(id, replication) }
             }
             return true
         }
@@ -132,5 +135,15 @@ extension World {
             }
         }
         return true
+    }
+}
+
+extension Server {
+    /// `VolumeConfigure`.
+    func configure(_ id: VolumeID, _ replication: ReplicaPlacement) {
+        guard let volume = volumes[id], (try? host.prepare(volume, for: replication)) != nil,
+            (try? volume.configure(replication)) != nil
+        else { return }
+        host.configured(volume)
     }
 }

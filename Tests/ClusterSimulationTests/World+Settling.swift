@@ -24,11 +24,6 @@ extension World {
         }
         if leader == nil { elect(after: 0) }
         leader?.lockHolder = nil
-        // Repairs and drains stay in a volume's rack, which needs three servers for 002.
-        if let drained = machines.first(where: isDrained), drained.number < 3 || machines.count < 7
-        {
-            drain(nil)
-        }
         let began = now
         while true {
             try run(for: min(2 * second + (now - began) / 8, 30 * second))
@@ -39,6 +34,7 @@ extension World {
                     try? volume.verifyRecords()
                 }
             }
+            if !isDrainPossible { drain([]) }
             let problems = oracle.ids.compactMap { id in problem(of: id).map { (id, $0) } }
             guard let (id, text) = problems.first else { break }
             if now - began > World.settlingLimit { fail(6, "\(text): \(describe(id))") }
@@ -51,6 +47,20 @@ extension World {
         try writeOnceMore()
     }
 
+    /// Whether the other servers can hold every volume, beside those of its members that stay.
+    private var isDrainPossible: Bool {
+        let others = machines.filter { !isDrained($0) }
+        return oracle.ids.allSatisfy { id in
+            guard let row = oracle.volumes[id]?.row, row.stage != .deleted else { return true }
+            let staying = others.filter { $0.has(id) }.map(\.location)
+            let free = others.filter { !$0.has(id) }.map(\.location)
+            let isLeaving = machines.contains { isDrained($0) && $0.has(id) }
+            return isLeaving
+                ? row.replication.canComplete(staying, from: free)
+                : row.replication.fit(staying + free) == row.replication.copies
+        }
+    }
+
     private func isDrained(_ machine: Machine) -> Bool {
         let name = machine.directoryName
         return DrainMark.server(id: name, directories: [name])
@@ -58,7 +68,7 @@ extension World {
     }
 
     /// What keeps a volume from being in order.
-    private func problem(of id: VolumeID) -> String? {
+    func problem(of id: VolumeID) -> String? {
         guard let leader, let history = oracle.volumes[id] else { return "there is no leader" }
         let holders = machines.filter { $0.has(id) }
         guard let row = history.row, row.stage != .deleted else {
@@ -126,6 +136,15 @@ extension World {
             tell("the operator accepts the gaps of volume \(id)")
             coverage.count("operator: accept gaps")
             machine(at: member.server.url).server?.volumes[id]?.setReadOnly(nil)
+        }
+        // No rack can be added here, and nothing takes a volume out of its data centers unasked.
+        let centers = Set(set.members.map(\.server.location.dataCenter))
+        let places = machines.filter { !isDrained($0) }.map(\.location)
+        if !places.contains(where: {
+            centers.contains($0.dataCenter)
+                && set.row.replication.fit(places, main: $0) == set.wanted
+        }), !set.members.contains(where: leader.isDrained) {
+            return ask(set.missing.isEmpty ? .setReplication(.single) : .accept(nil))
         }
         if !set.isWhole, settings.repairDelay == nil {
             let isWaiting = set.row.stage == .adopting || !set.hasSource && !set.missing.isEmpty

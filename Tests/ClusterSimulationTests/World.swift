@@ -21,8 +21,7 @@ final class World: @unchecked Sendable {
     /// Unix microseconds at the start.
     static let origin: Ticks = 1_780_000_000 * second
     static let isTelling = unsafe getenv("SIMULATION_TELL") != nil
-    /// Faults go on for this long, and until there have been this many events.
-    static let faultTime = 40 * second
+    /// Faults go on for ``faultTime``, and until there have been this many events.
     static let leastEvents = 2000
 
     let seed: UInt64
@@ -37,12 +36,13 @@ final class World: @unchecked Sendable {
 
     private(set) var syncMode = SyncMode.always
     private(set) var rememberedVersions = 1 << 16
-    private(set) var settings = SchedulerSettings(
+    var settings = SchedulerSettings(
         repairDelay: nil, balanceInterval: nil, vacuumInterval: nil)
     /// The disturbances of this run, each as often as it is likely.
     var disturbances: [Disturbance] = []
+    var aim: Aim?
     var lastDisturbance: Ticks = 0
-    private(set) var isFaulty = true
+    var isFaulty = true
     private(set) var isOver = false
     var violation: Violation?
 
@@ -66,6 +66,8 @@ final class World: @unchecked Sendable {
     }
 
     var now: Ticks { timeline.now }
+    /// Long enough for the pause before an expiry to end among faults.
+    var faultTime: Ticks { (aim?.step == .pause ? 80 : 40) * second }
 
     func chance(_ percent: Int) -> Bool { generator.next() % 100 < percent }
 
@@ -98,12 +100,20 @@ final class World: @unchecked Sendable {
     // MARK: The run
 
     func run() throws(Violation) {
+        try inDirectory { () throws(Violation) in
+            setUp()
+            try run { now >= faultTime && timeline.events >= World.leastEvents }
+            isFaulty = false
+            try settle()
+        }
+    }
+
+    /// Runs `body` with a directory for the indexes, and ends the world.
+    func inDirectory<Failure>(_ body: () throws(Failure) -> Void) throws(Failure) {
         precondition(unsafe mkdir(root, 0o755) == 0, "cannot create \(root): errno \(errno)")
         defer { tearDown() }
-        setUp()
-        try run { now >= World.faultTime && timeline.events >= World.leastEvents }
-        isFaulty = false
-        try settle()
+        oracle.now = { [timeline] in timeline.now }
+        try body()
     }
 
     func run(until isDone: () -> Bool) throws(Violation) {
@@ -121,15 +131,17 @@ final class World: @unchecked Sendable {
     }
 
     private func setUp() {
-        oracle.now = { [timeline] in timeline.now }
+        if plant == nil { aim = Aim(seed: seed) }
         if plant == nil, chance(15) { syncMode = .none }
         if chance(40) { rememberedVersions = pick(1...3) }
         settings.repairDelay = chance(15) ? nil : .seconds(pick(2...20))
         settings.balanceInterval = chance(15) ? .seconds(15) : nil
         settings.vacuumInterval = chance(25) ? .seconds(12) : nil
-        machines = (0..<pick(6...7)).map { Machine(self, number: $0) }
-        for machine in machines { machine.start() }
-        if plant != nil || chance(85) {
+        let hasSecondCenter = plant == nil && chance(35)
+        addMachines(hasSecondCenter ? [3, 3, 3] : [3, pick(3...4)])
+        if aim?.step.isLegacy == true {
+            timeline.after(faultTime - 5 * second) { self.enableCatalog() }
+        } else if plant != nil || chance(85) {
             propose(.enableCatalog(authority: generator.next() | 1))
         } else {
             timeline.after(pick(3...25) * second) { self.enableCatalog() }
@@ -141,7 +153,19 @@ final class World: @unchecked Sendable {
             self.disturbRepeatedly()
             self.sendRequestsRepeatedly()
             self.checkRepeatedly()
+            self.provokeRepeatedly()
         }
+    }
+
+    /// Starts this many servers in each rack: `a` and `b` of the data center `one`, then `c` of `two`.
+    func addMachines(_ counts: [Int]) {
+        for (count, rack) in zip(counts, ["a", "b", "c"]) {
+            let location = Location(dataCenter: rack == "c" ? "two" : "one", rack: rack)
+            for _ in 0..<count {
+                machines.append(Machine(self, number: machines.count, location: location))
+            }
+        }
+        for machine in machines { machine.start() }
     }
 
     /// Lets every task end, or it would keep its memory.
@@ -226,10 +250,10 @@ final class World: @unchecked Sendable {
 
     /// The masters start over from an outdated log, or from none.
     func recoverMasters() {
-        guard register.catalog.isEnabled else { return }
+        let wasEnabled = register.catalog.isEnabled
         for leader in leaders { leader.end() }
         register = chance(25) ? MasterState() : chance(50) ? earlierRegister : register
-        propose(.enableCatalog(authority: generator.next() | 1))
+        if wasEnabled { propose(.enableCatalog(authority: generator.next() | 1)) }
         for id in oracle.ids { noteCommit(of: id) }
         elect(after: pick(100...3000) * millisecond)
     }

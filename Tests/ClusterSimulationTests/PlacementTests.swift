@@ -1,0 +1,68 @@
+import Model
+import Testing
+
+@testable import Cluster
+
+/// Where repairs, drains and balancing take replicas.
+///
+/// The third rack is in a data center of its own.
+@Suite(.serialized) struct PlacementTests {
+    @Test(arguments: [2, 3])
+    func aRepairLeavesARackThatLacksAServer(copies: Int) {
+        World.play(racks: [copies, copies, copies], repairDelay: .seconds(5)) { world in
+            let id = try world.makeVolume(UInt8(copies - 1), on: Array(0..<copies))
+            let wanted = world.contents(id, on: 0)
+            world.machines[0].wipe()
+            try world.waitForOrder(id, on: Array(copies..<2 * copies))
+            try world.expect(world.contents(id, on: copies) == wanted, "the same files")
+        }
+    }
+
+    @Test func aRepairToAnotherRackReusesItsInterruptedCopy() {
+        World.play(racks: [3, 3], repairDelay: .seconds(5)) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            world.machines[0].wipe()
+            try world.wait(for: "the copy") { world.steps(of: id).contains("catchUp") }
+            world.elect(after: millisecond)
+            try world.waitForOrder(id, on: [3, 4, 5])
+        }
+    }
+
+    @Test func aRepairDoesNotTakeAVolumeOutOfItsDataCenter() {
+        World.play(racks: [2, 1, 2], repairDelay: .seconds(5)) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[0].wipe()
+            try world.run(for: 30 * second)
+            let obstacle = world.leader?.scheduler.notes[id]?.obstacle ?? ""
+            try world.expect(obstacle.hasPrefix("no eligible server"), "to be told why")
+            try world.expect(world.holders(of: id) == [1], "no copy")
+        }
+    }
+
+    @Test func aDrainedRackIsLeftAndItsDataCenterOnlyWithoutRoom() {
+        World.play(racks: [2, 2, 2]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            var remarks: [String] { (world.leader?.scheduler.ended ?? []).map(\.remark) }
+            world.drain(Array(world.machines[..<2]))
+            try world.waitForOrder(id, on: [2, 3])
+            try world.expect(remarks.allSatisfy(\.isEmpty), "no remark")
+            world.drain(Array(world.machines[..<4]))
+            try world.waitForOrder(id, on: [4, 5])
+            try world.expect(
+                remarks.contains { $0.hasPrefix("data center one has no room") }, "a remark")
+        }
+    }
+
+    @Test func balancingStaysInADataCenter() {
+        World.play(racks: [1, 1, 2]) { world in
+            let ids = try (0..<4).map { _ in try world.makeVolume(0, on: [0]) }
+            world.leader?.scheduler.requestBalance()
+            world.leader?.wake()
+            try world.wait(for: "the end of balancing") {
+                world.leader?.scheduler.balance.isRunning == false
+            }
+            try world.expect(
+                Set(ids.flatMap(world.holders)) == [0, 1], "moves within the data center")
+        }
+    }
+}

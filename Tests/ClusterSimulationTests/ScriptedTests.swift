@@ -1,0 +1,208 @@
+import Allocation
+import Model
+import Platform
+import ReplicaControl
+import Testing
+
+@testable import Cluster
+@testable import Needles
+@testable import Replication
+
+/// Sequences of faults that once went wrong.
+@Suite(.serialized) struct ScriptedTests {
+    @Test func theCopyOfAnAbandonedMoveNeverBecomesAMember() {
+        World.play(racks: [4]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.breakMove(of: id, from: 0, to: 2)
+            try world.perform(.move(from: world.key(0), to: world.key(3)), for: id)
+            try world.put(0, in: id, on: 1)
+            try world.delete(1, in: id, on: 1)
+            let wanted = world.contents(id, on: 1)
+
+            world.elect(after: millisecond)
+            try world.run(for: 4 * second)
+            world.machines[1].crash()
+            world.machines[2].start()
+            try world.run(for: 10 * second)
+            // It may take the missing member's place, but only after it has caught up.
+            let lookup = world.health(of: id)?.set.lookup ?? []
+            let served = lookup.map { world.machine(at: $0.server.url).server?.contents(id) }
+            try world.expect(
+                !served.isEmpty && served.allSatisfy { $0 == wanted }, "current replicas in lookups")
+            world.machines[1].start()
+            try world.run(for: second)
+            try world.waitForOrder(id)
+            try world.expect(
+                world.servers(with: id).map { $0.contents(id) } == [wanted, wanted],
+                "the acknowledged files")
+        }
+    }
+
+    @Test func theCopyOfABrokenMoveDoesNotBlockADrain() {
+        World.play(racks: [3]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.breakMove(of: id, from: 0, to: 2)
+            // Without its tombstone, the file seems to be only on the copy.
+            try world.delete(1, in: id, on: 1)
+            let vacuum = try world.perform(.vacuum(threshold: 0, isAutomatic: false), for: id)
+            try world.expect(vacuum.hasCompacted, "a compaction")
+
+            world.drain([world.machines[2]])
+            world.machines[2].start()
+            try world.wait(for: "the server to be safe to remove") {
+                guard let leader = world.leader, leader.server(world.key(2)) != nil else {
+                    return false
+                }
+                return DrainHealth.all(leader, leader.scheduler, leader.conditions)
+                    .map(\.isSafeToRemove) == [true] && !world.machines[2].has(id)
+            }
+            try world.waitForOrder(id, on: [0, 1])
+            try world.expect(world.contents(id, on: 0)?[1] == .absent, "the file to stay deleted")
+        }
+    }
+
+    @Test func mergingAnUnlistedReplicaResolvesItsOlderVersions() {
+        World.play(racks: [3]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.copyByHand(id, to: 2)
+            try world.put(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            try world.perform(.merge(including: world.key(2)), for: id)
+            try world.waitForOrder(id, on: [0, 1])
+            try world.expect(world.contents(id, on: 0) == wanted, "the later version")
+        }
+    }
+
+    @Test func aRefusedDeleteUpdatesTheCountOfUniqueFiles() {
+        World.play(racks: [3]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.copyByHand(id, to: 2)
+            try world.put(0, in: id, on: 0)
+            let job = try world.perform(.remove(world.key(2), .proof, isTool: false), for: id)
+            try world.expect(job.failure == .refused, "the delete to be refused")
+            try world.expect(
+                world.health(of: id)?.has(.uniqueFiles) == true, "a merge to be advised")
+        }
+    }
+
+    @Test func theOnlySurvivorIsNotBlamedForItsDeadSource() {
+        World.play(racks: [3], repairDelay: .seconds(5)) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            let survivor = world.machines[1]
+            survivor.takeBackup()
+            try world.put(0, in: id, on: 0)
+            survivor.backup.map(survivor.restore)
+            survivor.start()
+            try world.wait(for: "the reconciliation") {
+                if case .reconcile = survivor.directives.last?.directive.action {
+                    true
+                } else {
+                    false
+                }
+            }
+            world.machines[0].wipe()
+            try world.waitForOrder(id, on: [1, 2])
+        }
+    }
+
+    @Test func aMemberThatIsConfiguredToOneCopyTakesNoWritesAloneAfterARestart() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.elect(after: 60 * second)
+            world.machines[1].server?.configure(id, .single)
+            try world.expect(
+                world.machines[1].server?.volumes[id]?.replication == .single, "the new setting")
+            world.machines[1].stop()
+            world.machines[1].start()
+            try world.wait(for: "the replica to open") { world.holders(of: id) == [0, 1] }
+            try world.expect(try !world.attempt(0, in: id, on: 1), "the write to fail")
+        }
+    }
+
+    @Test func replicasThatAwaitTheirFingerprintsAreNotHealthy() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.elect(after: 60 * second)
+            guard let server = world.machines[0].server else { return }
+            let operation = world.oracle.begin(id, key: 0, isDelete: false, on: server)
+            server.receiveWithoutEpoch(operation) { _ in world.oracle.end(operation) }
+            try world.wait(for: "the change") { operation.hasEffect }
+            world.machines[1].stop()
+            world.machines[1].loseIndex(of: id)
+            world.machines[1].start()
+            world.machines[0].stop()
+            world.machines[0].start()
+            try world.run(for: 3 * second)
+            world.recoverMasters()
+
+            var (wasHealthy, hasAwaited) = (false, false)
+            try world.wait(for: "the difference to be found") {
+                guard let health = world.health(of: id) else { return false }
+                if !hasAwaited, world.steps(of: id).contains("prepare") {
+                    world.machines[1].server?.slowUntil = world.now + second
+                }
+                wasHealthy = wasHealthy || health.isHealthy
+                hasAwaited =
+                    hasAwaited || health.compatibilityCause == .fingerprints && health.set.isActive
+                return health.has(.diverged)
+            }
+            try world.expect(hasAwaited, "active members without fingerprints")
+            try world.expect(!wasHealthy, "no healthy verdict meanwhile")
+        }
+    }
+
+    @Test func aRepairDropsALostMemberThatWasSurplus() {
+        World.play(racks: [3]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.copyByHand(id, to: 2)
+            try world.perform(.join(world.key(2)), for: id)
+            try world.expect(world.register.catalog[id]?.members.count == 3, "three members")
+            world.machines[0].wipe()
+            try world.run(for: 5 * second)
+            try world.perform(.repair, for: id)
+            try world.waitForOrder(id, on: [1, 2])
+        }
+    }
+
+    @Test func aVacuumKeepsNewFilesOffAVolumeOnlyWhileItCompacts() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.delete(1, in: id, on: 0)
+            for (threshold, compacts) in [(0.99, false), (0, true)] {
+                var wasRestricted = false
+                try world.perform(.vacuum(threshold: threshold, isAutomatic: false), for: id) {
+                    if world.leader?.scheduler.restriction(of: id) != nil { wasRestricted = true }
+                }
+                try world.expect(wasRestricted == compacts, "a restriction only for a compaction")
+            }
+        }
+    }
+}
+
+extension World {
+    func health(of id: VolumeID) -> VolumeHealth? {
+        guard let leader, let set = ReplicaSet(id, in: leader) else { return nil }
+        return VolumeHealth(set, leader, leader.scheduler, leader.conditions)
+    }
+
+    /// Kills the target of a move once it has the copy.
+    fileprivate func breakMove(of id: VolumeID, from source: Int, to target: Int) throws {
+        let job = try perform(.move(from: key(source), to: key(target)), for: id) {
+            if steps(of: id).contains("catchUp") { machines[target].crash() }
+        }
+        try expect(job.state == .failed && machines[target].has(id), "an abandoned copy")
+        try waitForActivity(of: id)
+    }
+
+    private func waitForActivity(of id: VolumeID) throws {
+        try wait(for: "active members") { health(of: id)?.set.isActive == true }
+    }
+
+    /// Makes an unlisted replica, and waits until the leader has found it equal to the members.
+    fileprivate func copyByHand(_ id: VolumeID, to target: Int) throws {
+        machines[target].server?.copy(id, from: machines[0], isHeld: false) { _ in }
+        try wait(for: "a comparison") {
+            leader?.scheduler.notes[id]?.uniqueFiles[machines[target].directory] == 0
+        }
+    }
+}

@@ -1,0 +1,126 @@
+import Allocation
+import Model
+import ReplicaControl
+import Synchronization
+import TestSupport
+import Testing
+
+@testable import Cluster
+
+/// Runs without random faults or clients, in which a test says what happens; the invariants are checked as ever.
+extension World {
+    struct Unmet: Error, CustomStringConvertible {
+        let description: String
+    }
+
+    /// Runs a script with a few seeds, which vary the order of messages.
+    static func play(
+        racks: [Int], repairDelay: Duration? = nil,
+        sourceLocation: SourceLocation = #_sourceLocation,
+        _ script: @escaping @Sendable (World) throws -> Void
+    ) {
+        let failures = Mutex<[String]>([])
+        // Not on the test's own thread: the world runs tasks, and that one is inside a task already.
+        BackgroundThread {
+            for seed in UInt64(1)...3 {
+                let world = World(seed: seed)
+                (world.isFaulty, world.settings.repairDelay) = (false, repairDelay)
+                do {
+                    try world.inDirectory {
+                        world.addMachines(racks)
+                        world.propose(.enableCatalog(authority: 1))
+                        world.elect(after: 0)
+                        world.checkRepeatedly()
+                        try world.run(for: 4 * second)
+                        try script(world)
+                    }
+                } catch {
+                    failures.withLock { $0.append("seed \(seed): \(error)") }
+                }
+            }
+        }.join()
+        #expect(failures.withLock { $0 } == [], sourceLocation: sourceLocation)
+    }
+
+    func expect(_ isMet: Bool, _ what: String, line: Int = #line) throws {
+        guard !isMet else { return }
+        let state = oracle.ids.map(describe).joined(separator: "\n")
+        throw Unmet(description: "line \(line): expected \(what)\n\(state)")
+    }
+
+    /// Runs until something has happened, for at most two minutes.
+    func wait(for what: String, line: Int = #line, _ hasHappened: () -> Bool) throws {
+        let deadline = now + 120 * second
+        try run { hasHappened() || now > deadline }
+        try expect(hasHappened(), what, line: line)
+    }
+
+    /// Waits until a volume is whole, equal and healthy on these servers, without an operator.
+    func waitForOrder(_ id: VolumeID, on numbers: [Int]? = nil, line: Int = #line) throws {
+        try wait(for: "the volume to be in order on \(numbers ?? [])", line: line) {
+            numbers ?? holders(of: id) == holders(of: id) && problem(of: id) == nil
+        }
+    }
+
+    /// The numbers of the running servers that have a volume.
+    func holders(of id: VolumeID) -> [Int] { servers(with: id).map(\.machine.number) }
+
+    func key(_ number: Int) -> ServerKey { machines[number].server?.connection?.key ?? -1 }
+
+    func contents(_ id: VolumeID, on number: Int) -> [Content]? {
+        machines[number].server?.contents(id)
+    }
+
+    /// A volume with a file under each key.
+    func makeVolume(_ replication: UInt8, on numbers: [Int], line: Int = #line) throws -> VolumeID {
+        let servers = numbers.compactMap { machines[$0].server?.connection?.facts }
+        let isAsked = createVolume(ReplicaPlacement(stored: replication), ttl: .none, on: servers)
+        try expect(isAsked, "the volume to be created", line: line)
+        let id = VolumeID(oracle.ids.count)
+        try waitForOrder(id, on: numbers, line: line)
+        oracle.volumes[id]?.isPublished = true
+        for key in 0..<History.keyCount { try put(key, in: id, on: numbers[0], line: line) }
+        return id
+    }
+
+    /// Returns whether the change was acknowledged.
+    func attempt(_ key: Int, in id: VolumeID, on number: Int, isDelete: Bool = false) throws -> Bool
+    {
+        guard let server = machines[number].server else { return false }
+        let outcome = Box<Bool?>(nil)
+        change(key, of: id, on: server, isDelete: isDelete) { outcome.value = $0 }
+        try wait(for: "an answer") { outcome.value != nil }
+        return outcome.value == true
+    }
+
+    func put(_ key: Int, in id: VolumeID, on number: Int, line: Int = #line) throws {
+        try expect(try attempt(key, in: id, on: number), "a write to succeed", line: line)
+    }
+
+    func delete(_ key: Int, in id: VolumeID, on number: Int, line: Int = #line) throws {
+        let isDone = try attempt(key, in: id, on: number, isDelete: true)
+        try expect(isDone, "a delete to succeed", line: line)
+    }
+
+    /// Submits a request, and calls `meanwhile` after each event until its job has ended.
+    @discardableResult
+    func perform(
+        _ request: JobRequest, for id: VolumeID, line: Int = #line, meanwhile: () -> Void = {}
+    ) throws -> Job {
+        guard let leader else { throw Unmet(description: "line \(line): there is no leader") }
+        let result = Box<Result<Job, any Error>?>(nil)
+        timeline.spawn {
+            do {
+                result.value = .success(try await Executor(leader).perform(request, for: id))
+            } catch {
+                result.value = .failure(error)
+            }
+        }
+        try wait(for: "the job to end", line: line) {
+            meanwhile()
+            return result.value != nil
+        }
+        guard let outcome = result.value else { throw Unmet(description: "no result") }
+        return try outcome.get()
+    }
+}
