@@ -231,6 +231,24 @@ import Testing
         #expect(group.haveEqualDigests(0, 1))
     }
 
+    /// The bytes are the last of the size and the last of the data size.
+    @Test(
+        "an older version of the same length does not replace a damaged record",
+        arguments: [15, 19])
+    func sameLength(byte: Int) async throws {
+        let group = try PeerGroup(3, isPrepared: false)
+        defer { group.close() }
+        try group.put(1, "older", in: 0)
+        try group.put(1, "newer", in: 1, 2)
+        try group.damage(1, in: 1, at: byte)
+        try group[1].prepareFingerprints()
+        try #require(try group[1].keyState(1)?.fingerprint == KeyState.unknownFingerprint)
+        #expect(try await group.reconciler(1).heal(from: group.peers(0), readsAll: true) == (0, 0))
+        guard byte == 15 else { return }
+        #expect(try await group.reconciler(1).heal(from: group.peers(2), readsAll: true) == (1, 0))
+        #expect(group.texts(1...1, in: 1) == ["newer"])
+    }
+
     @Test("a name that is no UTF-8 is copied byte for byte")
     func rawName() async throws {
         let group = try PeerGroup(2)

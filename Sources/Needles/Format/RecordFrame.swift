@@ -56,9 +56,12 @@ struct Envelope {
 
 extension DataFile {
     /// The frame of the record at an offset; `nil` if its sizes do not fit together, or it has no data.
-    func frame(at offset: UInt64) throws(NeedleError) -> RecordFrame? {
+    ///
+    /// `size`, as an index knows it, takes the place of the one in the header.
+    func frame(at offset: UInt64, size: UInt32? = nil) throws(NeedleError) -> RecordFrame? {
         let headLength = RecordHeader.length + (version >= 2 ? 4 : 0)
-        let head = try readBuffer(file, at: offset, count: headLength)
+        var head = try readBuffer(file, at: offset, count: headLength)
+        if let size { head.setInteger(size, at: head.readerIndex + RecordHeader.length - 4) }
         guard let header = RecordHeader(head, at: 0), header.isPlausible, header.size > 0,
             let dataLength = head.getInteger(at: headLength - 4, as: UInt32.self), dataLength > 0
         else { return nil }

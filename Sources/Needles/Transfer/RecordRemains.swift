@@ -13,8 +13,15 @@ package struct RecordRemains: Sendable, Equatable {
     }
 
     /// Whether an intact record of the same file is that version.
-    package func fit(length: UInt64, checksum: UInt32) -> Bool {
-        length == self.length || checksums.contains { VolumeContents.isSame($0, checksum) }
+    package func prove(checksum: UInt32) -> Bool {
+        checksums.contains { VolumeContents.isSame($0, checksum) }
+    }
+
+    /// Whether an intact record on a current replica is that version.
+    ///
+    /// On a stale replica, an older version may well have the same length.
+    func fit(length: UInt64, checksum: UInt32) -> Bool {
+        length == self.length || prove(checksum: checksum)
     }
 }
 
@@ -22,7 +29,7 @@ extension DataFile {
     /// What is left of a damaged record: its checksum if that is certain, else also its length.
     func remains(of entry: IndexEntry) throws(NeedleError) -> RecordRemains {
         let length = length(size: entry.size)
-        guard let frame = try frame(at: entry.offset) else {
+        guard let frame = try frame(at: entry.offset, size: entry.size) else {
             return RecordRemains(checksums: [], length: length)
         }
         let dataLength = UInt64(frame.data.count)

@@ -111,7 +111,7 @@ struct DifferenceCopier {
                 guard version.fingerprint == KeyState.unknownFingerprint,
                     let own = try volume.storedRecord(version.key).intact
                 else { return true }
-                return version.remains?.fit(length: own.length, checksum: own.checksum) != true
+                return version.remains?.prove(checksum: own.checksum) != true
             }
         }
         let reconciler = reconciler

@@ -14,7 +14,7 @@ struct DamagedVersion: Sendable {
         guard fingerprint == KeyState.unknownFingerprint else {
             return record.fingerprint == fingerprint
         }
-        return remains?.fit(length: record.length, checksum: record.checksum) ?? false
+        return remains?.prove(checksum: record.checksum) ?? false
     }
 }
 
