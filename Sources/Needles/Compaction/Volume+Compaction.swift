@@ -240,6 +240,8 @@ extension Volume {
         // what a gap held is no better known without its bytes
         counts.damagedBytes = state.withLock { $0.counts.damagedBytes }
         counts.wasRebuiltOverGap = isIncomplete
+        // nor which records were written behind it, once they are in the order of their keys
+        counts.gapEnd = state.withLock { $0.counts.doubtfulEnd } > 0 ? progress.copier.end : 0
         if digest != nil { try progress.copier.catchUpSummaries() }
         progress.copier.builder.counts = counts
         var mark = try progress.copier.builder.checkpoint(at: progress.copier.end)

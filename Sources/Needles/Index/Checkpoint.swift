@@ -35,6 +35,7 @@ struct Checkpoint: Equatable {
         buffer.writeInteger(counts.damagedBytes)
         let flags: UInt8 = (isDamaged ? 1 : 0) | (isComplete ? 2 : 0)
         buffer.writeInteger(flags | (counts.wasRebuiltOverGap ? 4 : 0))
+        buffer.writeInteger(counts.doubtfulEnd)
         while buffer.readableBytes < Checkpoint.length - 4 { buffer.writeInteger(UInt8(0)) }
         buffer.writeInteger(CRC32C.checksum(buffer.readableBytesSpan))
         return buffer
@@ -70,7 +71,8 @@ struct Checkpoint: Equatable {
                 buffer.readMultipleIntegers(
                     as: (UInt64, UInt64, UInt64, UInt64, UInt64, UInt64).self),
             let damaged = buffer.readInteger(as: UInt64.self),
-            let flags = buffer.readInteger(as: UInt8.self)
+            let flags = buffer.readInteger(as: UInt8.self),
+            let gapEnd = buffer.readInteger(as: UInt64.self)
         else { return nil }
         self.revision = UInt16(truncatingIfNeeded: revision)
         self.watermark = watermark
@@ -81,7 +83,7 @@ struct Checkpoint: Equatable {
         counts = Counts(
             files: files, deletes: deletes, deletedBytes: deletedBytes, maxKey: maxKey,
             lastAppend: lastAppend, lastWrite: lastWrite, damagedBytes: damaged,
-            wasRebuiltOverGap: flags & 4 != 0 && damaged > 0)
+            wasRebuiltOverGap: flags & 4 != 0 && damaged > 0, gapEnd: gapEnd)
     }
 }
 
@@ -106,6 +108,11 @@ struct Counts: Equatable {
     var damagedBytes: UInt64 = 0
     /// Whether an index was rebuilt without what some of those bytes held; see ``Volume/isIncomplete``.
     var wasRebuiltOverGap = false
+    /// Where the last of those gaps ends that no other index explains; 0 without one.
+    var gapEnd: UInt64 = 0
+
+    /// Records below this offset may have been replaced or deleted in a gap, until that is accepted or reconciled.
+    var doubtfulEnd: UInt64 { wasRebuiltOverGap ? gapEnd : 0 }
 
     /// Counts a record: `old` is the entry it replaces, `isDelete` whether it is a delete.
     mutating func count(

@@ -39,6 +39,8 @@ extension Volume {
         builder.counts.damagedBytes = lost
         let isIncomplete = self.isIncomplete || walk.gapBytes() + tail > 0
         builder.counts.wasRebuiltOverGap = isIncomplete
+        let gapEnd = max(walk.gaps.last?.upperBound ?? 0, state.withLock { $0.counts.doubtfulEnd })
+        builder.counts.gapEnd = gapEnd
         var mark = try builder.checkpoint(at: end)
         mark.isDamaged = state.withLock { $0.isDamaged }
         let damagedFiles = try walk.stillDamaged(builder)
@@ -53,7 +55,7 @@ extension Volume {
             state.generation = generation
             state.watermark = watermark
             state.counts.damagedBytes = lost
-            state.counts.wasRebuiltOverGap = isIncomplete
+            (state.counts.wasRebuiltOverGap, state.counts.gapEnd) = (isIncomplete, gapEnd)
             state.resetTally()
             state.savedDamage = damagedFiles.mapValues(\.offset)
             for (key, file) in damagedFiles where state.recent[key] == nil {

@@ -223,10 +223,11 @@ extension Volume.State {
     /// Makes the volume read-only until it is compacted or marked writable.
     mutating func freezeForDamage(_ reason: String) {
         isDamaged = true
-        restrictions[.damage] = .init(
-            reason:
-                "\(reason); the other needles are served; a compaction (weed compact) makes the volume "
+        let consequence =
+            counts.doubtfulEnd > 0
+            ? "only needles behind the damage are served, until the volume is marked writable"
+            : "the other needles are served; a compaction (weed compact) makes the volume "
                 + "writable again"
-        )
+        restrictions[.damage] = .init(reason: "\(reason); \(consequence)")
     }
 }

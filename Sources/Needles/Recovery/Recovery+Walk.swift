@@ -134,7 +134,8 @@ extension Recovery {
                 }
                 expectsSeal = isOwn || record.seal == .own
             case .damage(let reason):
-                guard try pass(reason, stretch, &scanner, &walk, hints, &builder) else {
+                guard try pass(reason, stretch, expectsSeal, &scanner, &walk, hints, &builder)
+                else {
                     return walk
                 }
             }
@@ -143,7 +144,8 @@ extension Recovery {
 
     /// Moves the scanner past the damage at its position; `false` when that is the end of the records.
     private func pass(
-        _ reason: String, _ stretch: Stretch, _ scanner: inout RecordScanner, _ walk: inout Walk,
+        _ reason: String, _ stretch: Stretch, _ expectsSeal: Bool, _ scanner: inout RecordScanner,
+        _ walk: inout Walk,
         _ hints: LegacyHints, _ builder: inout IndexBuilder
     ) throws(NeedleError) -> Bool {
         let (data, place) = (scanner.data, scanner.position)
@@ -160,6 +162,9 @@ extension Recovery {
                 damaged = nil
             } else if record.evidence == .seal || record.evidence == .length && !mayBeTorn {
                 try apply(record, reason, &walk, hints, &builder)
+                if expectsSeal, record.hasBrokenSeal {
+                    noteGap(record.offset..<record.end, SealFault.text, &walk)
+                }
                 scanner.skip(to: record.end)
                 _ = scanner.takeTorn(before: place)
                 return true

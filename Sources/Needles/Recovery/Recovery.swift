@@ -268,9 +268,11 @@ struct Recovery {
         // the next start takes this index and does not read the file again
         var isDamaged = isWholeFile && !walk.gaps.isEmpty
         builder.counts.wasRebuiltOverGap = builder.counts.damagedBytes > 0 && isWholeFile
+        if legacy == nil { builder.counts.gapEnd = walk.gaps.last?.upperBound ?? 0 }
         if let outdated, try salvage(outdated.index, &walk, into: &builder) {
             isDamaged = try keepExtent(of: outdated.mark, data, length, &walk, &builder)
             builder.counts.wasRebuiltOverGap = isDamaged || outdated.mark.counts.wasRebuiltOverGap
+            builder.counts.gapEnd = outdated.mark.counts.doubtfulEnd
         }
         try makeDurable(data, walk)
         var mark = try builder.checkpoint(at: walk.end)

@@ -12,6 +12,8 @@ struct DamagedRecord {
     let evidence: Evidence
     /// An empty file by its seal; other records without data are deletes.
     var isMarkedEmpty = false
+    /// Its size was damaged, and with the right one its padding is still no seal: so may its key have been.
+    var hasBrokenSeal = false
 
     enum Evidence {
         /// The seal confirms the header.
@@ -37,7 +39,11 @@ extension RecordScanner {
         if header.size > 0, fits(header), let (_, length) = try dataRange(position, header),
             let footer = try footer(position, header, length)
         {
-            if header.size != stored.size { return damaged(header, .length) }
+            if header.size != stored.size {
+                var record = damaged(header, .length)
+                record.hasBrokenSeal = footer.fault != nil
+                return record
+            }
             if footer.seal == .own { return damaged(header, .seal) }
             if let fault = footer.fault, fault.changedByte != nil {
                 return damaged(fault.corrected(header), .seal)

@@ -294,8 +294,13 @@ struct RecordScanner {
     ) throws(NeedleError) -> Footer? {
         let headLength = RecordHeader.length + (data.version >= 2 && header.size > 0 ? 4 : 0)
         guard let headIndex = try load(offset, headLength),
-            let head = buffer.getSlice(at: headIndex, length: headLength)
+            var head = buffer.getSlice(at: headIndex, length: headLength)
         else { return nil }
+        // the caller may have corrected a damaged size
+        let sizeIndex = head.readerIndex + RecordHeader.length - 4
+        if head.getInteger(at: sizeIndex, as: UInt32.self) != header.size {
+            head.setInteger(header.size, at: sizeIndex)
+        }
         var crc = CRC32C.checksum(head.readableBytesSpan)
         let fields = RecordHeader.length + Int(header.size) - headLength - Int(dataLength)
         let covered = fields + Record.footerLength(data.version)

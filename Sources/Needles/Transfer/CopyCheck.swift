@@ -11,10 +11,13 @@ package struct CopyOrigin: Sendable {
         package let bytes: UInt64
         /// Whether the volume is read-only because of it.
         package let isReadOnly: Bool
+        /// Records below this offset may be outdated; see ``Volume/mayBeOutdated(_:)``.
+        package let end: UInt64
 
         /// Gaps as a source reports them.
-        package init(bytes: UInt64, isReadOnly: Bool) {
+        package init(bytes: UInt64, isReadOnly: Bool, end: UInt64 = 0) {
             self.bytes = bytes
+            self.end = end
             self.isReadOnly = isReadOnly
         }
     }
@@ -85,6 +88,8 @@ struct CopyCheck {
             return nil
         }
         builder.counts.damagedBytes = origin.gaps?.bytes ?? scan.skipped.unexplained
+        builder.counts.gapEnd = origin.gaps?.end ?? 0
+        builder.counts.wasRebuiltOverGap = builder.counts.gapEnd > 0
         isReadOnly = origin.gaps?.isReadOnly ?? (scan.skipped.unexplained > 0)
         // without any intact record: a volume with a time to live must not look expired
         let fallback = data.superBlock.ttl.isNone ? RecordScanner.earliestTime + 1 : now

@@ -52,7 +52,10 @@ extension Volume {
 
     /// What a copy inherits of damage with unknown content.
     package var inheritedGaps: CopyOrigin.Gaps {
-        state.withLock { CopyOrigin.Gaps(bytes: $0.counts.damagedBytes, isReadOnly: $0.isDamaged) }
+        state.withLock {
+            CopyOrigin.Gaps(
+                bytes: $0.counts.damagedBytes, isReadOnly: $0.isDamaged, end: $0.counts.doubtfulEnd)
+        }
     }
 
     /// What `.vif` says; `nil` when there is none.

@@ -367,6 +367,7 @@ struct CommitBatch: ~Copyable {
             // not the batch's to change, and it may have changed meanwhile
             state.counts.damagedBytes = before.damagedBytes
             state.counts.wasRebuiltOverGap = before.wasRebuiltOverGap
+            state.counts.gapEnd = before.gapEnd
             state.isDirty = state.isDirty || isDirty
             // a tally that was reset meanwhile stays so
             guard state.tally?.countedThrough != nil else { return (isDamageChanged, false) }

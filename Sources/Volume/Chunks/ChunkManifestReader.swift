@@ -162,7 +162,9 @@ struct LocalChunkFetcher: ChunkFetcher {
             // the read finds out, with or without a witness
             case .witnesses, .unconfirmed, .pending: return true
             }
-            if (try? volume.isLive(chunk.key)) ?? true { return true }
+            if volume.mayBeOutdated(chunk.key) || (try? volume.isLive(chunk.key)) ?? true {
+                return true
+            }
             let mayBeElsewhere =
                 volume.replication.copies > 1 && replicas.members(of: volume) == nil
             return remote != nil && mayBeElsewhere ? nil : false
@@ -186,6 +188,9 @@ struct LocalChunkFetcher: ChunkFetcher {
     private static func find(
         _ chunk: FileID, in volume: Volume
     ) throws(ChunkError) -> (body: StoredNeedle.Body, isGzip: Bool) {
+        guard !volume.mayBeOutdated(chunk.key) else {
+            throw ChunkError(status: 500, fileID: chunk, reason: volume.gapRefusal)
+        }
         do {
             guard let needle = try volume.read(chunk.key, cookie: chunk.cookie) else {
                 throw ChunkError(status: 404, fileID: chunk)

@@ -64,6 +64,9 @@ extension VolumeRPCService {
         let key = request.needleID
         let absent = "volume not found \(request.volumeID)"
         let needle = try await read(request.volumeID, absent: absent) { volume in
+            if volume.mayBeOutdated(key) {
+                throw RPCError(code: .dataLoss, message: volume.gapRefusal)
+            }
             guard let cookie = try volume.cookie(of: key)?.cookie,
                 let needle = try volume.read(key, cookie: cookie)
             else { throw RPCError(code: .notFound, message: "needle not found \(key)") }

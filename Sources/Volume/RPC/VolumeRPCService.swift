@@ -257,6 +257,7 @@ extension VolumeRPCService {
             let gaps = volume.inheritedGaps
             $0.gapBytes = gaps.bytes
             $0.isReadOnlyForGaps = gaps.isReadOnly
+            $0.gapEnd = gaps.end
         }
     }
 }

@@ -17,7 +17,7 @@ extension ReadPath {
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, context: ReadContext
     ) -> Bool {
         guard isPlain(request), let volume = context.store.volume(fileID.volume),
-            case .local = context.replicas.readRule(of: volume)
+            case .local = context.replicas.readRule(of: volume), !volume.mayBeOutdated(fileID.key)
         else { return false }
         var record = exchange.takeRecordBuffer(capacity: recordBytes)
         guard

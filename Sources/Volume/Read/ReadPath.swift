@@ -76,6 +76,11 @@ struct ReadJob: Sendable {
     /// Answers from the local replica.
     func read(_ volume: Volume) {
         let (key, cookie) = (fileID.key, fileID.cookie)
+        guard !volume.mayBeOutdated(key) else {
+            let answer = ReadAnswer.failure(500, message: volume.gapRefusal + "\n")
+            if !ReadElsewhere.tryOthers(self, else: answer) { send(answer) }
+            return
+        }
         do {
             switch try volume.readCached(key, cookie: cookie, includeDeleted: includesDeleted) {
             case .found(let needle): answer(needle)

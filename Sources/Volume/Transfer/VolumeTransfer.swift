@@ -129,7 +129,8 @@ package struct VolumeTransfer: Sendable {
             }
         }
         if status.hasGapBytes {
-            origin.gaps = .init(bytes: status.gapBytes, isReadOnly: status.isReadOnlyForGaps)
+            origin.gaps = .init(
+                bytes: status.gapBytes, isReadOnly: status.isReadOnlyForGaps, end: status.gapEnd)
         }
         return (length, origin)
     }

@@ -390,6 +390,7 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
     public mutating func clearGapBytes() { _gapBytes = nil }
     private var _gapBytes: UInt64?
     public var isReadOnlyForGaps = false
+    public var gapEnd: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -407,6 +408,7 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
         case 11: try reader.read(&version)
         case 1001: try reader.read(&_gapBytes)
         case 1002: try reader.read(&isReadOnlyForGaps)
+        case 1003: try reader.read(&gapEnd)
         default: reader.keep()
         }
     }
@@ -424,6 +426,7 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
         writer.write(11, version)
         writer.write(1001, _gapBytes)
         writer.write(1002, isReadOnlyForGaps)
+        writer.write(1003, gapEnd)
     }
 }
 

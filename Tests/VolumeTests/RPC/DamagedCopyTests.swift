@@ -113,6 +113,10 @@ import WireMessages
                 try FileManager.default.removeItem(atPath: "\(source.fixture.directory)/\(name)")
             }
             try store.mount(3)
+            // The gap held the overwrite of file 1. Nothing shows that it held no change of file 2.
+            #expect(try await read(source) == [500, 500, 3, 4])
+            #expect(try await source.fixture.send("GET", "/3,01aabbccdd").status == 500)
+            #expect(try await source.fixture.send("GET", "/3,09aabbccdd").status == 500)
             try store.volume(3)?.compact()
             try store.volume(3)?.commitCompaction()
             try await VolumeRPCTests.run { target in
@@ -120,6 +124,9 @@ import WireMessages
                 _ = try await VolumeCopyTests.copy(from: source.address.long, to: target)
                 let gaps = target.fixture.service.store.volume(3)?.inheritedGaps
                 #expect(gaps?.bytes == UInt64(lost.count))
+                #expect(try await read(target) == [500, 500, 500, 500])
+                target.fixture.service.store.volume(3)?.setReadOnly(nil)
+                #expect(try await read(target) == [1, 404, 3, 4])
             }
         }
     }
