@@ -192,7 +192,7 @@ struct Checker<Map: ClusterMap> {
             return job
         }
         if set.members.count + set.leftovers.count > 1,
-            set.members.contains(where: { $0.status?.damagedFiles ?? 0 > 0 }),
+            set.members.contains(where: set.needsHealing),
             let job = job(.heal, [.heal], load: .differences)
         {
             return job

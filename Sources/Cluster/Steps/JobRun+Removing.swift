@@ -7,7 +7,7 @@ extension JobRun {
     /// Has each damaged member fetch its files from any other replica.
     func heal() async throws(StepError) {
         let set = try look()
-        for member in set.responsive where member.status?.damagedFiles ?? 0 > 0 {
+        for member in set.responsive where set.needsHealing(member) {
             let reply = try await heal(member, in: set, readsAll: false)
             guard reply.files > 0 else { continue }
             // Only damage that stays is worth a longer pause.
@@ -21,6 +21,9 @@ extension JobRun {
     private func heal(
         _ member: ObservedReplica, in set: ReplicaSet, readsAll: Bool
     ) async throws(StepError) -> DirectiveReply {
+        guard set.mayHeal(member) else {
+            throw StepError(.stale, "the replica on \(member.server.url) is not reconciled yet")
+        }
         let peers = set.replicas.compactMap(\.observed)
             .filter { $0.directory != member.directory }.compactMap { $0.peer() }
         return try await direct(member, .heal(from: peers, readsAll: readsAll))
@@ -214,6 +217,16 @@ extension JobRun {
 }
 
 extension ReplicaSet {
+    /// Whether a member has damaged files, and may replace them now.
+    func needsHealing(_ member: ObservedReplica) -> Bool {
+        member.status?.damagedFiles ?? 0 > 0 && mayHeal(member)
+    }
+
+    /// A healed record gets a new append time, with which an old version on a restored disk would win a merge.
+    fileprivate func mayHeal(_ member: ObservedReplica) -> Bool {
+        row.mode != .epochs || row.members.count == 1 || member.status?.isWitness == true
+    }
+
     /// Whether the protocol guarantees that the members have every acknowledged change of a replica.
     fileprivate func isKnownSubset(_ replica: ObservedReplica) -> Bool {
         switch row[replica.directory] {
