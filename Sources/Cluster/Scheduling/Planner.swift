@@ -84,7 +84,7 @@ struct Planner<Map: ClusterMap> {
         if let relocation {
             job.remark =
                 "too few servers are eligible beside its replicas, so the volume moves to rack "
-                + relocation.main.rack
+                + "\(relocation.main.rack) of data center \(relocation.main.dataCenter)"
         }
         return job
     }
@@ -100,8 +100,8 @@ struct Planner<Map: ClusterMap> {
             return server.takesDirectives && (isReusable || whyIneligible(server, for: set) == nil)
         }
         return Relocation(
-            set.row.replication, members: members.map(\.server.location), pool: pool.map(\.location)
-        )
+            set.row.replication, members: members.map(\.server.location),
+            pool: pool.map(\.location), isDrained: members.allSatisfy(map.isDrained))
     }
 
     /// The connected members that reconfigurations can count on.

@@ -8,14 +8,16 @@ struct Relocation {
     /// The rack of the first replica.
     let main: Location
 
-    /// `nil` if servers of `pool` can complete the placement where it is, or nowhere in its data centers.
-    init?(_ replication: ReplicaPlacement, members: [Location], pool: [Location]) {
+    /// `nil` if servers of `pool` can complete the placement where it is, or nowhere.
+    ///
+    /// Only a volume whose members are all being drained may leave their data centers.
+    init?(_ replication: ReplicaPlacement, members: [Location], pool: [Location], isDrained: Bool) {
         guard !replication.canComplete(members, from: pool) else { return nil }
-        let possible = (members + pool).filter { main in
-            members.contains { $0.dataCenter == main.dataCenter }
-                && replication.fit(members + pool, main: main) == replication.copies
+        let possible = (members + pool).filter {
+            replication.fit(members + pool, main: $0) == replication.copies
         }
-        let nearest = possible.max {
+        let near = possible.filter { main in members.contains { $0.dataCenter == main.dataCenter } }
+        let nearest = (near.isEmpty && isDrained ? possible : near).max {
             replication.fit(members, main: $0) < replication.fit(members, main: $1)
         }
         guard let nearest else { return nil }
