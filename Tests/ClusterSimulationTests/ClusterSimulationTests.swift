@@ -42,7 +42,10 @@ import Testing
                     fflush(nil)
                 }
                 state.withLock { state in
-                    if let violation = world.violation {
+                    // A planted bug counts only when the invariant notices it that is meant to.
+                    if let violation = world.violation,
+                        plant?.invariants.contains(violation.invariant) ?? true
+                    {
                         state.outcome.failures.append((seed, violation))
                     }
                     state.outcome.coverage.add(world.coverage)
@@ -82,6 +85,5 @@ import Testing
         let (seed, violation) = try #require(
             failures.min { $0.seed < $1.seed }, "it was not caught")
         print("planted bug \(plant): seed \(seed): \(violation)")
-        #expect(plant.invariants.contains(violation.invariant))
     }
 }

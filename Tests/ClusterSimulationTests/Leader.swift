@@ -11,6 +11,7 @@ struct Report: Equatable {
         var info: VolumeInfo
         var status: ReplicaStatus
         var isHeld: Bool
+        var directory: PlaceID
     }
 
     var replicas: [VolumeID: Entry] = [:]
@@ -24,7 +25,7 @@ final class Connection: @unchecked Sendable {
     let leader: Leader
     unowned let machine: Machine
     let key: ServerKey
-    private let directoryName: String
+    private let directories: [Machine.Directory]
     private(set) var facts: ServerFacts
     var report = Report()
     /// Replicas that appeared after the first heartbeat.
@@ -37,22 +38,23 @@ final class Connection: @unchecked Sendable {
         self.leader = leader
         self.machine = machine
         self.key = key
-        directoryName = machine.directoryName
-        facts = Connection.facts(machine, key, directoryName, isSilent: false)
+        directories = machine.directories
+        facts = Connection.facts(machine, key, directories, isSilent: false)
     }
 
     var isUsable: Bool { !isClosed && !leader.hasEnded }
 
     func setSilent(_ isSilent: Bool) {
-        facts = Connection.facts(machine, key, directoryName, isSilent: isSilent)
+        facts = Connection.facts(machine, key, directories, isSilent: isSilent)
     }
 
     private static func facts(
-        _ machine: Machine, _ key: ServerKey, _ name: String, isSilent: Bool
+        _ machine: Machine, _ key: ServerKey, _ directories: [Machine.Directory], isSilent: Bool
     ) -> ServerFacts {
         ServerFacts(
-            key: key, id: name, address: machine.address, location: machine.location,
-            directories: [(name, Machine.dataDirectory)], takesDirectives: true, isSilent: isSilent)
+            key: key, id: directories[0].name, address: machine.address, location: machine.location,
+            directories: directories.map { ($0.name, $0.path) }, takesDirectives: true,
+            isSilent: isSilent)
     }
 
     /// Messages may be late, but keep their order.
@@ -184,7 +186,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     func server(_ key: ServerKey) -> ServerFacts? { connection(key)?.facts }
 
     func server(holding directory: PlaceID) -> ServerFacts? {
-        connections.first { $0.facts.directories[0].id == directory }?.facts
+        connections.first { $0.facts.directories.contains { $0.id == directory } }?.facts
     }
 
     func capacity(of server: ServerKey, diskType: String) -> Capacity {
@@ -203,7 +205,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         connections.compactMap { connection in
             guard let entry = connection.report.replicas[id] else { return nil }
             var replica = ObservedReplica(
-                server: connection.facts, directory: connection.facts.directories[0].id,
+                server: connection.facts, directory: entry.directory,
                 info: entry.info, status: entry.status)
             (replica.isHeld, replica.isNew) = (entry.isHeld, connection.new.contains(id))
             return replica

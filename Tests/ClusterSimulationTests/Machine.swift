@@ -9,16 +9,26 @@ import Synchronization
 @testable import DiskSupport
 @testable import Needles
 
-/// A computer with one data directory, on which volume servers run one after the other.
+/// A computer with one or two data directories, on which volume servers run one after the other.
 final class Machine: @unchecked Sendable {
     // Only the world's thread uses it.
-    static let dataDirectory = "/disk"
+
+    /// A data directory.
+    struct Directory {
+        let path: String
+        let name: String
+        let id: PlaceID
+
+        init(path: String, name: String) {
+            (self.path, self.name, id) = (path, name, PlaceID(name))
+        }
+    }
 
     /// The files of a machine at one instant.
     struct Backup {
         var files: [String: [UInt8]]
         var indexes: String
-        var diskNumber: Int
+        var names: [String]
     }
 
     unowned let world: World
@@ -28,9 +38,10 @@ final class Machine: @unchecked Sendable {
     private(set) var disk = SimulatedDisk()
     /// LMDB needs real files, so indexes lie in a temporary directory.
     private(set) var indexes: String
-    /// Counts the disks that it has had.
-    private(set) var diskNumber = 0
-    private(set) var directory = PlaceID(bits: 0)
+    /// They share one simulated disk, and the directory of the indexes.
+    private(set) var directories: [Directory]
+    /// Which of them each volume was last put into.
+    private var slots: [VolumeID: Int] = [:]
     private(set) var server: Server?
     private(set) var hasPower = true
     var clockOffset: Ticks = 0
@@ -39,25 +50,41 @@ final class Machine: @unchecked Sendable {
     var directives: [(directive: Directive, permit: Permit?)] = []
     private var startAt: Ticks = 0
 
-    init(_ world: World, number: Int, location: Location) {
+    init(_ world: World, number: Int, location: Location, directories count: Int) {
         self.world = world
         self.number = number
         address = PeerAddress(host: "s\(number)", port: 8080)
         self.location = location
         indexes = world.makeDirectory()
-        directory = PlaceID(directoryName)
+        directories = (0..<count).map { Directory(path: "/disk\($0)", name: "s\(number)d\($0)") }
     }
 
-    var directoryName: String { "s\(number)d\(diskNumber)" }
+    /// The first directory, which stands for both in the oracle: see ``World/folded(_:)``.
+    var directory: PlaceID { directories[0].id }
     var wallClock: UInt64 { UInt64(World.origin + world.now + clockOffset) * 1000 }
 
     func paths(_ id: VolumeID) -> VolumePaths {
         VolumePaths(
-            directory: Machine.dataDirectory, indexDirectory: indexes,
+            directory: directory(of: id).path, indexDirectory: indexes,
             name: VolumeName(collection: "", id: id))
     }
 
-    func has(_ id: VolumeID) -> Bool { disk.exists("\(Machine.dataDirectory)/\(id).dat") }
+    func has(_ id: VolumeID) -> Bool { disk.exists("\(directory(of: id).path)/\(id).dat") }
+
+    /// Where a volume is, or is being made.
+    func directory(of id: VolumeID) -> Directory {
+        guard directories.count > 1 else { return directories[0] }
+        return directories.first { disk.exists("\($0.path)/\(id).dat") }
+            ?? directories[slots[id] ?? 0]
+    }
+
+    /// Chooses a directory that is not being drained for a new replica.
+    func place(_ id: VolumeID) {
+        world.oracle.volumes[id]?.beforeRebuild[number] = nil
+        guard directories.count > 1 else { return }
+        slots[id] = world.pick(
+            from: directories.indices.filter { !world.isDrained(directories[$0]) })
+    }
 
     // MARK: Starts and stops
 
@@ -132,8 +159,12 @@ final class Machine: @unchecked Sendable {
     func takeBackup() {
         backup.map { World.removeTree($0.indexes) }
         let files = disk.state.withLock { $0.names }.mapValues(\.content)
-        backup = Backup(files: files, indexes: world.copyDirectory(indexes), diskNumber: diskNumber)
+        backup = Backup(
+            files: files, indexes: world.copyDirectory(indexes), names: directories.map(\.name))
     }
+
+    /// Its backup, unless that is of another disk.
+    var usableBackup: Backup? { backup?.names == directories.map(\.name) ? backup : nil }
 
     func restore(_ backup: Backup) {
         crash()
@@ -144,7 +175,6 @@ final class Machine: @unchecked Sendable {
             state.durableNames = state.names
         }
         replaceIndexes(world.copyDirectory(backup.indexes))
-        (diskNumber, directory) = (backup.diskNumber, PlaceID("s\(number)d\(backup.diskNumber)"))
         world.noteRollback(of: self)
     }
 
@@ -152,8 +182,48 @@ final class Machine: @unchecked Sendable {
         crash()
         disk = SimulatedDisk()
         replaceIndexes(world.makeDirectory())
-        diskNumber = world.nextNumber()
-        directory = PlaceID(directoryName)
+        for slot in directories.indices { rename(slot) }
+    }
+
+    /// Empties only the second directory.
+    func wipeSecondDirectory() {
+        crash()
+        let path = directories[1].path
+        for id in world.oracle.ids where has(id) && directory(of: id).path == path {
+            for number in paths(id).indexGenerations() { paths(id).removeIndex(number) }
+        }
+        editNames { $0 = $0.filter { !$0.key.hasPrefix(path + "/") } }
+        rename(1)
+    }
+
+    /// Moves the files of a volume to the other directory, as an operator may while the server is stopped.
+    func moveByHand(_ id: VolumeID) {
+        stop()
+        let old = directory(of: id).path
+        guard let slot = directories.firstIndex(where: { $0.path != old }) else { return }
+        slots[id] = slot
+        editNames { [new = directories[slot].path] names in
+            for name in Array(names.keys) where name.hasPrefix("\(old)/\(id).") {
+                names[new + name.dropFirst(old.count)] = names.removeValue(forKey: name)
+            }
+        }
+    }
+
+    private func editNames(_ edit: (inout [String: Inode]) -> Void) {
+        for directory in directories { try? disk.syncDirectory(directory.path) }
+        disk.state.withLock { state in
+            edit(&state.names)
+            state.durableNames = state.names
+        }
+    }
+
+    /// An empty directory gets a new id.
+    private func rename(_ slot: Int) {
+        directories[slot] = Directory(
+            path: directories[slot].path, name: "s\(number)n\(world.nextNumber())")
+        for id in world.oracle.ids {
+            world.oracle.volumes[id]?.row = world.register.catalog[id].map(world.folded)
+        }
         world.touchAll()
     }
 

@@ -1,3 +1,4 @@
+import Allocation
 import Model
 import Testing
 
@@ -39,6 +40,15 @@ import Testing
         }
     }
 
+    @Test func anUnderReplicatedVolumeLeavesADrainedDataCenter() {
+        World.play(racks: [2, 0, 2], repairDelay: .seconds(5)) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[0].wipe()
+            world.drain(Array(world.machines[..<2]))
+            try world.waitForOrder(id, on: [2, 3])
+        }
+    }
+
     @Test func aDrainedRackIsLeftAndItsDataCenterOnlyWithoutRoom() {
         World.play(racks: [2, 2, 2]) { world in
             let id = try world.makeVolume(1, on: [0, 1])
@@ -50,6 +60,21 @@ import Testing
             try world.waitForOrder(id, on: [4, 5])
             try world.expect(
                 remarks.contains { $0.hasPrefix("data center one has no room") }, "a remark")
+        }
+    }
+
+    @Test func aVolumeThatWasMovedToAnotherDirectoryStaysAMemberAndCanBeDrainedFromIt() {
+        World.play(racks: [3], directories: 2) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[0].moveByHand(id)
+            world.machines[0].start()
+            let directory = world.machines[0].directory(of: id)
+            try world.wait(for: "the catalog to follow") {
+                world.register.catalog[id]?[directory.id] == .member
+            }
+            try world.waitForOrder(id, on: [0, 1])
+            world.setDrains([DrainMark.directory(directory.name)])
+            try world.waitForOrder(id, on: [1, 2])
         }
     }
 

@@ -46,6 +46,8 @@ enum Plant: String, CaseIterable, Sendable {
     case verification
     /// Invariant 4: a damaged record is reported as absent.
     case damage
+    /// Invariant 4: a replica whose index was rebuilt over a gap serves whatever is left.
+    case gap
     /// Invariant 5: heartbeats hide changes that other members lack.
     case health
     /// Invariant 6: copies always fail.
@@ -54,7 +56,9 @@ enum Plant: String, CaseIterable, Sendable {
     /// What brings the rule into play.
     var disturbances: [Disturbance] {
         switch self {
-        case .stopAtFence, .epochCheck: [.move, .move, .delay, .repetition, .slowDisk]
+        case .stopAtFence: [.move, .move, .delay, .repetition, .slowDisk]
+        // A restarted server has forgotten the versions that would refuse a late change too.
+        case .epochCheck: [.repetition, .repetition, .restart]
         case .orderPerKey: [.delay, .repetition]
         case .allAnswers, .twoMembers: [.crash, .loss]
         case .conditionalCommit: [.election, .move, .restart, .setReplication]
@@ -65,6 +69,7 @@ enum Plant: String, CaseIterable, Sendable {
         case .durability: [.powerCut]
         case .verification: [.move, .move, .damage]
         case .damage: [.damage, .damage, .restore]
+        case .gap: [.damageWithoutIndex]
         case .health: [.changeWithoutEpoch]
         case .convergence: [.wipe]
         }
@@ -72,7 +77,7 @@ enum Plant: String, CaseIterable, Sendable {
 
     var placements: [UInt8] {
         switch self {
-        case .singleMark, .verification: [0]
+        case .singleMark, .verification, .gap: [0]
         default: [1, 1, 2]
         }
     }
@@ -83,7 +88,7 @@ enum Plant: String, CaseIterable, Sendable {
         case .durability: [1]
         case .membership: [2]
         case .verification: [3]
-        case .damage: [4]
+        case .damage, .gap: [4]
         case .health: [5]
         case .convergence: [6]
         default: [1, 2]

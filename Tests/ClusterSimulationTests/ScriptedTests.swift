@@ -5,6 +5,7 @@ import ReplicaControl
 import Testing
 
 @testable import Cluster
+@testable import DiskSupport
 @testable import Needles
 @testable import Replication
 
@@ -28,7 +29,8 @@ import Testing
             let lookup = world.health(of: id)?.set.lookup ?? []
             let served = lookup.map { world.machine(at: $0.server.url).server?.contents(id) }
             try world.expect(
-                !served.isEmpty && served.allSatisfy { $0 == wanted }, "current replicas in lookups")
+                !served.isEmpty && served.allSatisfy { $0 == wanted }, "current replicas in lookups"
+            )
             world.machines[1].start()
             try world.run(for: second)
             try world.waitForOrder(id)
@@ -151,6 +153,72 @@ import Testing
         }
     }
 
+    @Test func aSingleReplicaWithAGapServesNothingOutdatedUntilThatIsAccepted() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(0, on: [0])
+            // Without a full seal nothing shows that a key is damaged.
+            let isSealedOverwrite = { (_: Volume.Generation, entry: IndexEntry) in
+                entry.offset > 8 && Record.padding(size: entry.size, version: 3) >= 4
+            }
+            while try world.volume(id, on: 0).locate(1).map(isSealedOverwrite) != true {
+                try world.put(0, in: id, on: 0)
+            }
+            guard let (generation, entry) = try world.volume(id, on: 0).locate(1),
+                let file = generation.data.file as? SimulatedFile
+            else { throw World.Unmet(description: "the file has no record") }
+            try world.put(1, in: id, on: 0)
+            world.machines[0].stop()
+            for place in 0..<RecordHeader.length { file.inode.rot(at: Int(entry.offset) + place) }
+            world.machines[0].loseIndex(of: id)
+
+            // Key 2 was written behind the gap, and key 9 never.
+            func expectDoubt(_ keys: [NeedleKey], on number: Int, line: Int = #line) throws {
+                try world.wait(for: "the volume", line: line) { world.holders(of: id) == [number] }
+                let doubtful = [1, 2, 3, 9].filter(try world.volume(id, on: number).mayBeOutdated)
+                try world.expect(
+                    doubtful == keys, "doubt about \(keys), not \(doubtful)", line: line)
+            }
+            for _ in 0..<2 {
+                world.machines[0].stop()
+                world.machines[0].start()
+                try expectDoubt([1, 3, 9], on: 0)
+            }
+            try world.run(for: 2 * second)
+            try world.perform(.move(from: nil, to: nil), for: id)
+            try expectDoubt([1, 3, 9], on: 1)
+            try world.volume(id, on: 1).compact()
+            try world.volume(id, on: 1).commitCompaction()
+            try expectDoubt([1, 2, 3, 9], on: 1)
+            try world.volume(id, on: 1).setReadOnly(nil)
+            try expectDoubt([], on: 1)
+        }
+    }
+
+    @Test func anOldVersionThatIsDamagedOnARestoredDiskDoesNotWinTheMerge() {
+        World.play(racks: [3]) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            let restored = world.machines[0]
+            restored.takeBackup()
+            world.machines[2].stop()
+            for key in 0..<History.keyCount { try world.put(key, in: id, on: 0) }
+            let wanted = world.contents(id, on: 1)
+
+            // The only other member is away, and the excluded replica has the old versions intact.
+            world.machines[1].stop()
+            restored.backup.map(restored.restore)
+            restored.start()
+            world.machines[2].start()
+            try world.wait(for: "the replicas") { world.holders(of: id) == [0, 2] }
+            let isDamaged = restored.server.map { world.damage(id, on: $0, isAnywhere: false) }
+            try world.expect(isDamaged == true, "damage")
+            try world.volume(id, on: 0).verifyRecords()
+            try world.run(for: 5 * second)
+            world.machines[1].start()
+            try world.waitForOrder(id, on: [0, 1, 2])
+            try world.expect(world.contents(id, on: 0) == wanted, "the acknowledged files")
+        }
+    }
+
     @Test func aRepairDropsALostMemberThatWasSurplus() {
         World.play(racks: [3]) { world in
             let id = try world.makeVolume(1, on: [0, 1])
@@ -183,6 +251,13 @@ extension World {
     func health(of id: VolumeID) -> VolumeHealth? {
         guard let leader, let set = ReplicaSet(id, in: leader) else { return nil }
         return VolumeHealth(set, leader, leader.scheduler, leader.conditions)
+    }
+
+    fileprivate func volume(_ id: VolumeID, on number: Int) throws -> Volume {
+        guard let volume = machines[number].server?.volumes[id] else {
+            throw Unmet(description: "volume \(id) is not open on s\(number)")
+        }
+        return volume
     }
 
     /// Kills the target of a move once it has the copy.

@@ -75,6 +75,7 @@ extension Server {
         switch call {
         case .create(let info, _, _):
             guard absences[info.id] == nil else { throw NeedleError.exists(info.id) }
+            machine.place(info.id)
             serve(
                 try Volume.create(
                     paths: machine.paths(info.id), environment: engine, diskID: 0, diskType: "",
@@ -127,6 +128,7 @@ extension Server {
             world.plant != .convergence
         else { return answer(.failure(StepError(NeedleError.exists(id)))) }
         absences[id] = .opening
+        machine.place(id)
         statusChanged()
         world.request(
             from: machine.number, to: source, mayRepeat: false,

@@ -62,13 +62,16 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     }
 
     func start() {
-        for name in (try? machine.disk.list(Machine.dataDirectory)) ?? [] {
-            if name.hasSuffix(VolumePaths.incomingSuffix) {
-                try? machine.disk.remove("\(Machine.dataDirectory)/\(name)")
+        for directory in machine.directories {
+            for name in (try? machine.disk.list(directory.path)) ?? [] {
+                if name.hasSuffix(VolumePaths.incomingSuffix) {
+                    try? machine.disk.remove("\(directory.path)/\(name)")
+                }
+                guard name.hasSuffix(".dat"), let id = VolumeID(name.dropLast(4)) else { continue }
+                absences[id] = .opening
+                let delay = world.pick(0...(world.chance(10) ? 2000 : 20)) * millisecond
+                after(delay) { self.open(id) }
             }
-            guard name.hasSuffix(".dat"), let id = VolumeID(name.dropLast(4)) else { continue }
-            absences[id] = .opening
-            after(world.pick(0...(world.chance(10) ? 2000 : 20)) * millisecond) { self.open(id) }
         }
         tick()
     }
@@ -83,6 +86,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             absences[id] = .failed
             return statusChanged()
         }
+        world.checkRebuild(of: id, on: self)
         world.plantAtOpening(id, on: self)
         guard world.isFaulty, world.chance(25) else { return }
         // What was meant for an earlier life arrives now.
@@ -177,7 +181,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
                 continue
             }
             report.replicas[volume.id] = Report.Entry(
-                info: volume.info, status: world.planted(status), isHeld: volume.hold != .none)
+                info: volume.info, status: world.planted(status), isHeld: volume.hold != .none,
+                directory: machine.directory(of: volume.id).id)
         }
         return report
     }

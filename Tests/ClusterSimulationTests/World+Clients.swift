@@ -241,6 +241,9 @@ extension World {
                         self.read(key, of: id, on: witness, isProxied: true)
                     }
                 }
+                guard !volume.mayBeOutdated(NeedleKey(key + 1)) else {
+                    return coverage.count("reads refused for a gap")
+                }
                 var content = Content.damaged
                 do {
                     content = Content(try volume.read(NeedleKey(key + 1), cookie: Oracle.cookie))

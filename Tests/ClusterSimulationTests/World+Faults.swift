@@ -15,7 +15,8 @@ enum Disturbance: CaseIterable, Sendable {
     case wipe, restore, damage, damageWithoutIndex, fullDisk, clockStep, changeWithoutEpoch
 
     case create, move, repair, setReplication, configure, toolCopy, handCopy, remove, forceRemove
-    case delete, merge, accept, forget, vacuum, drain, drainRack, balance, stop, lock
+    case delete, merge, accept, forget, vacuum, drain, drainRack, drainDirectory
+    case handMove, balance, stop, lock
 
     static let faults = Array(allCases.prefix { $0 != .create })
 
@@ -40,7 +41,7 @@ extension World {
 
     func disturbRepeatedly() {
         guard isFaulty else { return }
-        if let machine = pick(from: machines), machine.backup == nil || chance(25),
+        if let machine = pick(from: machines), machine.usableBackup == nil || chance(25),
             machine.server?.isAlive == true, (disturbances + (aim?.faults ?? [])).contains(.restore)
         {
             machine.takeBackup()
@@ -208,18 +209,19 @@ extension World {
         case .restart: machine.stop()
         case .wipe:
             guard isTolerable(machine) else { return false }
-            machine.wipe()
+            if machine.directories.count > 1, chance(50) {
+                machine.wipeSecondDirectory()
+            } else {
+                machine.wipe()
+            }
         case .restore:
-            guard let backup = machine.backup, backup.diskNumber == machine.diskNumber,
-                isTolerable(machine)
+            guard let backup = machine.usableBackup, isTolerable(machine)
             else { return false }
             machine.restore(backup)
         default:
-            guard isTolerable(machine, only: id), damage(id, on: server, isAnywhere: true) else {
+            guard isTolerable(machine, only: id), damageAndLoseIndex(of: id, on: server) else {
                 return false
             }
-            machine.crash()
-            machine.loseIndex(of: id)
         }
         machine.start(after: duration)
         return true
@@ -240,6 +242,17 @@ extension World {
             return soundMembers(of: id).count < row.members.count
         }
         return !isSecond || plant == nil && chance(10)
+    }
+
+    /// Leaves the machine stopped, if it was possible.
+    func damageAndLoseIndex(of id: VolumeID, on server: Server) -> Bool {
+        _ = server.contents(id)
+        let before = server.readings[id]
+        guard damage(id, on: server, isAnywhere: true) else { return false }
+        server.machine.crash()
+        server.machine.loseIndex(of: id)
+        oracle.volumes[id]?.beforeRebuild[server.machine.number] = before
+        return true
     }
 
     /// Changes a byte of a key's newest record: in its data, or anywhere.

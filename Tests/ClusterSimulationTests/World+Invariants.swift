@@ -41,6 +41,7 @@ extension World {
             else { continue }
             history.rolledBack.insert(machine.directory)
             history.lastRollback = now
+            history.beforeRebuild[machine.number] = nil
         }
         touchAll()
     }
@@ -51,10 +52,22 @@ extension World {
         if role != .joining { noteRollback(of: machine, only: id) }
     }
 
+    /// A row with one entry for each machine, which has at most one replica: that of its strongest role.
+    func folded(_ row: VolumeRow) -> VolumeRow {
+        guard machines[0].directories.count > 1 else { return row }
+        var folded = row
+        folded.replicas = []
+        for replica in row.replicas.sorted(by: { $0.role.rawValue < $1.role.rawValue }) {
+            let directory = machine(with: replica.directory)?.directory ?? replica.directory
+            if folded[directory] == nil { folded[directory] = replica.role }
+        }
+        return folded
+    }
+
     func noteCommit(of id: VolumeID) {
         guard let history = oracle.volumes[id] else { return }
         let before = history.row?.members ?? []
-        history.row = register.catalog[id]
+        history.row = register.catalog[id].map(folded)
         // The operator has accepted a stale replica, and with it the loss of what that lacks.
         if leader?.scheduler.running[id]?.kind == .accept {
             history.rolledBack.formUnion(
@@ -160,7 +173,8 @@ extension World {
         guard let permit else { return fail(3, "\(name) deletes volume \(id) unasked") }
         coverage.count(permit.isForced ? "forced deletions" : "verified deletions")
         // Recovered masters cannot call back what their predecessors have sent.
-        guard !permit.isForced, row.stage != .deleted,
+        // A volume whose creation has failed never took a file.
+        guard !permit.isForced, row.stage != .deleted, row.stage != .creating,
             permit.authority == register.catalog.authority
         else { return }
         guard row[directory] != .member, let verifiedAt = permit.verifiedAt else {
@@ -186,6 +200,28 @@ extension World {
                 && history.keys[key].floor > 0 && oracle.allows(content, key: key, in: history)
             guard isUnique || isLastIntact else { continue }
             fail(3, "\(name) deletes volume \(id) with the last copy of file \(number), key \(key)")
+        }
+    }
+
+    // MARK: 4: damage and a lost index
+
+    /// A replica whose index was rebuilt over damage serves what it had, or an error, in any mode and without peers.
+    func checkRebuild(of id: VolumeID, on server: Server) {
+        guard let history = oracle.volumes[id],
+            let before = history.beforeRebuild.removeValue(forKey: server.machine.number),
+            let volume = server.volumes[id], let contents = server.contents(id)
+        else { return }
+        // A damaged last record may look like a torn write, which is a stated limit.
+        guard volume.state.withLock({ $0.end }) >= before.end else { return }
+        coverage.count("checked rebuilds")
+        for (key, content) in contents.enumerated() {
+            guard plant == .gap || !volume.mayBeOutdated(NeedleKey(key + 1)), content != .damaged,
+                content != before.contents[key]
+            else { continue }
+            fail(
+                4,
+                "\(server.name) rebuilt its index of volume \(id), and serves \(content) under key "
+                    + "\(key) instead of \(before.contents[key])")
         }
     }
 
@@ -215,7 +251,7 @@ extension World {
             isQuiet(id, leader), isHealthy(set, leader)
         else { return }
         coverage.count("healthy verdicts")
-        let members = set.row.members.compactMap { machine(with: $0)?.server?.contents(id) }
+        let members = folded(set.row).members.compactMap { machine(with: $0)?.server?.contents(id) }
         guard members.count >= set.wanted else {
             return fail(5, "volume \(id) is healthy with \(members.count) replicas")
         }

@@ -88,6 +88,14 @@ extension World {
             }
         case .drain: drain(leader.drains.isEmpty ? [machine] : [])
         case .drainRack: drain(machines.filter { $0.location == machine.location })
+        case .drainDirectory:
+            guard machine.directories.count > 1 else { return false }
+            setDrains([DrainMark.directory(machine.directory(of: id).name)])
+        case .handMove:
+            guard machine.directories.count > 1, machine.has(id), machine.server?.isAlive == true
+            else { return false }
+            machine.moveByHand(id)
+            machine.start(after: faultDuration)
         case .balance:
             leader.scheduler.requestBalance()
             leader.wake()
@@ -106,9 +114,25 @@ extension World {
 
     /// Drains these machines, and no others.
     func drain(_ machines: [Machine]) {
-        let marks = machines.flatMap {
-            DrainMark.server(id: $0.directoryName, directories: [$0.directoryName])
-        }
+        setDrains(machines.flatMap(\.drainMarks))
+    }
+
+    func isDrained(_ machine: Machine) -> Bool {
+        machine.drainMarks.contains(where: drains.contains)
+    }
+
+    func isDrained(_ directory: Machine.Directory) -> Bool {
+        drains.contains(DrainMark.directory(directory.name))
+    }
+
+    /// Whether a machine has a replica that is to leave.
+    func isLeaving(_ id: VolumeID, _ machine: Machine) -> Bool {
+        machine.has(id) && (isDrained(machine) || isDrained(machine.directory(of: id)))
+    }
+
+    private var drains: [PlaceID] { register.holders.marks[VolumeHolders.drained] ?? [] }
+
+    func setDrains(_ marks: [PlaceID]) {
         propose(.setHolders(VolumeHolders.drained, marks.sorted()))
         leader?.marks = register.holders
         leader?.wake()
@@ -145,5 +169,11 @@ extension Server {
             (try? volume.configure(replication)) != nil
         else { return }
         host.configured(volume)
+    }
+}
+
+extension Machine {
+    fileprivate var drainMarks: [PlaceID] {
+        DrainMark.server(id: directories[0].name, directories: directories.map(\.name))
     }
 }

@@ -15,19 +15,20 @@ extension World {
 
     /// Runs a script with a few seeds, which vary the order of messages.
     static func play(
-        racks: [Int], repairDelay: Duration? = nil,
+        racks: [Int], directories: Int = 1, seeds: ClosedRange<UInt64> = 1...3,
+        repairDelay: Duration? = nil,
         sourceLocation: SourceLocation = #_sourceLocation,
         _ script: @escaping @Sendable (World) throws -> Void
     ) {
         let failures = Mutex<[String]>([])
         // Not on the test's own thread: the world runs tasks, and that one is inside a task already.
         BackgroundThread {
-            for seed in UInt64(1)...3 {
+            for seed in seeds {
                 let world = World(seed: seed)
                 (world.isFaulty, world.settings.repairDelay) = (false, repairDelay)
                 do {
                     try world.inDirectory {
-                        world.addMachines(racks)
+                        world.addMachines(racks, directories: directories)
                         world.propose(.enableCatalog(authority: 1))
                         world.elect(after: 0)
                         world.checkRepeatedly()

@@ -52,19 +52,12 @@ extension World {
         let others = machines.filter { !isDrained($0) }
         return oracle.ids.allSatisfy { id in
             guard let row = oracle.volumes[id]?.row, row.stage != .deleted else { return true }
-            let staying = others.filter { $0.has(id) }.map(\.location)
+            let staying = others.filter { $0.has(id) && !isLeaving(id, $0) }.map(\.location)
             let free = others.filter { !$0.has(id) }.map(\.location)
-            let isLeaving = machines.contains { isDrained($0) && $0.has(id) }
-            return isLeaving
+            return machines.contains { isLeaving(id, $0) }
                 ? row.replication.canComplete(staying, from: free)
                 : row.replication.fit(staying + free) == row.replication.copies
         }
-    }
-
-    private func isDrained(_ machine: Machine) -> Bool {
-        let name = machine.directoryName
-        return DrainMark.server(id: name, directories: [name])
-            .contains { register.holders.marks[VolumeHolders.drained]?.contains($0) == true }
     }
 
     /// What keeps a volume from being in order.
@@ -83,7 +76,7 @@ extension World {
         guard Set(holders.map(\.directory)) == Set(row.members),
             holders.count == row.replication.copies,
             row.replication.fit(holders.map(\.location)) == holders.count,
-            !holders.contains(where: isDrained)
+            !holders.contains(where: { isLeaving(id, $0) })
         else { return "its replicas are not where they should be" }
         let statuses = holders.map { $0.server?.status(id) }
         let phase: ReplicaPhase = row.mode == .single ? .single : .active
@@ -143,7 +136,9 @@ extension World {
         if !places.contains(where: {
             centers.contains($0.dataCenter)
                 && set.row.replication.fit(places, main: $0) == set.wanted
-        }), !set.members.contains(where: leader.isDrained) {
+        }), !set.members.contains(where: leader.isDrained), !set.row.hasDiverged,
+            set.unlisted.isEmpty
+        {
             return ask(set.missing.isEmpty ? .setReplication(.single) : .accept(nil))
         }
         if !set.isWhole, settings.repairDelay == nil {

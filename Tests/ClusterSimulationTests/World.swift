@@ -85,7 +85,7 @@ final class World: @unchecked Sendable {
     func machine(at url: String) -> Machine { machines[Int(url.utf8.dropFirst().first ?? 48) - 48] }
 
     func machine(with directory: PlaceID) -> Machine? {
-        machines.first { $0.directory == directory }
+        machines.first { $0.directories.contains { $0.id == directory } }
     }
 
     func tell(_ text: @autoclosure () -> String) {
@@ -138,7 +138,9 @@ final class World: @unchecked Sendable {
         settings.balanceInterval = chance(15) ? .seconds(15) : nil
         settings.vacuumInterval = chance(25) ? .seconds(12) : nil
         let hasSecondCenter = plant == nil && chance(35)
-        addMachines(hasSecondCenter ? [3, 3, 3] : [3, pick(3...4)])
+        addMachines(
+            hasSecondCenter ? [3, 3, 3] : [3, pick(3...4)],
+            directories: plant == nil && chance(35) ? 2 : 1)
         if aim?.step.isLegacy == true {
             timeline.after(faultTime - 5 * second) { self.enableCatalog() }
         } else if plant != nil || chance(85) {
@@ -158,11 +160,13 @@ final class World: @unchecked Sendable {
     }
 
     /// Starts this many servers in each rack: `a` and `b` of the data center `one`, then `c` of `two`.
-    func addMachines(_ counts: [Int]) {
+    func addMachines(_ counts: [Int], directories: Int = 1) {
         for (count, rack) in zip(counts, ["a", "b", "c"]) {
             let location = Location(dataCenter: rack == "c" ? "two" : "one", rack: rack)
             for _ in 0..<count {
-                machines.append(Machine(self, number: machines.count, location: location))
+                machines.append(
+                    Machine(
+                        self, number: machines.count, location: location, directories: directories))
             }
         }
         for machine in machines { machine.start() }
