@@ -145,6 +145,8 @@ extension World {
             let isWaiting = set.row.stage == .adopting || !set.hasSource && !set.missing.isEmpty
             ask(isWaiting ? .accept(nil) : .repair)
         }
+        // Unlisted replicas may occupy every target of the repair, and none is deleted without a current member.
+        if !set.hasSource, !set.missing.isEmpty, !set.unlisted.isEmpty { return ask(.accept(nil)) }
         if set.row.hasDiverged { return ask(.merge(including: nil)) }
         if set.members.count > set.wanted { return ask(.setReplication(set.row.replication)) }
         for replica in set.unlisted {
