@@ -49,6 +49,8 @@ final class Operation: @unchecked Sendable {
     /// Whether any replica has made it.
     var hasEffect = false
     var coordinator: ObjectIdentifier?
+    /// What it stores, if it is an undelete.
+    var restoration: Restoration?
 
     init(number: Int, volume: VolumeID, key: Int, isDelete: Bool, began: Ticks) {
         self.number = number
@@ -58,7 +60,11 @@ final class Operation: @unchecked Sendable {
         self.began = began
     }
 
+    /// The number that its file is known by.
+    var fileNumber: Int { restoration?.number ?? number }
+
     var content: NeedleContent {
+        if let restoration { return restoration.content }
         let text = "\(number):" + String(repeating: "x", count: number % 7 == 0 ? 600 : number % 40)
         var content = NeedleContent(body: .bytes(ByteBuffer(string: text)))
         content.lastModified = UInt64((World.origin + began) / second)
@@ -177,7 +183,9 @@ final class Oracle {
         let floor = history.keys[key].floor
         switch visible(content, in: history) {
         case .damaged: return history.keys[key].damagedAt != nil || floor == 0
-        case .file(let number): return operations[number].ended >= floor
+        case .file(let number):
+            return operations[number].ended >= floor
+                || history.keys[key].current.contains { $0.hasEffect && $0.fileNumber == number }
         case .absent:
             return floor == 0
                 || history.keys[key].current.contains {

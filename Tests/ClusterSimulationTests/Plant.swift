@@ -52,6 +52,14 @@ enum Plant: String, CaseIterable, Sendable {
     case health
     /// Invariant 6: copies always fail.
     case convergence
+    /// A scrub resumes behind records that it has not read.
+    case scrub
+    /// A repair writes what it fetched although the key has changed since.
+    case repair
+    /// An audit overlooks the changes that other members are coordinating.
+    case audit
+    /// An undelete does not check that the file is still deleted.
+    case undelete
 
     /// What brings the rule into play.
     var disturbances: [Disturbance] {
@@ -72,6 +80,9 @@ enum Plant: String, CaseIterable, Sendable {
         case .gap: [.damageWithoutIndex]
         case .health: [.changeWithoutEpoch]
         case .convergence: [.wipe]
+        case .scrub, .repair: [.damage]
+        case .audit: [.slowDisk, .delay]
+        case .undelete: [.delay]
         }
     }
 
@@ -89,8 +100,9 @@ enum Plant: String, CaseIterable, Sendable {
         case .membership: [2]
         case .verification: [3]
         case .damage, .gap: [4]
-        case .health: [5]
-        case .convergence: [6]
+        case .health, .audit: [5]
+        case .convergence, .scrub: [6]
+        case .repair: [4]
         default: [1, 2]
         }
     }
@@ -124,6 +136,9 @@ extension World {
     func planted(_ read: PeerRead, at server: Server) -> PeerRead {
         var read = read
         if plant == .openID { read.openID = server.status(read.volume)?.openID ?? 0 }
+        if plant == .audit, case .changing(_, let epoch) = read.query {
+            read.query = .changing([], in: epoch)
+        }
         return read
     }
 
@@ -138,6 +153,7 @@ extension World {
 
     func planted(_ directive: Directive, at server: Server) -> Directive {
         var directive = directive
+        plantRepair(directive, at: server)
         if plant == .openID { directive.openID = server.status(directive.volume)?.openID ?? 0 }
         if plant == .verification, case .heal(let peers, _) = directive.action {
             directive.action = .heal(from: peers, readsAll: false)
@@ -166,6 +182,7 @@ extension World {
 
     /// What Raft makes of a proposal; nothing if its leader was deposed.
     func planted(_ change: CatalogChange, by proposer: Leader) -> CatalogChange? {
+        checkAudit(change, by: proposer)
         guard plant != nil, case .put(var row) = change else {
             return proposer === leader ? change : nil
         }

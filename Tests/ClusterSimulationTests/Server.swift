@@ -74,6 +74,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             }
         }
         tick()
+        world.scrubRepeatedly(on: self)
     }
 
     private func open(_ id: VolumeID) {

@@ -9,7 +9,7 @@ import ReplicaControl
 /// The kinds of ``Step``, by their names.
 enum StepKind: String, CaseIterable {
     case record, create, copy, catchUp, reconfigure, notify, prepare, heal, compare, verify, remove
-    case compact, configure, resume, pause
+    case compact, configure, resume, pause, audit
 
     /// Whether only replicas that take no directives need it, as before the catalog is on.
     var isLegacy: Bool { self == .configure || self == .resume }
@@ -93,6 +93,7 @@ extension World {
         let machine = machine(at: member.server.url)
         switch step {
         case .compact: return set.isWhole && command(.vacuum, id, machine)
+        case .audit: return set.isAuditable && submit(.audit, id)
         case .configure:
             return submit(.setReplication(ReplicaPlacement(stored: chance(50) ? 1 : 10)), id)
                 && set.members.count > 1

@@ -24,7 +24,7 @@ struct ClientChange: Change {
     func apply(
         isRepeated: Bool, _ completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
     ) {
-        let own = Content.file(operation.number)
+        let own = Content.file(operation.fileNumber)
         let condition = expected.map { expected -> NeedleCondition in
             { Content($0) == expected || isRepeated && Content($0) == own }
         }
@@ -162,13 +162,16 @@ extension World {
 
     func change(
         _ key: Int, of id: VolumeID, on server: Server, isDelete: Bool? = nil,
+        restoring: Restoration? = nil,
         _ completion: (@Sendable (Bool) -> Void)? = nil
     ) {
         guard let volume = server.volumes[id], !server.isOver(volume) else { return }
         let operation = oracle.begin(id, key: key, isDelete: isDelete ?? chance(25), on: server)
+        operation.restoration = restoring
+        var expected = completion == nil && chance(15) ? server.contents(id)?[key] : nil
+        if restoring != nil, plant != .undelete { expected = .absent }
         let change = ClientChange(
-            operation: operation, server: server, volume: volume,
-            expected: completion == nil && chance(15) ? server.contents(id)?[key] : nil)
+            operation: operation, server: server, volume: volume, expected: expected)
         tell("\(server.name) coordinates \(operation.text)")
         server.host.submit(change, to: volume) { [self] outcome in
             guard server.isAlive else { return }

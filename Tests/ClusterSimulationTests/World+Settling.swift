@@ -27,13 +27,6 @@ extension World {
         let began = now
         while true {
             try run(for: min(2 * second + (now - began) / 8, 30 * second))
-            // As a periodic scrub would.
-            for server in machines.compactMap(\.server) {
-                for volume in server.openVolumes
-                where server.contents(volume.id)?.contains(.damaged) == true {
-                    try? volume.verifyRecords()
-                }
-            }
             if !isDrainPossible { drain([]) }
             let problems = oracle.ids.compactMap { id in problem(of: id).map { (id, $0) } }
             guard let (id, text) = problems.first else { break }

@@ -45,6 +45,10 @@ final class World: @unchecked Sendable {
     var isFaulty = true
     private(set) var isOver = false
     var violation: Violation?
+    /// `nil` in scripted runs, which have no scrub.
+    var scrubsAmongFaults: Bool?
+    /// The volume whose members were made to differ.
+    var divergedVolume: VolumeID?
 
     /// What Raft has committed.
     var register = MasterState()
@@ -105,6 +109,7 @@ final class World: @unchecked Sendable {
             try run { now >= faultTime && timeline.events >= World.leastEvents }
             isFaulty = false
             try settle()
+            try divergeOnce()
         }
     }
 
@@ -137,6 +142,7 @@ final class World: @unchecked Sendable {
         settings.repairDelay = chance(15) ? nil : .seconds(pick(2...20))
         settings.balanceInterval = chance(15) ? .seconds(15) : nil
         settings.vacuumInterval = chance(25) ? .seconds(12) : nil
+        beginUpkeep()
         let hasSecondCenter = plant == nil && chance(35)
         addMachines(
             hasSecondCenter ? [3, 3, 3] : [3, pick(3...4)],
