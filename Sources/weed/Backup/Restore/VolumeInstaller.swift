@@ -52,9 +52,20 @@ struct VolumeInstaller {
         _ row: CatalogVolume, from node: PeerAddress?, as replication: ReplicaPlacement,
         _ cluster: Cluster
     ) async throws {
+        var row = row
+        var attempts = 8
         // else the leader would wait for the other replicas to come back
-        if row.members.isEmpty || row.stage == "adopting" && row.members.count < row.wanted {
-            try await cluster.accept(row.volume, on: node)
+        while row.members.isEmpty || row.stage == "adopting" && row.members.count < row.wanted {
+            do throws(CommandFailure) {
+                try await cluster.accept(row.volume, on: node)
+                break
+            } catch {
+                // the leader may have changed the row at the same moment, as it does when it adopts
+                attempts -= 1
+                guard attempts > 0 else { throw error }
+            }
+            try await Task.sleep(for: ClusterClient.pause)
+            row = try await cluster.client.requireVolume(row.volume)
         }
         _ = try await VolumeAdmin.Replication.submit(
             replication, of: row.volume, isConfirmed: false, cluster)
