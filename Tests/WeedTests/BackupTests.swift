@@ -131,11 +131,27 @@ extension BlackBox {
                 server.signal(SIGTERM)
                 _ = server.wait()
                 try FileManager.default.removeItem(atPath: "\(setup.directory)/cluster.json")
+                #expect(try setup.run("backup").contains("unchanged"))
+                let served = Files.read("\(setup.directory)/1.dat") ?? []
+                #expect(
+                    Files.read("\(setup.cluster.directory(0))/1.dat")?.starts(with: served) == true)
                 try setup.put(two, "second \(vacuums)")
                 #expect(try setup.run("backup").contains("incremental"))
             }
             #expect(try setup.run("restore -verify -generation=1").contains("1 file "))
             #expect(try setup.run("restore").contains("2 files verified"))
+        }
+
+        @Test("a volume that is forgotten before its TTL ends fails the run")
+        func silentLoss() throws {
+            let setup = try BackupSetup(volume: "-ttl=1y")
+            try setup.put(one, "first")
+            try setup.run("backup -generations=1")
+            setup.cluster.servers[0].signal(SIGKILL)
+            _ = setup.cluster.servers[0].wait()
+            try setup.cluster.waitUntil("it is forgotten", "volume forget 1") { $0.code == 0 }
+            #expect(try setup.run("backup", code: 1).contains("its generations are kept"))
+            #expect(try setup.run("restore -verify").contains("1 file "))
         }
 
         @Test("wrong flags and foreign directories are refused")

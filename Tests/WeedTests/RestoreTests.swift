@@ -102,6 +102,19 @@ extension BlackBox {
             try setup.run("restore -verify")
         }
 
+        @Test("a version that damage in the backup has uncovered replaces nothing")
+        func uncoveredVersion() throws {
+            let setup = try BackupSetup()
+            try setup.put(one, "old version")
+            try setup.put(one, "new version")
+            try setup.put(two, "second")
+            try setup.run("backup")
+            try BackupSetup.damage(setup.dataFiles()[0], at: "new version", offset: -20, count: 20)
+            try setup.run("restore -overwrite", code: 1)
+            try setup.run("restore -overwrite \(one)", code: 1)
+            #expect(try setup.get(one) == "new version")
+        }
+
         @Test("a backup of format 1 is restored")
         func fixture() throws {
             let setup = try BackupSetup(volume: nil)

@@ -217,6 +217,16 @@ struct BackupRun {
         }
     }
 
+    /// Whether a generation has nothing left to lose; a volume with a TTL then goes without a trace.
+    private func hasExpired(_ backup: VolumeBackup, in history: VolumeHistory) -> Bool {
+        guard let content = backup.content else { return true }
+        guard !backup.ttl.isEmpty else { return false }
+        let image = try? VolumeImage(
+            history.path(of: content.file), volume: backup.volume, length: content.length,
+            scratch: BackupDirectory.scratch)
+        return (try? image?.hasFiles()) == false
+    }
+
     /// A volume that was backed up before is gone: unless it is known to be deleted, it is only out of reach.
     private func noteAbsence(_ history: VolumeHistory, isDeleted: Bool) throws {
         let id = history.volume
@@ -225,8 +235,7 @@ struct BackupRun {
             return outcomes.failed(
                 id, CommandFailure("not backed up: it is on no connected server"))
         }
-        // a volume with a TTL goes without a trace
-        guard isDeleted || last.content == nil || hasCatalog && !last.ttl.isEmpty else {
+        guard isDeleted || hasExpired(last, in: history) else {
             let text =
                 "not backed up: it is on no connected server, and its generations are kept; if it "
                 + "is gone for good, remove \(history.folder) and \(directory.path)/\(last.name).*"

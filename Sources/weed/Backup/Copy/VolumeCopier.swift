@@ -37,14 +37,33 @@ struct VolumeCopier {
             let source = await first(of: best, at: base.source)
         {
             onSource(source)
-            guard source.status.datFileSize > base.source.length else { return (base, "unchanged") }
+            guard source.status.datFileSize > base.source.length else {
+                // a server that had opened the directory may have appended to it
+                let file = try PosixDisk().open(history.path(of: base.file), .readWrite)
+                if try file.length() > base.length { try file.truncate(to: base.length) }
+                return (base, "unchanged")
+            }
             if let content = try await extend(base, from: source, partial) {
                 return (content, "incremental")
             }
         }
+        try refuseRollback()
         onSource(best[0])
         let content = try await copyAll(from: best[0], keeping: 0)
         return (content, "full")
+    }
+
+    /// Throws if the only replica has become shorter: new generations would push out those with its lost files.
+    private func refuseRollback() throws {
+        let status = sources[0].status
+        guard !options.isFull, sources.count == 1, status.gapBytes == 0,
+            let last = try history.newest()?.content?.source, last.node == sources[0].node.http,
+            last.revision == status.compactionRevision, status.datFileSize < last.length
+        else { return }
+        throw CommandFailure(
+            "its data file on \(last.node) has \(status.datFileSize) bytes and had \(last.length), so "
+                + "it has lost changes: see `weed restore -volumeId=\(info.id)`, then back it up with -full"
+        )
     }
 
     private func first(

@@ -84,6 +84,8 @@ struct FileRestorer: Sendable {
             guard let node = differing.first?.node else { return .same }
             guard !file.isExpired else { return .expired }
             let isMissing = differing.allSatisfy { $0.found == .missing }
+            // what the cluster has may be the very version that the backup has lost
+            guard isMissing || !volume.mayBeOutdated(file) else { return .damaged }
             guard isMissing ? options.addsMissing : options.overwrites else {
                 return isMissing ? .missing : .changed
             }
@@ -141,6 +143,17 @@ extension VolumeImage {
     /// How long a file or a volume may travel.
     static let transferTimeout = Duration.seconds(24 * 3600)
     private static let pieceBytes = 1 << 20
+
+    /// Whether it has a file that has not expired.
+    func hasFiles() throws -> Bool {
+        var next = NeedleKey?(0)
+        while let first = next {
+            let page = try keys(from: first, limit: 4096)
+            if try page.keys.contains(where: { try file($0)?.isExpired == false }) { return true }
+            next = page.next
+        }
+        return false
+    }
 
     /// Hands ranges of the data file to `write`, piece by piece.
     func send(_ ranges: [Range<UInt64>], _ write: ([UInt8]) async throws -> Void) async throws {

@@ -9,6 +9,12 @@ struct VerifiedVolume: Sendable {
     let hasHarmlessGaps: Bool
     /// What it lacks; `nil` if nothing.
     let problem: String?
+
+    /// Whether a later version of a file, or its delete, may have been lost to damage.
+    func mayBeOutdated(_ file: VolumeImage.File) -> Bool {
+        let precedesGap = image.gaps.last?.upperBound ?? 0 > file.range.lowerBound
+        return !hasHarmlessGaps && (precedesGap || image.length != backup.content?.length)
+    }
 }
 
 /// The volumes as of one generation: of each, the newest backup up to then.

@@ -20,7 +20,7 @@ extension RestoreRun {
                 let isRestored = try await restore(id, depth: 0, &open)
                 outcomes.done(id.volume, "\(id) " + (isRestored ? "restored" : "is there already"))
             } catch {
-                outcomes.failed(id.volume, CommandFailure("\(id) not restored: \(error)"))
+                outcomes.failed(id.volume, CommandFailure("\(id): \(error)"))
             }
         }
     }
@@ -57,7 +57,12 @@ extension RestoreRun {
         }
         guard let row else { throw CommandFailure("no member is connected") }
         switch try await restorer(of: volume, row, options).restore(file, prepare: restoreChunks) {
+        case .restored where volume.mayBeOutdated(file):
+            throw CommandFailure("the backup is damaged: what was put back may be an older version")
         case .restored: return true
+        case .damaged:
+            throw CommandFailure(
+                "the backup is damaged and may have an older version than the cluster")
         case .same:
             try await restoreChunks()
             return hasWritten
@@ -68,7 +73,7 @@ extension RestoreRun {
                     : "it was changed since the backup, or is damaged: pass -overwrite to replace it"
             )
         case .failed(let text): throw CommandFailure(text)
-        case .missing, .expired, .damaged: throw CommandFailure("its TTL has run out")
+        case .missing, .expired: throw CommandFailure("its TTL has run out")
         }
     }
 
@@ -97,13 +102,6 @@ extension RestoreRun {
             throw CommandFailure("it is damaged in \(generation); choose another with -generation")
         }
         guard !file.isExpired else { throw CommandFailure("its TTL has run out") }
-        // a later version may have been there
-        let isDoubtful = volume.image.gaps.last?.upperBound ?? 0 > file.range.lowerBound
-        if !volume.hasHarmlessGaps,
-            isDoubtful || volume.image.length != volume.backup.content?.length
-        {
-            Terminal.error("weed: \(generation) is damaged, so \(id) may be an older version")
-        }
         return (file, needle)
     }
 }

@@ -108,7 +108,7 @@ struct RestoreRun {
         let isNew = before?.hasMembers != true
         if isNew {
             // the leader would delete these at once
-            if !volume.backup.ttl.isEmpty || before?.isDeleted == true, try !hasFiles(volume.image)
+            if !volume.backup.ttl.isEmpty || before?.isDeleted == true, try !volume.image.hasFiles()
             {
                 if let problem = volume.problem { throw CommandFailure(problem) }
                 return "not restored: it has no files, or all have expired"
@@ -137,18 +137,6 @@ struct RestoreRun {
             throw CommandFailure(([text] + problems).joined(separator: "; "))
         }
         return text
-    }
-
-    private func hasFiles(_ image: VolumeImage) throws -> Bool {
-        var next = NeedleKey?(0)
-        while let first = next {
-            let page = try image.keys(from: first, limit: 4096)
-            if try page.keys.contains(where: { try image.file($0)?.isExpired == false }) {
-                return true
-            }
-            next = page.next
-        }
-        return false
     }
 
     private func problems(_ tally: FileRestorer.Tally) -> [String] {
