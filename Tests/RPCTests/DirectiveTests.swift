@@ -38,7 +38,7 @@ import WireMessages
     @Test("A directive with an unknown value is refused")
     func unknownValues() {
         let changes: [(inout VolumeServerPb_Directive) -> Void] = [
-            { $0.action = 0 }, { $0.action = 9 }, { ($0.action, $0.mode) = (2, 256) },
+            { $0.action = 0 }, { $0.action = 200 }, { ($0.action, $0.mode) = (2, 256) },
             { ($0.action, $0.rule) = (4, 2) }, { $0.sources = [.init()] },
         ]
         for change in changes {
