@@ -199,7 +199,13 @@ extension Volume {
         if indexes == nil { try paths.adoptIndexBesideData(on: environment.disk) }
         var recovery = Recovery(
             paths: paths, disk: environment.disk, logger: environment.logger, indexes: indexes)
-        let state = try recovery.open()
+        var state = try recovery.open()
+        // A rebuild learns no time from damaged records, and without one the volume would never expire.
+        if state.counts.files > 0, state.counts.lastWrite == 0,
+            !state.generation.data.superBlock.ttl.isNone
+        {
+            state.counts.lastWrite = environment.now()
+        }
         environment.offsets.find(recovery.offsetWidth)
         environment.offsets.find(in: state, paths, environment.disk)
         let volume = Volume(
@@ -218,27 +224,31 @@ extension Volume {
         paths: VolumePaths, environment: VolumeEnvironment, diskID: UInt32, diskType: String,
         replication: ReplicaPlacement, ttl: TimeToLive, preallocate: UInt64
     ) throws(NeedleError) -> Volume {
+        guard !environment.disk.exists(paths.data) else { throw .exists(paths.name.id) }
         let superBlock = SuperBlock(replication: replication, ttl: ttl)
         for number in paths.indexGenerations() { paths.removeIndex(number) }
         do throws(DiskError) {
             try environment.disk.remove(paths.unfinishedCopyNote)
-            let file = try environment.disk.open(paths.data, .create)
+            // Under another name, because a crash must not leave a data file without its superblock.
+            let file = try environment.disk.open(paths.incoming, .createOrTruncate)
             do throws(DiskError) {
                 if preallocate > 0 { try file.reserve(at: 0, length: preallocate) }
                 try unsafe file.write(superBlock.bytes.span.bytes, at: 0)
                 try file.sync()
+                try environment.disk.rename(paths.incoming, to: paths.data)
                 let info = try environment.disk.open(paths.info, .createOrTruncate)
                 let text = VolumeInfoFile.initial
                 try unsafe info.write(text.span.bytes, at: 0)
                 try info.sync()
                 try environment.disk.syncDirectory(paths.directory)
             } catch {
-                try? environment.disk.remove(paths.data)
-                try? environment.disk.remove(paths.info)
+                for path in [paths.incoming, paths.data, paths.info] {
+                    try? environment.disk.remove(path)
+                }
                 throw error
             }
         } catch {
-            throw error.isExists ? .exists(paths.name.id) : NeedleError(error)
+            throw NeedleError(error)
         }
         do throws(NeedleError) {
             return try open(
