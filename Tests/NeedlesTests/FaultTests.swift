@@ -245,7 +245,8 @@ import Testing
     }
 
     @Test func aVolumeThatCannotBeMadeLeavesNothing() throws {
-        for (call, suffix) in [(DiskCall.write, ".dat"), (.sync, ".dat"), (.sync, ".vif")] {
+        let faults = [(DiskCall.write, ".incoming"), (.sync, ".incoming"), (.sync, ".vif")]
+        for (call, suffix) in faults {
             let disk = FaultyDisk()
             let bench = Bench(disk: disk)
             disk.fail(call, suffix, code: ENOSPC)
