@@ -107,7 +107,8 @@ import Wire
         #expect(core.assignNow(try wish())?.target.url == "a:1")
         // Once the first is gone the other may have them.
         core.disconnected(connection: 1)
-        try await core.take(beat(copy, volumes: [VolumeInfo(id: 1)]), from: link(3))
+        // Not volume 1, which the catalog may have recorded in d1 by now.
+        try await core.take(beat(copy, volumes: [VolumeInfo(id: 2)]), from: link(3))
         #expect(core.assignNow(try wish())?.target.url == "b:1")
     }
 
