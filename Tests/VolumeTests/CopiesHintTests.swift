@@ -37,13 +37,19 @@ struct CopiesHintTests {
             $0.mendSeconds = 3600
         } _: { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
-            let id = try FileID("3,01637037d6")
-            #expect(try await cluster[0].post("/\(id)?type=replicate&ttl=5m", [1]).status == 201)
             // The fixture's master keeps no catalog, and says so again with each report.
+            let replicas = cluster[1].service.replicas
             cluster[1].service.state.withLock { $0.reporter }?.stop()
-            cluster[1].service.replicas.follow(.catalog(authority: 1))
-            cluster[0].service.copies.hintLog.owe(id) {}
-            await cluster[0].service.state.withLock { $0.replayer }?.payLast(3)
+            var id = FileID(volume: 3, key: 0, cookie: 1)
+            // Again if a report that was still under way has said so meanwhile.
+            repeat {
+                id = FileID(volume: 3, key: id.key + 1, cookie: 1)
+                let answer = try await cluster[0].post("/\(id)?type=replicate&ttl=1h", [1])
+                #expect(answer.status == 201)
+                replicas.follow(.catalog(authority: 1))
+                cluster[0].service.copies.hintLog.owe(id) {}
+                await cluster[0].service.state.withLock { $0.replayer }?.payLast(3)
+            } while replicas.masters != .catalog(authority: 1)
             let times = try (0..<2).map {
                 try cluster[$0].service.store.volume(3)?.read(id.key, cookie: id.cookie)?
                     .appendedAtNanoseconds

@@ -1,4 +1,5 @@
 import Bytes
+import HTTPServer
 import Sockets
 import Testing
 
@@ -17,7 +18,9 @@ import Testing
     private func run(
         isSpooled: Bool, _ body: @escaping @Sendable (ServiceFixture) async throws -> Void
     ) async throws {
-        try await ServiceFixture.run { server async throws in
+        // Other tests may keep all threads busy while an upload is held open.
+        let change = { (it: inout VolumeConfiguration) in it.limits.stallTimeout = .seconds(900) }
+        try await ServiceFixture.run(change) { server async throws in
             let taken = isSpooled ? MemoryBudget.defaultBytes - MemoryBudget.keptBytes : 0
             #expect(server.service.budget.take(taken))
             try await body(server)
