@@ -27,7 +27,7 @@ public final class ClientCall: BodySink {
         self.request = request
         self.receiver = receiver
         self.loop = loop
-        deadline = loop.now + request.patience
+        deadline = loop.now + request.timeout
     }
 
     /// Whether its receiver has heard the last.
@@ -182,14 +182,14 @@ public final class ClientCall: BodySink {
     }
 
     /// Something moved.
-    func touch() { deadline = loop.now + request.patience }
+    func touch() { deadline = loop.now + request.timeout }
 
     /// Whether nothing moved for too long.
     func isLate(_ now: ContinuousClock.Instant) -> Bool { !isPaused && now > deadline }
 
     /// Nothing moved for too long.
     func timeOut() {
-        fail(.timedOut(address, seconds: request.patience.components.seconds))
+        fail(.timedOut(address, seconds: request.timeout.components.seconds))
     }
 
     // MARK: The answer

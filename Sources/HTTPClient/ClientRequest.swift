@@ -25,7 +25,7 @@ public struct ClientRequest {
     /// HEAD: the answer has no body whatever its head says.
     public var isHead = false
     /// How long nothing may move before the request fails.
-    public var patience = Duration.seconds(30)
+    public var timeout = Duration.seconds(30)
 
     /// How many redirects are followed, for a request without a body; 0: they are answers like others.
     public var redirects = 0

@@ -81,7 +81,7 @@ extension Environment {
     /// Waits for those who read through the opening before this one, and closes it.
     private func closeFormer() throws(LMDBError) {
         let pause = 50
-        for _ in 0..<(Self.patienceMilliseconds * 1000 / pause) {
+        for _ in 0..<(Self.timeoutMilliseconds * 1000 / pause) {
             let (former, isLate) = opening.withLock { $0.takeFormer() }
             guard isLate else {
                 former?.close()

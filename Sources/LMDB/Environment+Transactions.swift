@@ -204,7 +204,7 @@ extension Environment {
     private func withMapAlone(
         orThrow late: LMDBError, _ body: () throws(LMDBError) -> Void
     ) throws(LMDBError) {
-        guard gate.lock(milliseconds: Self.patienceMilliseconds) else { throw late }
+        guard gate.lock(milliseconds: Self.timeoutMilliseconds) else { throw late }
         defer { gate.unlock() }
         if gate.isClosed { throw .closed(path: path) }
         if gate.isDead { throw refusal(.dead) }

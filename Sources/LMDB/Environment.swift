@@ -70,7 +70,7 @@ public final class Environment: Sendable {
     private let mainTable: Table
 
     /// How long `close` waits for transactions, and growth for readers, in milliseconds.
-    static let patienceMilliseconds = 60_000
+    static let timeoutMilliseconds = 60_000
 
     /// Opens, or creates, the environment in the file `path` and opens its tables.
     ///
@@ -128,7 +128,7 @@ public final class Environment: Sendable {
     public func close() {
         precondition(
             !isWriting, "Environment.close() inside a write transaction would wait for itself")
-        if gate.close(milliseconds: Self.patienceMilliseconds) { finish() }
+        if gate.close(milliseconds: Self.timeoutMilliseconds) { finish() }
     }
 
     /// Whether the calling thread is inside a write closure of this environment.

@@ -9,12 +9,12 @@ extension Loop {
         var events = [UInt32](repeating: 0, count: Loop.eventsAtOnce)
         var tokens = [UInt64](repeating: 0, count: Loop.eventsAtOnce)
         while true {
-            guard let patience = patience() else { break }
+            guard let timeout = waitTimeout() else { break }
             let count = unsafe events.withUnsafeMutableBufferPointer { events in
                 unsafe tokens.withUnsafeMutableBufferPointer { tokens in
                     unsafe weed_epoll_wait(
                         epoll, events.baseAddress, tokens.baseAddress,
-                        CInt(Loop.eventsAtOnce), patience)
+                        CInt(Loop.eventsAtOnce), timeout)
                 }
             }
             // before the events: a timer that is due by a later clock would overtake the end of an input
@@ -31,7 +31,7 @@ extension Loop {
     static let eventsAtOnce = 256
 
     /// How many milliseconds to wait for events; -1: until there are any; `nil`: the loop ends.
-    private func patience() -> CInt? {
+    private func waitTimeout() -> CInt? {
         let hasWork = !laterWork.isEmpty || !ended.isEmpty || !unsent.isEmpty
         let (isCalled, isOver) = inbox.withLock { inbox in
             let isCalled = !inbox.jobs.isEmpty

@@ -150,7 +150,7 @@ struct HTTPClientTests {
             await #expect(throws: ClientError.timedOut(address, seconds: 1)) {
                 _ = try await client.send {
                     var request = Self.get("/slow", address)
-                    request.patience = .seconds(1)
+                    request.timeout = .seconds(1)
                     return request
                 }
             }

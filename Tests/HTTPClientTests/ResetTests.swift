@@ -74,7 +74,7 @@ struct ResetTests {
         let answer = try? await client.send {
             var request = ClientRequest(
                 address: address, head: ClientRequest.head("GET", "/", to: address, headers: []))
-            if !isAnswered { request.patience = .milliseconds(50) }
+            if !isAnswered { request.timeout = .milliseconds(50) }
             return request
         }
         #expect((answer != nil) == isAnswered)

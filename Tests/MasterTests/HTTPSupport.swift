@@ -75,7 +75,7 @@ func withMaster(
     configuration.volumeSizeLimitMB = 1
     configuration.vacuumIntervalSeconds = 0
     configuration.version = "test"
-    configuration.warmUpPatience = .milliseconds(100)
+    configuration.warmUpTimeout = .milliseconds(100)
     configuration.unknownVolumeIDs = 0...0
     configuration.extendTimeouts()
     change(&configuration)

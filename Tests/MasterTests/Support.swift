@@ -31,7 +31,7 @@ func makeMember(
     var configuration = MasterConfiguration(directory: "/nowhere")
     configuration.volumeSizeLimitMB = volumeSizeLimitMB
     configuration.seed = 7
-    configuration.warmUpPatience = .milliseconds(200)
+    configuration.warmUpTimeout = .milliseconds(200)
     configuration.unknownVolumeIDs = 0...0
     configuration.extendTimeouts()
     change(&configuration)
@@ -63,7 +63,7 @@ func wish(
 extension MasterConfiguration {
     /// Other tests may keep all threads busy for many seconds, and fake servers send no periodic heartbeats.
     mutating func extendTimeouts() {
-        (growthTimeout, reportPatience) = (.seconds(300), .seconds(3600))
+        (growthTimeout, reportTimeout) = (.seconds(300), .seconds(3600))
         allocationTimeouts = allocationTimeouts.map { _ in .seconds(300) }
     }
 }

@@ -150,7 +150,7 @@ extension MasterCore {
         var keys: (window: Range<NeedleKey>, term: LeaderTerm?)?
         var why: String?
         var waits = 0
-        let warmDeadline = ContinuousClock.now + configuration.warmUpPatience
+        let warmDeadline = ContinuousClock.now + configuration.warmUpTimeout
         while true {
             let (attempt, term, news) = shared.withLock { shared in
                 // Neither keys of an earlier term are given out nor those a volume has shown since.

@@ -65,7 +65,7 @@ final class PassedRequest: AnswerReceiver {
             head: ClientRequest.head("\(request.method)", path, to: leader, headers: headers),
             body: request.hasBody ? .pushed(isChunked: request.isChunked) : .none)
         message.isHead = request.method == .head
-        message.patience = MasterHandler.forwardTimeout
+        message.timeout = MasterHandler.forwardTimeout
         let call = handler.clients.leader.open(message, on: exchange.loop, receiver: self)
         self.call = call
         if isRepeatable, !call.isOver { handler.clients.passed.lane(exchange.loop).add(self) }

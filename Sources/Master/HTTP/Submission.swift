@@ -7,7 +7,7 @@ import HTTPServer
 /// The body is asked for when there is a connection to the server. Confined to its event loop.
 final class Submission: AnswerReceiver {
     /// How long nothing may move before the volume server counts as gone.
-    private static let patience = Duration.seconds(60)
+    private static let timeout = Duration.seconds(60)
     /// Bytes of the volume server's answer.
     private static let answerBytes = 64 << 10
 
@@ -45,7 +45,7 @@ final class Submission: AnswerReceiver {
         let submission = Submission(exchange, limit: limit, completion)
         var request = ClientRequest(
             address: address, head: head, body: .pushed(isChunked: isChunked))
-        request.patience = patience
+        request.timeout = timeout
         submission.call = client.open(request, on: exchange.loop, receiver: submission)
         submission.startBody()
     }

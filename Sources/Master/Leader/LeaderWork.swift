@@ -27,7 +27,7 @@ extension MasterCore {
             group.addTask { await self.keepLegacyMarks(term) }
             var seconds = 0
             // A second by default: a server is silent after half the time after which it is given up.
-            let step = configuration.reportPatience / (2 * ServerNode.silenceLimit)
+            let step = configuration.reportTimeout / (2 * ServerNode.silenceLimit)
             while (try? await Task.sleep(for: step)) != nil {
                 for url in change({ $0.topology.countSilentSecond() }) {
                     logger.warning("volume server is not responding", metadata: ["url": "\(url)"])

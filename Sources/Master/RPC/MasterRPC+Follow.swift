@@ -7,7 +7,7 @@ import WireMessages
 /// What a master does with calls that only the leader answers while it is not the leader.
 extension MasterRPC {
     /// How long a stream waits for a leader, when there is none or a leader term has just ended.
-    static let successorPatience = Duration.milliseconds(500)
+    static let successorTimeout = Duration.milliseconds(500)
 
     /// Asks the leader in place of the caller; `nil` when this master leads by now.
     ///
@@ -96,7 +96,7 @@ extension MasterRPC {
     private func nextLeader() async throws -> PeerAddress {
         guard
             let leader = await core.leader(
-                within: MasterRPC.successorPatience + core.extraWait, orSuccessor: true)
+                within: MasterRPC.successorTimeout + core.extraWait, orSuccessor: true)
         else { throw noLeader }
         return leader
     }

@@ -47,7 +47,7 @@ extension MasterRPC {
                 try await readHeartbeats(
                     request, response, from: context, connection, life, greeted)
             }
-            group.addTask { try await life.waitForSilence(of: core.configuration.reportPatience) }
+            group.addTask { try await life.waitForSilence(of: core.configuration.reportTimeout) }
             group.addTask {
                 for await first in greetings {
                     try await sendChanges(after: first, on: connection, response)

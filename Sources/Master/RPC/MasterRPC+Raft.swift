@@ -66,7 +66,7 @@ extension MasterRPC {
         let before = core.longAddress
         try await core.consensus.transfer(to: target)
         let after = await core.leader(
-            within: MasterRPC.successorPatience + core.extraWait, otherThan: core.ownAddress)
+            within: MasterRPC.successorTimeout + core.extraWait, otherThan: core.ownAddress)
         return .with {
             $0.previousLeader = before
             $0.newLeader = after?.long ?? ""

@@ -52,10 +52,10 @@ public struct MasterConfiguration: Sendable {
     /// It ends as soon as every server that was connected before has reported.
     public var warmUpSeconds = 15
     /// How long an assign waits in that time for a server with a volume that fits.
-    public var warmUpPatience = Duration.seconds(3)
+    public var warmUpTimeout = Duration.seconds(3)
     /// How long a volume server may say nothing before it counts as gone: six of its reports, which come
     /// every 5 seconds from the original's servers too.
-    public var reportPatience = Duration.seconds(30)
+    public var reportTimeout = Duration.seconds(30)
     /// How long a request waits for new volumes.
     var growthTimeout = Duration.seconds(10)
     /// How long servers get to make a volume before others are asked, try by try; the last one

@@ -31,7 +31,7 @@ final class ServerCall: HTTP2Stream {
     /// When the caller stops waiting.
     private var deadline: LoopTimer?
     /// When the rest of a message is no longer waited for.
-    private var patience: LoopTimer?
+    private var messageTimer: LoopTimer?
     /// Whether the request has its place among those of all callers.
     private var isHeld = false
 
@@ -158,9 +158,9 @@ final class ServerCall: HTTP2Stream {
         let isWaiting = !hasInputEnded && (inbox == nil || incoming.hasBegun || !hasMessage)
         let bytes = (request?.count ?? 0) + (incoming.hasBegun ? incoming.count : 0)
         guard isWaiting || bytes > ServerCall.overhead else { return }
-        if isWaiting, patience == nil {
-            patience = loop.after(.seconds(RPCSettings.messageSeconds)) { [weak self] in
-                self?.outOfPatience()
+        if isWaiting, messageTimer == nil {
+            messageTimer = loop.after(.seconds(RPCSettings.messageSeconds)) { [weak self] in
+                self?.messageTimedOut()
             }
         }
         isHeld = true
@@ -175,7 +175,7 @@ final class ServerCall: HTTP2Stream {
         if !isTaken { refuse(refusal) }
     }
 
-    private func outOfPatience() {
+    private func messageTimedOut() {
         let time = "\(RPCSettings.messageSeconds) seconds"
         refuse(
             RPCError(
@@ -190,8 +190,8 @@ final class ServerCall: HTTP2Stream {
 
     /// Nothing is missing any more.
     private func stopWaiting() {
-        patience?.cancel()
-        patience = nil
+        messageTimer?.cancel()
+        messageTimer = nil
     }
 
     /// The request needs no memory any more.

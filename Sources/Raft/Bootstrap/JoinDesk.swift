@@ -34,7 +34,7 @@ public struct JoinDesk: Sendable {
     /// Requests that wait at a time; more are told to come again.
     public static let requestLimit = 32
     /// A request that is not done by then is answered.
-    static let patience: Milliseconds = 5000
+    static let baseTimeout: Milliseconds = 5000
     /// Why nothing can be changed while nobody leads.
     static let noLeader =
         "no leader is known: more than half of the masters must run and reach each other; weed raft "
@@ -56,8 +56,8 @@ public struct JoinDesk: Sendable {
     let me: NodeID
     /// The timeouts of the last status.
     var timing: RaftTiming { current?.timing ?? RaftTiming() }
-    /// ``patience``, and more on slow disks and networks.
-    var requestTimeout: Milliseconds { JoinDesk.patience + timing.extraWait }
+    /// ``baseTimeout``, and more on slow disks and networks.
+    var requestTimeout: Milliseconds { JoinDesk.baseTimeout + timing.extraWait }
     /// The time another master has to take over.
     var transferTimeout: Milliseconds { JoinDesk.probeTimeout + timing.extraWait }
 

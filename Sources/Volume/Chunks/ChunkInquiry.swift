@@ -80,7 +80,7 @@ private final class ChunkInquiry {
             head: ClientRequest.head(
                 "HEAD", "/\(chunk)?proxied=true", to: holder, headers: headers))
         request.isHead = true
-        request.patience = CopyMessage.patience
+        request.timeout = CopyMessage.timeout
         reader.copies.client.send(request, on: loop) { [self] result in
             let rest = holders.dropFirst()
             switch result {

@@ -13,7 +13,7 @@ struct CopiedVolumes {
     static let waitTime = Duration.seconds(1800)
     /// How long after a new holder is known others may not know it: as long as they use an answer of the
     /// master, and a change takes.
-    static let settleTime = LocationCache.usableTime + CopyMessage.patience
+    static let settleTime = LocationCache.usableTime + CopyMessage.timeout
 
     private struct Copy {
         /// Requests for its data under way.

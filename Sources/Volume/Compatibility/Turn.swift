@@ -9,7 +9,7 @@ import Sockets
 /// go through, and begins anew: what it did before is overwritten everywhere.
 struct Turn {
     /// Until when others are waited for.
-    let until = ContinuousClock.now + CopyMessage.patience
+    let until = ContinuousClock.now + CopyMessage.timeout
     /// What is waited before the change is begun anew.
     private(set) var pause = Duration.milliseconds(20)
 

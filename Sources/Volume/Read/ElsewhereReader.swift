@@ -102,7 +102,7 @@ private final class RemoteChunk: ContentReader {
             address: holder,
             head: ClientRequest.head(
                 "GET", "/\(chunk)?proxied=true", to: holder, headers: headers))
-        request.patience = CopyMessage.patience
+        request.timeout = CopyMessage.timeout
         copies.client.send(request, on: loop) { [self] result in
             if case .success(let answer) = result, answer.status != 503 { fallback = nil }
             let error: ChunkError
@@ -162,7 +162,7 @@ private final class ReadForward: AnswerReceiver {
     private let body = AnswerStream()
 
     /// How long a server may take to go on with its answer.
-    private static let patience = Duration.seconds(20)
+    private static let timeout = Duration.seconds(20)
     /// Bytes of an unwanted answer that are read.
     private static let drainBytes: UInt64 = 16 << 10
 
@@ -188,7 +188,7 @@ private final class ReadForward: AnswerReceiver {
                 isHead ? "HEAD" : "GET", Passing.path(of: request), to: location,
                 headers: Passing.headers(of: request)))
         message.isHead = isHead
-        message.patience = ReadForward.patience
+        message.timeout = ReadForward.timeout
         call = copies.client.open(message, on: exchange.loop, receiver: self)
     }
 

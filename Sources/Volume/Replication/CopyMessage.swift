@@ -37,7 +37,7 @@ struct CopyMessage: Sendable {
     /// Bodies up to this size leave in one write with the head.
     static let joinedBytes = 64 << 10
     /// How long a holder may be silent over a change.
-    static let patience = Duration.seconds(10)
+    static let timeout = Duration.seconds(10)
     /// The same for a large body, which it first has to bring to its disk.
     static let largeTimeout = Duration.seconds(60)
 
@@ -107,7 +107,7 @@ struct CopyMessage: Sendable {
         let (head, tail) =
             isRaw && !looksLikeForm ? raw(to: address, envelope) : form(to: address, envelope)
         var request = body.request(to: address, head, tail: tail, pool: pool, on: loop)
-        request.patience = max(request.patience, envelope.timeout)
+        request.timeout = max(request.timeout, envelope.timeout)
         return request
     }
 
@@ -263,9 +263,9 @@ extension CopyMessage.Body {
             let reader = StoredReader(.file(file), pool: pool, on: loop)
             request = ClientRequest(address: address, head: head, body: source(reader, tail))
         }
-        request.patience =
+        request.timeout =
             length <= UInt64(UploadContext.memoryLimit)
-            ? CopyMessage.patience : CopyMessage.largeTimeout
+            ? CopyMessage.timeout : CopyMessage.largeTimeout
         return request
     }
 

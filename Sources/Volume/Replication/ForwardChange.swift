@@ -93,7 +93,7 @@ extension VolumeService {
             address: holder,
             head: ClientRequest.head(
                 "DELETE", Passing.path(of: request), to: holder, headers: headers))
-        message.patience = Passing.timeout
+        message.timeout = Passing.timeout
         copies.client.send(message, on: exchange.loop) { result in
             switch result {
             case .success(let answer): self.pass(answer, exchange, request)
@@ -151,7 +151,7 @@ enum Passing {
     static let hopLimit = 4
     /// How long a server may be silent over a forwarded change: it may wait for a replica, then for a
     /// new epoch.
-    static let timeout = CopyMessage.patience + ReplicaHost.changeTimeout + .seconds(2)
+    static let timeout = CopyMessage.timeout + ReplicaHost.changeTimeout + .seconds(2)
 
     /// How many servers have forwarded a request.
     static func hops(in query: Query) -> Int { query.items.count { $0 == ("proxied", "true") } }
@@ -225,7 +225,7 @@ private final class WriteForward: AnswerReceiver {
             head: ClientRequest.head(
                 request.method == .put ? "PUT" : "POST", Passing.path(of: request), to: holder,
                 headers: headers), body: .pushed(isChunked: isChunked))
-        message.patience = Passing.timeout
+        message.timeout = Passing.timeout
         call = service.copies.client.open(message, on: exchange.loop, receiver: self)
     }
 

@@ -124,7 +124,7 @@ extension Undelete {
             let head = ClientRequest.head(
                 "POST", path, to: server, headers: token + [("Content-Length", "0")])
             var request = ClientRequest(address: server, head: head)
-            request.patience = timeout
+            request.timeout = timeout
             return request
         }
         switch result {

@@ -4,7 +4,7 @@ import Synchronization
 /// Bounds the bytes that uploads hold in memory, all connections together.
 ///
 /// Who asks for more than is left waits in line, at most ``waitersLimit`` at a time and
-/// ``patience`` long.
+/// ``timeout`` long.
 final class MemoryBudget: Sendable {
     /// Bytes that all uploads together may hold.
     static let defaultBytes = 96 << 20
@@ -17,7 +17,7 @@ final class MemoryBudget: Sendable {
     /// Uploads that may wait for memory; more are refused at once.
     static let waitersLimit = 4096
     /// How long an upload waits for memory.
-    static let patience = Duration.seconds(20)
+    static let timeout = Duration.seconds(20)
 
     private struct Waiter {
         let id: UInt64
@@ -62,7 +62,7 @@ final class MemoryBudget: Sendable {
         case .granted: start(true)
         case .refused: start(false)
         case .waiting(let id):
-            loop.execute { loop.after(MemoryBudget.patience) { self.giveUp(id) } }
+            loop.execute { loop.after(MemoryBudget.timeout) { self.giveUp(id) } }
         }
     }
 

@@ -14,7 +14,7 @@ struct ReplicaRequest: Sendable {
         var query = "type=replicate"
         var headers: [(name: String, value: String)] = []
         /// The least time that the receiver may stay silent.
-        var timeout = CopyMessage.patience
+        var timeout = CopyMessage.timeout
     }
 
     let id: FileID
@@ -60,7 +60,7 @@ struct ReplicaRequest: Sendable {
             "DELETE", "/\(id)?\(envelope.query)", to: address,
             headers: envelope.headers + [("Content-Length", "0")])
         var request = ClientRequest(address: address, head: head)
-        request.patience = envelope.timeout
+        request.timeout = envelope.timeout
         return request
     }
 

@@ -175,8 +175,8 @@ final class Submission: Change {
         var request = MemberMessage.request(
             mutation, stamp, to: peer, token: service.changeToken(mutation.id),
             pool: service.diskPool, on: loop)
-        if request.patience == CopyMessage.patience, hasSpareMember, isFirstTry(stamp) {
-            request.patience = Submission.spareMemberTimeout
+        if request.timeout == CopyMessage.timeout, hasSpareMember, isFirstTry(stamp) {
+            request.timeout = Submission.spareMemberTimeout
         }
         // The client itself repeats other requests whose kept-alive connection turns out closed.
         let retries = if case .source = request.body { mayRetry } else { false }

@@ -15,7 +15,7 @@ struct Cluster: Sendable {
     /// How long masters may have no leader: one that ends hands over in far less.
     private static let election = Duration.seconds(10)
     /// How long a question may take, and a change that does not depend on how much is stored.
-    static let patience = Duration.seconds(60)
+    static let timeout = Duration.seconds(60)
 
     /// Bytes of the longest answer: a page of volumes, or all jobs.
     private static let answerLimit = 64 << 20
@@ -94,7 +94,7 @@ extension Cluster {
     /// Asks the leading master.
     func ask<Request, Response>(
         _ method: UnaryMethod<Request, Response>, _ request: Request,
-        within timeout: Duration? = patience
+        within timeout: Duration? = Cluster.timeout
     ) async throws(CommandFailure) -> Response {
         try await ask(leader, method, request, within: timeout)
     }
@@ -102,7 +102,7 @@ extension Cluster {
     /// Asks a server.
     func ask<Request, Response>(
         _ server: PeerAddress, _ method: UnaryMethod<Request, Response>, _ request: Request,
-        within timeout: Duration? = patience
+        within timeout: Duration? = Cluster.timeout
     ) async throws(CommandFailure) -> Response {
         do throws(PeerError) {
             return try await channels.call(server, timeout: timeout) {

@@ -41,7 +41,7 @@ extension Cluster {
             var request = ClusterRequest(
                 node.http, "/deleted?volume=\(id)&from=\(first)&withinSeconds=\(seconds)")
             // The server may have to read the volume for the times.
-            if seconds > 0 { request.patience = .seconds(86_400) }
+            if seconds > 0 { request.timeout = .seconds(86_400) }
             let answer: ClusterClient.Answer
             do throws(ClusterError) {
                 answer = try await client.ask("listing deleted files", request)

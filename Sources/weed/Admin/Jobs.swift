@@ -98,7 +98,7 @@ extension Cluster {
             guard let job = found.first(where: submitted.isSame) else { return nil }
             guard job.state == "waiting" || job.state == "running" else { return job }
             if job.state == "running" || job.isQueued { movedAt = .now }
-            guard ContinuousClock.now - movedAt > Cluster.patience else { continue }
+            guard ContinuousClock.now - movedAt > Cluster.timeout else { continue }
             // What cannot start must not start after the command has failed.
             _ = try await client.ask(
                 ListedJob.One.self, "POST", "/vol/job/stop", [("id", "\(job.id)")])

@@ -82,7 +82,7 @@ extension VolumeAdmin.Replication {
                     "replication \(volume.replication) is set, but its replicas cannot be placed: "
                         + "\(obstacle); the master keeps trying")
             }
-            if job == nil ? waited > Cluster.patience : job?.step == "copy" && waited > stallTime {
+            if job == nil ? waited > Cluster.timeout : job?.step == "copy" && waited > stallTime {
                 return volume
             }
             try? await Task.sleep(for: pause)

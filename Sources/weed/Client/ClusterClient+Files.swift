@@ -54,7 +54,7 @@ struct Locations: Sendable, Equatable {
 extension ClusterClient {
     /// Takes `count` file ids of one volume.
     ///
-    /// Waits while the master makes volumes, at most ``patienceSeconds``.
+    /// Waits while the master makes volumes, at most ``timeoutSeconds``.
     func assign(_ wish: StorageWish, count: Int = 1) async throws(ClusterError) -> Assignment {
         struct Reply: Decodable {
             var fid: String?
@@ -63,7 +63,7 @@ extension ClusterClient {
             var error: String?
         }
         let what = "assigning a file id"
-        let deadline = ContinuousClock.now + .seconds(ClusterClient.patienceSeconds)
+        let deadline = ContinuousClock.now + .seconds(ClusterClient.timeoutSeconds)
         while true {
             let answer: Answer
             let master: String
@@ -105,11 +105,11 @@ extension ClusterClient {
 
     /// Says once why no file id has been assigned yet.
     private static func reportWait(_ reason: String, until deadline: ContinuousClock.Instant) {
-        guard deadline - .now < .seconds(patienceSeconds - quietSeconds),
+        guard deadline - .now < .seconds(timeoutSeconds - quietSeconds),
             !hasReportedWait.exchange(true, ordering: .relaxed)
         else { return }
         Terminal.error(
-            "weed: waiting up to \(patienceSeconds) s for a file id: \(Terminal.line(reason))")
+            "weed: waiting up to \(timeoutSeconds) s for a file id: \(Terminal.line(reason))")
     }
 
     /// Who holds a file.
@@ -125,7 +125,7 @@ extension ClusterClient {
         let what = "looking up \(fid)"
         let read = forReading ? "&read=yes" : ""
         let path = "/dir/lookup?fileId=\(fid.queryEscaped)\(read)"
-        let deadline = ContinuousClock.now + .seconds(ClusterClient.patienceSeconds)
+        let deadline = ContinuousClock.now + .seconds(ClusterClient.timeoutSeconds)
         var (answer, master) = try await askMaster(what, path)
         // a leader that was just elected hears from its volume servers first
         while answer.status == 503, .now + ClusterClient.pause < deadline {

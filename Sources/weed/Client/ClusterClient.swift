@@ -19,7 +19,7 @@ struct ClusterClient: Sendable {
     /// Seconds without a byte after which an answer is given up.
     static let silenceSeconds: Int64 = 60
     /// Seconds in which a master may make the volumes it needs.
-    static let patienceSeconds: Int64 = 30
+    static let timeoutSeconds: Int64 = 30
     /// The pause before masters that have no leader are asked again.
     static let pause = Duration.milliseconds(300)
     /// Most bytes of an answer that is not a file.

@@ -12,7 +12,7 @@ struct ClusterRequest: Sendable {
     /// What is sent with it.
     var body: UploadBody?
     /// How long nothing may move.
-    var patience = Duration.seconds(ClusterClient.silenceSeconds)
+    var timeout = Duration.seconds(ClusterClient.silenceSeconds)
     private var token: String?
 
     /// How many redirects are followed: servers of the original answer reads of volumes elsewhere so.
@@ -39,7 +39,7 @@ struct ClusterRequest: Sendable {
             address: address,
             head: ClientRequest.head(method, path, to: address, headers: headers))
         if let body { request.body = .source(UploadSource(body, on: loop)) }
-        request.patience = patience
+        request.timeout = timeout
         request.redirects = ClusterRequest.redirects
         return request
     }

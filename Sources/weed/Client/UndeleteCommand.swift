@@ -93,7 +93,7 @@ struct UndeleteCommand: Runnable {
             var request = ClusterRequest(
                 url, "/undelete?fid=\(id)&dryRun=\(isDryRun)", method: "POST")
             request.authorize(places.token)
-            request.patience = .seconds(3600)
+            request.timeout = .seconds(3600)
             do throws(ClusterError) {
                 let answer = try await client.ask(what, request)
                 if answer.status == 200, let reply = answer.decoded(Reply.self) {

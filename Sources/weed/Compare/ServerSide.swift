@@ -9,7 +9,7 @@ struct ServerSide: ComparedSide {
     let channels: PeerChannels
 
     /// How long a server may take to read a file.
-    private static let patience = Duration.seconds(60)
+    private static let timeout = Duration.seconds(60)
     /// Bytes of the longest list of volumes.
     private static let statusLimit = 256 << 20
     /// Bytes of a record beside its size field.
@@ -90,7 +90,7 @@ struct ServerSide: ComparedSide {
     {
         do throws(PeerError) {
             let found = try await channels.call(
-                address, timeout: ServerSide.patience, Pb.volumeNeedleStatus,
+                address, timeout: ServerSide.timeout, Pb.volumeNeedleStatus,
                 .with {
                     $0.volumeID = volume.id
                     $0.needleID = key

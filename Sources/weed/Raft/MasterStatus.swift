@@ -28,7 +28,7 @@ struct MasterStatus: Sendable, Decodable {
     /// Time for an answer: a master that is taken for dead may be replaced by another cluster.
     ///
     /// One whose process is gone refuses at once.
-    static let patience = Duration.seconds(15)
+    static let timeout = Duration.seconds(15)
 
     /// The first of these addresses at which a master answers that is as wanted.
     static func first(
@@ -46,7 +46,7 @@ struct MasterStatus: Sendable, Decodable {
 
     /// Asks masters, all at once; whoever does not answer in time is left out.
     static func ask(
-        _ masters: MasterList, within timeout: Duration = patience
+        _ masters: MasterList, within timeout: Duration = Self.timeout
     ) throws(CommandFailure) -> [String: MasterStatus] {
         try ClusterClient.with(masters: masters) { client async throws(CommandFailure) in
             await withTaskGroup(of: (String, MasterStatus?).self) { group in
@@ -67,7 +67,7 @@ struct MasterStatus: Sendable, Decodable {
         -> MasterStatus?
     {
         var request = ClusterRequest(master, "/cluster/status")
-        request.patience = timeout
+        request.timeout = timeout
         return try? await client.ask("querying the cluster status", request).decoded(
             MasterStatus.self)
     }

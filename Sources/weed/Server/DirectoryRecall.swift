@@ -33,7 +33,7 @@ struct DirectoryRecall: Sendable {
                     let answer = try? await client.send {
                         var request = ClientRequest(
                             address: master, head: ClientRequest.head("GET", target, to: master))
-                        request.patience = DirectoryRecall.timeout
+                        request.timeout = DirectoryRecall.timeout
                         return request
                     }
                     guard let answer, answer.status == 200 else { return [] }

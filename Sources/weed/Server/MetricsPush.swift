@@ -78,7 +78,7 @@ struct MetricsPush: Sendable {
                     ])
                 var request = ClientRequest(
                     address: address, head: head, body: .bytes(text, tail: ByteBuffer()))
-                request.patience = MetricsPush.timeout
+                request.timeout = MetricsPush.timeout
                 return request
             }
             guard !(200..<300).contains(answer.status) else { return nil }

@@ -40,7 +40,7 @@ struct TLSReport: Decodable, Sendable {
 
     private static func ask(_ address: String, _ client: ClusterClient) async -> TLSReport? {
         var request = ClusterRequest(address, "/stats/tls")
-        request.patience = .seconds(3)
+        request.timeout = .seconds(3)
         return try? await client.ask("TLS status", request).decoded(TLSReport.self)
     }
 

@@ -72,7 +72,7 @@ import WireMessages
         let server = FakeServer("127.0.0.1:8081")
         server.add(VolumeInfo(id: 3))
         try await rpc.withMaster(
-            [server], change: { $0.reportPatience = .milliseconds(300) }
+            [server], change: { $0.reportTimeout = .milliseconds(300) }
         ) { core, channels, address in
             do {
                 try await reportOnce(server, channels, address) { _ in

@@ -29,9 +29,10 @@ extension MastersWorld {
     private func comeRight(since before: Int, _ scar: Scar) throws {
         goal = nil
         // a master whose request to join was refused asks again after five seconds
-        let patience: UInt64 = (isWhole ? 4 : 1) * (slowness?.isActive == true ? 8 : 1)
+        let allowance: UInt64 = (isWhole ? 4 : 1) * (slowness?.isActive == true ? 8 : 1)
         let longest = masters.compactMap { $0.process?.core.timing.electionTimeout }.max() ?? 0
-        let deadline = now + (patience * 20 * settings.electionTimeout + longest) * 2 * 1000 * 5 / 4
+        let deadline =
+            now + (allowance * 20 * settings.electionTimeout + longest) * 2 * 1000 * 5 / 4
         var steps = 0
         // time decides; windows of one entry, reordered, can take some 400 messages for each entry
         while now < deadline, steps < 2_000_000 {

@@ -43,7 +43,7 @@ struct SourceReplica: Sendable {
         guard end > count else { return nil }
         var request = VolumeServerPb_CopyFileRequest(".dat", of: status)
         (request.startOffset, request.stopOffset) = (end - UInt64(count), end)
-        return try await channels.call(node, timeout: Cluster.patience) { [request] client in
+        return try await channels.call(node, timeout: Cluster.timeout) { [request] client in
             try await client.serverStreaming(VolumeServerPb_VolumeServer.copyFile, request) {
                 pieces -> [UInt8]? in
                 for try await piece in pieces where !piece.fileContent.isEmpty {
@@ -96,7 +96,7 @@ extension Cluster {
     /// Waits until a new leader has heard from its volume servers, or has given up on them.
     func awaitWarmUp() async throws {
         struct Page: Decodable { var isWarmingUp: Bool }
-        let deadline = ContinuousClock.now + Cluster.patience
+        let deadline = ContinuousClock.now + Cluster.timeout
         while ContinuousClock.now < deadline,
             try await client.ask(
                 Page.self, "GET", "/vol/replicas", [("limit", "1")], isFollowing: true

@@ -121,13 +121,13 @@ struct VolumeInstaller {
 
     /// The volume once the leader has heard of the new replica.
     private func awaitReplica(on node: PeerAddress) async throws -> CatalogVolume {
-        var deadline = ContinuousClock.now + Cluster.patience
+        var deadline = ContinuousClock.now + Cluster.timeout
         while ContinuousClock.now < deadline {
             let found = try await cluster.client.catalogVolume(id)
             let replicas = found?.replicas.filter { $0.node == node.http } ?? []
             if let found, replicas.contains(where: \.isOpen) { return found }
             if replicas.contains(where: { $0.state == "opening" }) {
-                deadline = .now + Cluster.patience
+                deadline = .now + Cluster.timeout
             }
             try await Task.sleep(for: .milliseconds(20))
         }
