@@ -1,4 +1,5 @@
 import Access
+import Allocation
 import Model
 import Pages
 import Sockets
@@ -58,8 +59,31 @@ extension MasterConfiguration {
     @Test func aNewClusterWithAWhiteListRefusesEveryMethodButTwo() async throws {
         try await withMaster(change: { $0.restrict(to: "10.0.0.0/8") }) { master in
             #expect(await master.hasLeader(within: .seconds(60)))
+            #expect(master.core.refusal(.join, stranger)?.code == .permissionDenied)
+            _ = try await master.core.consensus.propose(.raiseMaxVolumeID(1))
             #expect(allowed(stranger, on: master.core) == ["Ping", "GetMasterConfiguration"])
             #expect(allowed(Caller("10.1.2.3"), on: master.core).count > 25)
+        }
+    }
+
+    @Test(arguments: [
+        ("01234567-89ab-4def-8123-456789abcdef", false), ("", false),
+        ("01234567-89ab-8def-8123-456789abcdef", true),
+    ])
+    func aMasterThatReplacesLostOnesTakesTheirDefault(lost: String, isEnforced: Bool) async throws {
+        try await withMaster(change: { $0.restrict(to: "10.0.0.0/8") }) { master in
+            #expect(await master.hasLeader(within: .seconds(60)))
+            let core = master.core
+            try await core.awaitCatalog()
+            var beat = Heartbeat(server: ServerIdentity(id: "a", url: "a:1"))
+            try await core.recognizeEarlierCluster(in: beat)
+            #expect(core.refusal(.heartbeat, stranger) == nil)
+            #expect(core.refusal(.join, stranger) != nil)
+
+            (beat.topologyID, beat.isOrphaned) = (lost, !lost.isEmpty)
+            beat.volumes = lost.isEmpty ? [VolumeInfo(id: 7)] : []
+            try await core.recognizeEarlierCluster(in: beat)
+            #expect((core.refusal(.join, stranger) != nil) == isEnforced)
         }
     }
 

@@ -10,6 +10,7 @@ import ctypes
 import hmac
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -124,8 +125,9 @@ class Lab:
         found = answer.json()
         return found and (found["fid"], f"http://{found['url']}/{found['fid']}", answer.token)
 
-    def tool(self, *arguments):
-        run = subprocess.run([WEED, *arguments], capture_output=True, text=True, cwd=self.place("tool"), env=self.environment)
+    def tool(self, *arguments, far=False):
+        run = subprocess.run([*(self.there if far else []), WEED, *arguments], capture_output=True, text=True,
+                             cwd=self.place("tool"), env=self.environment)
         assert run.returncode == 0, f"{arguments}: {run.stdout}{run.stderr}"
         return run.stdout
 
@@ -169,6 +171,27 @@ def warning_period(lab):
     assert b"-guard.enforce=true" in lab.http("GET", f"http://{NEAR}:9333/cluster/report").body
     lab.reload("master", KEYS + "[guard]\nenforce = true")
     lab.wait("the end of its heartbeats", lambda: not lab.knows(f"{FAR}:8080"))
+
+
+def lost_master(lab):
+    """A master with an empty directory serves the unlisted volume server of a cluster that did not enforce."""
+    for old in ("weed", "SeaweedFS"):
+        (lab.place("master") / "m9333").mkdir()
+        (lab.place("master") / "m9333/log").write_text('{"maxVolumeId":7}')
+        lab.start("master", "master", f"-whiteList={NEAR}")
+        lab.start(old, "volume", f"-master={NEAR}:9333", "-insecure", ip=FAR)
+        fid, url, _ = lab.wait("a volume", lab.assign)
+        assert lab.http("PUT", url, b"data").status == 201
+        lab.close()
+        shutil.rmtree(lab.place("master"))
+        if old == "SeaweedFS":  # its directories do not name a cluster
+            (lab.place(old) / "cluster.json").unlink()
+        lab.start("master", "master", f"-whiteList={NEAR}")
+        lab.start(old, "volume", f"-master={NEAR}:9333", "-insecure", ip=FAR)
+        lab.wait("the file", lambda fid=fid: lab.http("GET", f"http://{NEAR}:9333/{fid}").status == 308)
+        assert b"-guard.enforce=true" in lab.http("GET", f"http://{NEAR}:9333/cluster/report").body
+        lab.close()
+        shutil.rmtree(lab.place("master"))
 
 
 def token_holder(lab):
@@ -287,8 +310,8 @@ def connect_stranger(process):
             subprocess.run([*prefix, "ip", *words.split()], check=True)
 
 
-def main():
-    scenarios = {f.__name__: f for f in (joining, warning_period, token_holder, rotation, commands, gateways)}
+def main(*functions):
+    scenarios = {f.__name__: f for f in functions}
     if private_network.MARKER not in os.environ:
         os.environ["GO_WEED"] = find_original(os.environ.get("GO_WEED"))[0] or ""
     if not private_network.enter():
@@ -312,4 +335,4 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    main(joining, warning_period, lost_master, token_holder, rotation, commands, gateways)

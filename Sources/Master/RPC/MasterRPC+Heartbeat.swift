@@ -88,10 +88,13 @@ extension MasterRPC {
         var isAnswered = false
         let host = context.caller.address
         for try await message in request {
-            try require(.join, context)
+            try require(.heartbeat, context)
             life.begin()
             defer { life.end() }
-            guard let beat = reader.read(message), let address = PeerAddress(beat.server)
+            let beat = reader.read(message)
+            if let beat { try await core.recognizeEarlierCluster(in: beat) }
+            try require(.join, context)
+            guard let beat, let address = PeerAddress(beat.server)
             else {
                 if message.ip.isEmpty, !HeartbeatReader.isFull(message) { continue }
                 try await refuse(.nameless, response)
@@ -125,6 +128,7 @@ extension MasterRPC {
                 try await response.write(core.news(for: id))
             }
         }
+        try require(.join, context)
     }
 
     /// Ends a stream, saying why.

@@ -17,6 +17,11 @@ extension MasterRPC {
         routes.requiring(.anyone, registerOpen)
         routes.requiring(.assign, registerAssigns)
         routes.requiring(.join, registerTopology)
+        routes.requiring(.heartbeat) { routes in
+            routes.bidirectional(
+                MasterPb_Seaweed.sendHeartbeat, limit: MasterRPC.reportEntries,
+                MasterRPC.offLoop(sendHeartbeat))
+        }
         routes.requiring(.admin, registerAdministration)
     }
 
@@ -72,9 +77,6 @@ extension MasterRPC {
         routes.unary(MasterPb_Seaweed.listClusterNodes) {
             try await listClusterNodes(request: $0, context: $1)
         }
-        routes.bidirectional(
-            MasterPb_Seaweed.sendHeartbeat, limit: MasterRPC.reportEntries,
-            MasterRPC.offLoop(sendHeartbeat))
         routes.serverStreaming(
             MasterPb_Seaweed.volumeListStream, MasterRPC.offLoop(volumeListStream))
         routes.bidirectional(MasterPb_Seaweed.keepConnected) {

@@ -1,4 +1,5 @@
 import Access
+import Allocation
 import Log
 import Model
 import Pages
@@ -24,6 +25,7 @@ extension MasterCore {
         guard permission.needsEnforcement else { return refused(.permissionDenied) }
         // Before this master has joined a cluster it cannot tell which default applies.
         guard let isEnforced = isEnforced(policy) else { return refused(.unavailable) }
+        if permission == .heartbeat, policy.enforces == nil, isOriginUnknown { return nil }
         if unlistedCallers.record(caller) {
             let remedy = policy.remedy(on: "master")
             logger.warning(
@@ -40,7 +42,32 @@ extension MasterCore {
         let ifNew = policy.isEnforced(inNewCluster: true)
         guard ifNew != policy.isEnforced(inNewCluster: false) else { return ifNew }
         let id = topologyID
-        return id.isEmpty ? nil : ClusterID(id)?.isMarked == true
+        return id.isEmpty ? nil : Self.isNew(id) && Self.isNew(consensus.state.predecessor ?? id)
+    }
+
+    /// Whether a cluster with this topology id was founded by a release that enforces.
+    private static func isNew(_ id: String) -> Bool { ClusterID(id)?.isMarked == true }
+
+    /// Whether these masters, founded with empty directories, may yet turn out to replace lost ones.
+    private var isOriginUnknown: Bool {
+        guard shared.withLock({ $0.topology.acceptedVolumeID == 0 }), Self.isNew(topologyID) else {
+            return false
+        }
+        let state = consensus.state
+        return state.predecessor == nil && state.maxVolumeID == 0
+    }
+
+    /// Records the earlier cluster that a volume server comes from, whose default then applies.
+    func recognizeEarlierCluster(in beat: Heartbeat) async throws(ProposalError) {
+        guard isOriginUnknown else { return }
+        if beat.isOrphaned {
+            if !Self.isNew(beat.topologyID) { _ = try await takesIn(beat) }
+        } else if ["", topologyID].contains(beat.topologyID),
+            beat.lists.contains(where: { !$0.isEmpty }) || !beat.shardVolumes.isEmpty
+        {
+            // Volumes, but no memory of a cluster: they were SeaweedFS's.
+            _ = try await consensus.propose(.succeed("SeaweedFS"))
+        }
     }
 
     /// Unlisted callers that joined, assigned or locked, or tried to.
