@@ -1,5 +1,5 @@
 /// Guesses what was meant.
-enum Spelling {
+package enum Spelling {
     /// Names a flag that does not exist, and what was probably meant.
     static func hint(unknown name: String, known: [String]) -> String {
         let sameEnding = known.filter { $0.hasSuffix(".\(name)") }
@@ -21,7 +21,7 @@ enum Spelling {
     }
 
     /// How many letters have to be changed, added, removed or swapped with their neighbour.
-    static func distance(_ left: String, _ right: String) -> Int {
+    package static func distance(_ left: String, _ right: String) -> Int {
         let a = Array(left.lowercased())
         let b = Array(right.lowercased())
         guard !a.isEmpty, !b.isEmpty else { return max(a.count, b.count) }

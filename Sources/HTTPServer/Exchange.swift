@@ -62,6 +62,9 @@ public final class Exchange: @unchecked Sendable {
     /// Whether the client presented a certificate that this port's authority has issued.
     public var isPeerVerified: Bool { connection.connection.isPeerVerified }
 
+    /// Whether the request came over TLS.
+    public var isEncrypted: Bool { connection.connection.isEncrypted }
+
     /// What the request is about, by a number of the handler's own, until it is answered; see
     /// ``HTTPServer/underWay(_:)``.
     public var subject: UInt64 {

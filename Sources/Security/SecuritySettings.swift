@@ -24,6 +24,8 @@ package struct SecuritySettings: Sendable, Equatable {
     package let path: String?
     private let entries: [String: Entry]
     private let environment: [String: String]
+    /// The names of all `WEED_*` variables that have a value, sorted.
+    package let variables: [String]
 
     /// No settings.
     package static let empty = SecuritySettings(path: nil, entries: [:], environment: [:])
@@ -32,6 +34,8 @@ package struct SecuritySettings: Sendable, Equatable {
         self.path = path
         self.entries = entries
         self.environment = environment.filter { Self.isVariable($0.key) && !$0.value.isEmpty }
+        variables = environment.filter { $0.key.hasPrefix("WEED_") && !$0.value.isEmpty }.keys
+            .sorted()
     }
 
     /// The value of a setting such as `grpc.master.cert`; `nil` if it is absent or empty.

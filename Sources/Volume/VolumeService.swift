@@ -189,7 +189,7 @@ public final class VolumeService: Sendable {
             let server = try await HTTPServer.start(
                 host: configuration.bindHost, port: publicPort, loops: loops,
                 limits: configuration.limits, logger: logger, namesAnswers: true,
-                isMeasured: configuration.isMeasured,
+                isMeasured: configuration.isMeasured, tls: .volumePublic,
                 handler: PublicRoutes(routes: VolumeRoutes(service: self)))
             state.withLock { $0.publicServer = server }
         } catch {

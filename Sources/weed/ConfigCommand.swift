@@ -10,8 +10,9 @@ enum ConfigCommand {
             weed config server -options=/etc/weed/weed.toml
 
             Insert `config` into a server's command line to print each flag's value and source \
-            without starting the server. Exits with 2 and the error if the configuration is \
-            invalid, so it can be used as a check before a restart.
+            without starting the server. Exits with 2 for an invalid flag, and with 78 for invalid \
+            security settings or a certificate that is unusable or has expired, so it can be used \
+            as a check before a restart.
             """,
         commands: [
             part(ServerCommand.self, "server"), part(MasterCommand.self, "master"),
@@ -43,6 +44,15 @@ private struct ShownSettings<Task: Runnable>: Runnable {
 
     func run() throws {
         let security = try SecurityFile.monitor().current
+        do {
+            try TLSSetup.check(
+                TLSConfiguration(
+                    settings: security, isMaster: !(task is VolumeCommand),
+                    isVolume: !(task is MasterCommand)))
+        } catch {
+            throw CommandFailure.state(error.description)
+        }
+        for line in UnknownSettings(security).warnings { Terminal.error("weed: warning: \(line)") }
         // a flag that is also a security setting is shown once, with the value that counts
         let given = Set(self.settings.filter { $0.value != nil }.map(\.name))
         let names = (AccessSettings.names + TLSConfiguration.names).filter {

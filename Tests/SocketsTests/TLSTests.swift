@@ -190,6 +190,31 @@ import Testing
         #expect(!secure.delivers())
     }
 
+    @Test func anOptionalCertificateCountsOnlyWhileItIsTrusted() throws {
+        let listener = TLSEndpoint("server", .server)
+        func trust(_ authority: TestAuthority) throws {
+            let context = try ours.context(.server) {
+                ($0.trust, $0.allowedNames) = (.optional(authority.file), ["node"])
+            }
+            listener.apply(.required(context))
+        }
+        try trust(ours)
+        let identities = [
+            try ours.identity("node"), try theirs.identity("node"), try ours.identity("other"), nil,
+        ]
+        let links = try identities.map { identity in
+            let context = try ours.context(.client) { $0.identity = identity }
+            return TLSLink(
+                from: TLSEndpoint("client", .client, policy: .required(context)),
+                to: TLSAcceptor(listener))
+        }
+        #expect(links.allSatisfy { $0.delivers() })
+        #expect(links.map { $0.server?.connection.isPeerVerified } == [true, false, false, false])
+        try trust(theirs)
+        #expect(links.allSatisfy { $0.delivers() })
+        #expect(links.map { $0.server?.connection.isPeerVerified } == [false, true, false, false])
+    }
+
     @Test func aClientNeverFallsBackToPlaintext() throws {
         for policy in [
             TLSEndpoint.Policy.required(try ours.context(.client)), .unavailable("broken"),

@@ -95,11 +95,80 @@ import Testing
         }
     }
 
-    @Test func misspelledNamesAreFound() throws {
-        let written = try String(contentsOfFile: "\(host)/security.toml", encoding: .utf8)
-        let more = "[https.volumes]\ncert = 'a'\n[https.filer]\ncert = 'a'\n[grpc.x]\ncert = ''\n"
-        let settings = try SecuritySettings(text: written + more, path: "s.toml")
-        #expect(TLSConfiguration.unknownNames(in: settings) == ["https.volumes.cert"])
+    private func unknown(_ text: String, _ variable: String = "HOME") throws -> UnknownSettings {
+        UnknownSettings(
+            try SecuritySettings(text: text, path: "s.toml", environment: [variable: "secret"]))
+    }
+
+    @Test(arguments: [
+        "https.volumes.cert", "htps.volume.key", "http.master.cert", "https.volume.certificate",
+        "https.volume_server.cert", "https.cert", "volume.https.cert", "https.client.enable",
+        "https.client.use_tls", "gprc.ca", "grpc.authority", "ssl.cert", "tls.enabled", "cert",
+        "jwt.singing.key", "jwt.signing.secret", "jwt.read.key", "guard.whitelist",
+        "grpc.master.allowed_common_names", "https-volume.key",
+    ])
+    func aMisspelledProtectionIsAnError(name: String) throws {
+        let error = #expect(throws: SecurityError.self) {
+            try unknown("\(name) = 'secret'").check()
+        }
+        #expect(error?.description.hasPrefix("s.toml:1: \(name) is not a known setting") == true)
+        #expect(error?.description.contains("'secret") == false)
+        try unknown("\(name) = ''").check()
+    }
+
+    @Test func noSingleSlipInAWrittenFileGoesUnnoticed() throws {
+        let text = try String(contentsOfFile: "\(host)/security.toml", encoding: .utf8)
+        #expect(try unknown(text).warnings.isEmpty)
+        for name in TLSConfiguration.names where name.hasPrefix("https") {
+            for index in name.indices where name[index] != "." {
+                var slip = name
+                slip.remove(at: index)
+                #expect(throws: SecurityError.self, "\(slip)") {
+                    try unknown("\(slip) = 1").check()
+                }
+            }
+        }
+        #expect(throws: SecurityError.self) {
+            try unknown("https.volume.client_ca = 'a'\n" + identity("https.volume.")).check()
+        }
+        for variable in ["WEED_HTTPS_VOLUME_CRT", "WEED_HTPS_VOLUME_CERT", "WEED_TLS_ENABLED"] {
+            #expect(throws: SecurityError.self) { try unknown("", variable).check() }
+        }
+    }
+
+    @Test func settingsOfOtherProgramsAreNoErrors() throws {
+        let others = [
+            "cors.allowed_origins.values", "filer.expose_directory_metadata.enabled", "s3.sse.key",
+            "jwt.filer_signing.read.key", "grpc.s3.cert", "grpc.msg_broker.key", "admin.password",
+            "https.filer.ca", "https.admin.cert", "s3.trusted_proxies.white_list",
+        ]
+        for variable in ["WEED_GRPC_PORT", "WEED_TLS_CERT_REFRESH_INTERVAL", "WEED_MASTER_IP"] {
+            let found = try unknown(others.map { "\($0) = 'a.crt'\n" }.joined(), variable)
+            try found.check()
+            #expect(found.warnings.isEmpty)
+        }
+        let later = try unknown(grpc + "grpc.catalog.cert = 'a'\nkms.key = 'a'")
+        try later.check()
+        #expect(later.warnings.count == 2)
+    }
+
+    @Test func aVolumeServerAsksForCertificatesAndItsPublicPortServesBoth() throws {
+        let text = try String(contentsOfFile: "\(host)/security.toml", encoding: .utf8)
+        let settings = try SecuritySettings(
+            text: text, path: "s.toml", environment: ["WEED_GRPC_VOLUME_ALLOWED_COMMONNAMES": "a"])
+        let configuration = TLSConfiguration(settings: settings, isVolume: true)
+        let options = try configuration.policy(for: .volumeHTTP).context?.options
+        #expect(options?.allowedNames == ["a"] && options?.trust != .unverified)
+        let open = try configuration.policy(for: .volumePublic)
+        #expect(open.allowsPlaintext && open.context?.options.trust == .unverified)
+    }
+
+    @Test func theCheckOfAConfigurationLoadsItsCertificates() throws {
+        let settings = try SecuritySettings(text: grpc, path: "s.toml")
+        let configuration = TLSConfiguration(settings: settings, isMaster: true)
+        try TLSSetup.check(configuration)
+        try "damaged".write(toFile: "\(host)/tls.crt", atomically: true, encoding: .utf8)
+        #expect(throws: SecurityError.self) { try TLSSetup.check(configuration) }
     }
 
     @Test func theModeDecidesWhoStillUsesPlaintext() throws {

@@ -17,7 +17,7 @@ extension Loop {
 
 extension Connection {
     /// Whether the peer presented a certificate that the configured authorities and names admit.
-    public var isPeerVerified: Bool { tls?.context.verifiesPeer == true }
+    public var isPeerVerified: Bool { tls?.isPeerVerified == true }
 
     /// Whether it uses TLS.
     public var isEncrypted: Bool { tls != nil }

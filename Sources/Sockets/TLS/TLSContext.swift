@@ -3,9 +3,7 @@ internal import COpenSSL
 /// Validated certificates, trust and protocol settings, shared by any number of connections.
 ///
 /// Sessions are never resumed, so that every connection is verified against the current trust.
-@safe public final class TLSContext: @unchecked Sendable {
-    // `@unchecked`: OpenSSL allows concurrent use of a context that is no longer changed.
-
+@safe public final class TLSContext: Sendable {
     /// What it was made from.
     public let options: TLSOptions
     /// The certificate that is presented.
@@ -13,26 +11,30 @@ internal import COpenSSL
     /// The first to expire among the presented chain and its issuer.
     public let firstToExpire: CertificateSummary?
 
-    let pointer: OpaquePointer
+    private let handle: Handle
     /// The ALPN name as it is sent: a length, then the name.
     let protocolList: [UInt8]
 
-    /// Ciphertext that is received with one system call.
-    private static let readAheadBytes = 64 << 10
+    /// The `SSL_CTX`, and the only part that the compiler cannot check.
+    @safe private struct Handle: @unchecked Sendable {
+        // `@unchecked`: only the thread in `init` changes the context, the pointer is private from
+        // then on, and OpenSSL allows concurrent use of a context that is not changed.
+        let pointer: OpaquePointer
+    }
+
+    private var pointer: OpaquePointer { unsafe handle.pointer }
 
     /// Parses and checks everything; throws what is wrong, with the name of its file.
     public init(_ options: TLSOptions) throws(TLSError) {
         var chain: [Certificate] = []
         var authorities: [Certificate] = []
         if let identity = options.identity { chain = try Certificate.all(in: identity.chain) }
-        if case .authorities(let file) = options.trust {
-            authorities = try Certificate.all(in: file)
-        }
+        if let file = options.trust.file { authorities = try Certificate.all(in: file) }
         let method = unsafe options.side == .server ? TLS_server_method() : TLS_client_method()
         guard let pointer = unsafe SSL_CTX_new(method) else {
             throw TLSError(library: "cannot initialize OpenSSL")
         }
-        unsafe self.pointer = pointer
+        handle = unsafe Handle(pointer: pointer)
         self.options = options
         protocolList = options.applicationProtocol.map { [UInt8($0.utf8.count)] + $0.utf8 } ?? []
         certificate = chain.first?.summary
@@ -41,66 +43,27 @@ internal import COpenSSL
             .max { $0.notAfter < $1.notAfter }
         firstToExpire = (chain.map(\.summary) + [issuer].compactMap(\.self))
             .min { $0.notAfter < $1.notAfter }
-        try configureProtocol()
-        try present(chain)
-        try trust(authorities)
+        let builder = unsafe TLSContextBuilder(pointer: pointer, options: options)
+        try builder.configureProtocol()
+        try builder.present(chain)
+        try builder.trust(authorities)
+        unsafe SSL_CTX_set_cert_verify_callback(
+            pointer,
+            { chain, own in
+                let context = unsafe TLSContext.of(own)
+                return unsafe !context.requiresPeer || context.verify(chain) ? 1 : 0
+            }, unretained)
         if options.side == .server { installServerCallbacks() }
     }
 
     deinit { unsafe SSL_CTX_free(pointer) }
 
-    var verifiesPeer: Bool { options.trust != .unverified }
-
-    private func configureProtocol() throws(TLSError) {
-        unsafe SSL_CTX_set_options(pointer, WEED_SSL_OP_NO_RENEGOTIATION | WEED_SSL_OP_NO_TICKET)
-        // HTTP, HTTP/2 and Raft frame their messages, and many peers close without an alert.
-        unsafe SSL_CTX_set_options(pointer, WEED_SSL_OP_IGNORE_UNEXPECTED_EOF)
-        unsafe SSL_CTX_set_num_tickets(pointer, 0)
-        unsafe SSL_CTX_ctrl(pointer, SSL_CTRL_SET_SESS_CACHE_MODE, Int(SSL_SESS_CACHE_OFF), nil)
-        unsafe SSL_CTX_ctrl(
-            pointer, SSL_CTRL_MODE, Int(SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN), nil)
-        unsafe SSL_CTX_ctrl(pointer, SSL_CTRL_SET_READ_AHEAD, 1, nil)
-        unsafe SSL_CTX_set_default_read_buffer_len(pointer, TLSContext.readAheadBytes)
-        var names: [String] = []
-        for suite in options.cipherSuites {
-            let name = unsafe String(cString: OPENSSL_cipher_name(suite))
-            guard name != "(NONE)" else { throw TLSError("unknown cipher suite \(suite)") }
-            // The suites of TLS 1.3 are not configurable.
-            if !name.hasPrefix("TLS_") { names.append(name) }
+    /// Whether a handshake fails unless the peer has a trusted certificate.
+    var requiresPeer: Bool {
+        switch options.trust {
+        case .unverified, .optional: false
+        case .system, .authorities: true
         }
-        let list = names.isEmpty ? "ECDHE+AESGCM:ECDHE+CHACHA20" : names.joined(separator: ":")
-        let modern = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
-        guard unsafe SSL_CTX_set_cipher_list(pointer, list) == 1,
-            unsafe SSL_CTX_set_ciphersuites(pointer, modern) == 1
-        else { throw TLSError(library: "cannot use the cipher suites") }
-    }
-
-    private func present(_ chain: [Certificate]) throws(TLSError) {
-        guard let identity = options.identity, let leaf = chain.first else {
-            guard options.side == .client else { throw TLSError("a server needs a certificate") }
-            return
-        }
-        let key = try PrivateKey(identity.key)
-        guard key.belongs(to: leaf) else {
-            throw TLSError("\(identity.key) is not the key of \(identity.chain)")
-        }
-        guard unsafe SSL_CTX_use_certificate(pointer, leaf.pointer) == 1,
-            unsafe SSL_CTX_use_PrivateKey(pointer, key.pointer) == 1,
-            chain.dropFirst().allSatisfy({
-                unsafe SSL_CTX_ctrl(pointer, SSL_CTRL_CHAIN_CERT, 1, .init($0.pointer)) == 1
-            })
-        else { throw TLSError(library: "cannot use \(identity.chain)") }
-    }
-
-    private func trust(_ authorities: [Certificate]) throws(TLSError) {
-        let store = unsafe SSL_CTX_get_cert_store(pointer)
-        // Every certificate of the file is an anchor, also an intermediate one.
-        unsafe X509_STORE_set_flags(store, UInt(X509_V_FLAG_PARTIAL_CHAIN))
-        guard authorities.allSatisfy({ unsafe X509_STORE_add_cert(store, $0.pointer) == 1 }),
-            unsafe options.trust != .system || SSL_CTX_set_default_verify_paths(pointer) == 1
-        else { throw TLSError(library: "cannot load the trusted certificates") }
-        unsafe SSL_CTX_set_cert_verify_callback(
-            pointer, { chain, own in unsafe TLSContext.of(own).verify(chain) ? 1 : 0 }, unretained)
     }
 
     private func installServerCallbacks() {
@@ -141,20 +104,36 @@ internal import COpenSSL
 
     // MARK: - Sessions
 
+    /// A new `SSL`, which the caller frees.
+    func makeSession() -> OpaquePointer? {
+        guard let ssl = unsafe SSL_new(pointer) else { return nil }
+        unsafe configure(ssl)
+        return unsafe ssl
+    }
+
+    /// Moves a session to this context during its handshake; false if OpenSSL fails.
+    func adopt(_ ssl: OpaquePointer) -> Bool {
+        guard unsafe SSL_set_SSL_CTX(ssl, pointer) != nil else { return false }
+        unsafe configure(ssl)
+        return true
+    }
+
     /// Applies the settings that OpenSSL keeps for each session, also after a change of context.
-    func configure(_ ssl: OpaquePointer) {
-        let required = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT
-        unsafe SSL_set_verify(ssl, verifiesPeer ? required : SSL_VERIFY_NONE, nil)
+    private func configure(_ ssl: OpaquePointer) {
+        let asked = options.trust == .unverified ? SSL_VERIFY_NONE : SSL_VERIFY_PEER
+        unsafe SSL_set_verify(
+            ssl, requiresPeer ? asked | SSL_VERIFY_FAIL_IF_NO_PEER_CERT : asked, nil)
         unsafe SSL_ctrl(
             ssl, SSL_CTRL_SET_MIN_PROTO_VERSION, Int(options.minimumVersion.rawValue), nil)
         unsafe SSL_ctrl(
             ssl, SSL_CTRL_SET_MAX_PROTO_VERSION, Int(options.maximumVersion.rawValue), nil)
     }
 
-    /// Whether the client of an established session would pass a handshake with this context.
-    func admitsClient(of ssl: OpaquePointer) -> Bool {
-        guard verifiesPeer else { return true }
-        guard let leaf = unsafe SSL_get0_peer_certificate(ssl) else { return false }
+    /// Whether the client of an established session has a certificate that this context trusts.
+    func trustsClient(of ssl: OpaquePointer) -> Bool {
+        guard options.trust != .unverified, let leaf = unsafe SSL_get0_peer_certificate(ssl) else {
+            return false
+        }
         let chain = unsafe X509_STORE_CTX_new()
         defer {
             unsafe X509_STORE_CTX_free(chain)

@@ -171,6 +171,8 @@ extension TLSEndpoint {
     public static let masterGRPC = TLSEndpoint("master_grpc", .server)
     /// The volume server's HTTP port.
     public static let volumeHTTP = TLSEndpoint("volume_http", .server)
+    /// The volume server's `-port.public`, which serves plaintext in every mode.
+    public static let volumePublic = TLSEndpoint("volume_public", .server)
     /// The volume server's gRPC port.
     public static let volumeGRPC = TLSEndpoint("volume_grpc", .server)
     /// HTTP requests to servers of the cluster.
@@ -182,8 +184,10 @@ extension TLSEndpoint {
     /// Raft connections to masters.
     public static let raftClient = TLSEndpoint("raft_client", .client)
 
-    /// All of them, listeners first.
-    public static let all = [
+    /// All of them.
+    public static let all = cluster + [volumePublic]
+    /// Those that `tls.mode` applies to, listeners first.
+    public static let cluster = [
         masterHTTP, masterRaft, masterGRPC, volumeHTTP, volumeGRPC, httpClient, grpcClient,
         masterGRPCClient, raftClient,
     ]

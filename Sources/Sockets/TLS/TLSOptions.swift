@@ -13,6 +13,16 @@ public struct TLSOptions: Sendable, Equatable {
         case system
         /// Those issued by one of the certificates in the file.
         case authorities(PEMFile)
+        /// A server asks for one and serves every client; one issued by a certificate in the file
+        /// makes ``Connection/isPeerVerified`` true.
+        case optional(PEMFile)
+
+        var file: PEMFile? {
+            switch self {
+            case .authorities(let file), .optional(let file): file
+            case .unverified, .system: nil
+            }
+        }
     }
 
     /// A protocol version; earlier ones are never spoken.
@@ -26,8 +36,6 @@ public struct TLSOptions: Sendable, Equatable {
     /// The certificate to present, followed by its intermediates, and its key.
     public var identity: TLSIdentity?
     /// Which peers are accepted.
-    ///
-    /// A server that verifies also requires a certificate.
     public var trust: Trust
     /// Whether a client checks that the certificate names the host that it dialed.
     public var verifiesHost = false

@@ -22,6 +22,8 @@ internal import Glibc
     private(set) var hasBufferedInput = false
     /// Why the session is unusable.
     private(set) var failure: SocketError?
+    /// Whether the peer has a certificate that ``context`` trusts.
+    private(set) var isPeerVerified = false
 
     private var isEstablished = false
     private var hasReceived = false
@@ -35,7 +37,7 @@ internal import Glibc
 
     /// A session that has not begun its handshake; a client names the `host` that it dialed.
     init?(_ context: TLSContext, on connection: Connection, host: String? = nil) {
-        guard let ssl = unsafe SSL_new(context.pointer) else { return nil }
+        guard let ssl = unsafe context.makeSession() else { return nil }
         unsafe self.ssl = ssl
         self.context = context
         self.connection = connection
@@ -44,7 +46,6 @@ internal import Glibc
         unsafe BIO_set_data(bio, Unmanaged.passUnretained(self).toOpaque())
         unsafe BIO_set_init(bio, 1)
         unsafe SSL_set_bio(ssl, bio, bio)
-        unsafe context.configure(ssl)
         if let host {
             unsafe SSL_set_connect_state(ssl)
             guard prepareClient(host: host) else { return nil }
@@ -98,6 +99,7 @@ internal import Glibc
             }
         }
         isEstablished = true
+        isPeerVerified = unsafe context.requiresPeer || context.trustsClient(of: ssl)
         hasBufferedInput = unsafe SSL_has_pending(ssl) == 1
         return true
     }
@@ -109,21 +111,19 @@ internal import Glibc
         unsafe SSL_client_hello_get0_ext(
             ssl, UInt32(TLSEXT_TYPE_application_layer_protocol_negotiation), &start, &count)
         let list = unsafe Array(UnsafeBufferPointer(start: start, count: count).dropFirst(2))
-        guard let chosen = selectContext?(list),
-            unsafe SSL_set_SSL_CTX(ssl, chosen.pointer) != nil
-        else {
+        guard let chosen = selectContext?(list), unsafe chosen.adopt(ssl) else {
             unsafe alert?.pointee = SSL_AD_NO_APPLICATION_PROTOCOL
             fail("TLS is not configured for the protocol that the client asked for")
             return SSL_CLIENT_HELLO_ERROR
         }
         context = chosen
-        unsafe chosen.configure(ssl)
         return SSL_CLIENT_HELLO_SUCCESS
     }
 
     /// Moves an accepted session under another context's trust; false if that rejects its client.
     func verifyAgain(with other: TLSContext) -> Bool {
-        guard unsafe other.admitsClient(of: ssl) else { return false }
+        isPeerVerified = unsafe other.trustsClient(of: ssl)
+        guard isPeerVerified || !other.requiresPeer else { return false }
         context = other
         return true
     }

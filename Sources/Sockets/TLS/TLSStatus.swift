@@ -28,7 +28,7 @@ public struct TLSStatus: Sendable {
     public let entries: [Entry]
 
     /// The state of these endpoints.
-    public init(of endpoints: [TLSEndpoint] = TLSEndpoint.all) {
+    public init(of endpoints: [TLSEndpoint] = TLSEndpoint.cluster) {
         var entries: [Entry] = []
         var (acceptsPlaintext, dialsTLS) = (false, false)
         for endpoint in endpoints {

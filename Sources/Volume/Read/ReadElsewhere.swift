@@ -179,8 +179,11 @@ enum ReadElsewhere {
     ) {
         guard !locations.isEmpty else { return giveUp(job, missing) }
         guard mode != .proxy else { return proxy(job, locations, mayRetry: true, else: missing) }
-        let servers = job.context.holders?.publicURLs(job.fileID.volume).compactMap(
-            PublicURL.init(server:))
+        let servers = job.context.holders?.publicURLs(job.fileID.volume).compactMap {
+            // A plaintext client of a public port may not trust the cluster's CA.
+            job.exchange.isEncrypted || locations.contains($0)
+                ? PublicURL(server: $0) : PublicURL($0)
+        }
         guard let server = servers?.randomElement() else { return giveUp(job, missing) }
         var answer = ReadAnswer()
         answer.status = 301

@@ -42,6 +42,7 @@ final class AccessSettings: Sendable {
 
     /// Validates settings, and returns what puts them into effect.
     func prepare(_ security: SecuritySettings) throws(SecurityError) -> () -> Void {
+        try UnknownSettings(security).check()
         let (flags, old) = (flags.withLock { $0 }, control.policy)
         var policy = AccessPolicy(whiteList: try flags.whiteList + Self.whiteList(security))
         policy.isInsecure = isInsecure
@@ -89,14 +90,6 @@ final class AccessSettings: Sendable {
         return TokenKeys()
     }
 
-    /// Names in the sections read here that have no meaning, and may be misspelled.
-    static func unknownNames(in security: SecuritySettings) -> [String] {
-        security.names.filter { name in
-            ["jwt", "guard"].contains(name.prefix { $0 != "." })
-                && !name.hasPrefix("jwt.filer_signing") && !names.contains(name)
-        }
-    }
-
     /// The settings read here.
     static let names =
         ["guard.white_list", "guard.enforce", "access.ui"]
@@ -110,9 +103,12 @@ final class AccessSettings: Sendable {
     /// What leaves the server less protected than its settings suggest.
     func warnings(_ security: SecuritySettings) -> [String] {
         let policy = control.policy
-        let unknown = Self.unknownNames(in: security) + TLSConfiguration.unknownNames(in: security)
-        var lines = unknown.map {
-            security.error($0, "is not a known setting, and is ignored").description
+        var lines = UnknownSettings(security).warnings
+        if security["https.master.cert"] ?? security["https.volume.cert"] != nil,
+            (try? security.flag("https.client.enabled")) != true
+        {
+            lines.append(
+                "https.client.enabled is not true: requests to other servers use plaintext")
         }
         if policy.hasKeys, security["grpc.ca"] == nil {
             lines.append(

@@ -38,17 +38,6 @@ struct TLSConfiguration {
         return sections.flatMap { section, keys in keys.map { "\(section).\($0)" } }
     }()
 
-    /// Names in the sections read here that neither weed nor another SeaweedFS program uses.
-    static func unknownNames(in settings: SecuritySettings) -> [String] {
-        let known = Set(names.map { $0.lowercased() })
-        let otherRoles = ["filer", "s3", "admin", "worker", "mq", "msg_broker", "msg_agent"]
-        return settings.names.filter { name in
-            let parts = name.split(separator: ".").map(String.init)
-            return parts.count > 1 && ["grpc", "https", "tls"].contains(parts[0])
-                && !otherRoles.contains(parts[1]) && !known.contains(name) && settings[name] != nil
-        }
-    }
-
     /// What an endpoint is to speak; the context of `previous` is kept if nothing about it has changed.
     func policy(
         for endpoint: TLSEndpoint, previous: TLSContext? = nil
@@ -62,6 +51,7 @@ struct TLSConfiguration {
         } catch {
             throw SecurityError("\(settings.source(of: "tls")): \(error)")
         }
+        guard endpoint !== TLSEndpoint.volumePublic else { return .optional(context) }
         let isRequired = mode == .require || (mode == .prefer && endpoint.side == .client)
         return isRequired ? .required(context) : .optional(context)
     }
@@ -86,6 +76,11 @@ struct TLSConfiguration {
         }
         if isVolume {
             if endpoint === TLSEndpoint.volumeHTTP { return try https("volume") }
+            if endpoint === TLSEndpoint.volumePublic {
+                guard var options = try https("volume") else { return nil }
+                options.trust = .unverified
+                return options
+            }
             if endpoint === TLSEndpoint.volumeGRPC { return try grpc("volume", .server, "h2") }
         }
         guard isMaster else { return nil }
@@ -137,6 +132,15 @@ struct TLSConfiguration {
             side: .server, identity: identity,
             trust: authorities.map { .authorities($0) } ?? .unverified)
         options.applicationProtocol = "http/1.1"
+        // A certificate that may do everything over gRPC admits on the HTTPS port too.
+        if authorities == nil, let mutual = try grpc(role, .server, "h2"),
+            case .authorities(let file) = mutual.trust
+        {
+            options.trust = .optional(file)
+            (options.allowedNames, options.allowedSuffix) = (
+                mutual.allowedNames, mutual.allowedSuffix
+            )
+        }
         return try restricted(options)
     }
 

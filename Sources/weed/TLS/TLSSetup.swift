@@ -14,6 +14,7 @@ enum TLSSetup {
             endpoint.applyAtFirstUse {
                 do {
                     let settings = try SecurityFile.monitor().current
+                    try UnknownSettings(settings).check()
                     return try TLSConfiguration(settings: settings).policy(for: endpoint)
                 } catch {
                     return .unavailable("\(error)")
@@ -40,6 +41,23 @@ enum TLSSetup {
             throw .state("\(error)")
         }
         Task { await logRefusals() }
+    }
+
+    /// Loads the certificates as a server's start does, and also throws for one that is not valid now.
+    static func check(_ configuration: TLSConfiguration) throws(SecurityError) {
+        for (_, policy) in try plan(configuration, replacing: { _ in .plaintext }) {
+            guard let context = policy.context, let first = context.firstToExpire,
+                let chain = context.options.identity?.chain
+            else { continue }
+            guard first.notAfter >= WallClock.seconds else {
+                throw SecurityError(
+                    "\(chain)\(first == context.certificate ? "" : ": its issuer") has expired: renew it"
+                )
+            }
+            guard context.certificate?.notBefore ?? 0 <= WallClock.seconds else {
+                throw SecurityError("\(chain) is not valid yet: check the clock")
+            }
+        }
     }
 
     /// The policy of every endpoint; throws if any is unusable, or may not replace the `current` one.
