@@ -38,6 +38,7 @@ let package = Package(
             name: "CPosix",
             cSettings: [.unsafeFlags(["-fsanitize=fuzzer-no-link,address", "-O2"])]),
         .target(name: "CGzip", linkerSettings: [.linkedLibrary("z")]),
+        .target(name: "CImages"),
         library("Bytes", [], more: [.enableExperimentalFeature("Lifetimes")]),
         library("LMDB", ["CLMDB", "CPosix"]),
         library("Platform", ["CPosix"]),
@@ -64,6 +65,7 @@ let package = Package(
             "RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
         library("Needles", ["LMDB", "Platform", "Metrics", "Model", "Bytes", "Log", "CGzip"]),
         unreached("Replication", ["Model", "Needles", "ReplicaControl"]),
+        unreached("Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
         unreached("Pages", ["Digests", "Log", "Model"]),
         library(
             "Volume",
@@ -71,7 +73,7 @@ let package = Package(
                 "Access", "HTTPServer", "HTTPClient", "Wire", "Metrics", "Model", "Needles",
                 "Platform",
                 "CGzip", "Bytes", "Sockets", "Log", "Digests", "RPC", "WireMessages", "Pages",
-                "ReplicaControl", "Replication",
+                "ReplicaControl", "Replication", "Images",
             ]),
         .executableTarget(
             name: "Fuzz",

@@ -48,6 +48,10 @@ public struct VolumeConfiguration: Sendable {
     public var version = "0.1"
     /// Threads that may wait for the disk on behalf of reads and uploads.
     public var diskThreads = 8
+    /// Processes that resize images; with 0, image parameters are ignored.
+    package var imageWorkers = 0
+    /// Whether uploaded JPEG files are turned as their EXIF orientation says.
+    package var fixesOrientation = false
     /// Bounds on what clients can make the server do.
     public var limits = Limits()
     /// Whether requests are counted for ``VolumeService/write(to:)``.

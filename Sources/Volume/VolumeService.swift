@@ -170,7 +170,7 @@ public final class VolumeService: Sendable {
             chunks: LocalChunkFetcher(
                 store: store, replicas: replicas, pool: diskPool,
                 remote: master == nil ? nil : elsewhere),
-            forwarder: elsewhere)
+            forwarder: elsewhere, imageWorkers: configuration.imageWorkers)
     }
 
     private func bind() async throws {

@@ -39,7 +39,6 @@ extension FlagReader {
         ignored(
             "volume.allowUntrustedRemoteEndpoints", isSwitch: true,
             "files are never fetched from remote storage")
-        refused(prefix + "images.fix.orientation", "this server does not modify images")
     }
 
     /// What every server of the original is told of its log, and of looks into the process.

@@ -1,6 +1,7 @@
 internal import Flags
 internal import FoundationEssentials
 internal import Glibc
+internal import Images
 internal import Log
 internal import Platform
 
@@ -43,6 +44,7 @@ enum Weed {
 
     /// Exit codes: 0 done, 1 failed, 2 wrong usage, 78 a configuration or state that must be changed first.
     static func main() {
+        if arguments == [ImageWorker.argument] { Glibc.exit(ImageWorker.run()) }
         Terminal.prepare()
         Glibc.exit(run(arguments))
     }

@@ -185,7 +185,6 @@ struct CommandLineServerTests {
         "flags of the original for what is not here are refused with the reason",
         arguments: [
             "-s3=true", "-webdav", "-sftp", "-iam", "-mq.broker",
-            "-volume.images.fix.orientation",
         ])
     func refusedFlags(flag: String) {
         let name = flag.split(separator: "=")[0]

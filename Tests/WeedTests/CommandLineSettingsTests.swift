@@ -133,8 +133,11 @@ struct CommandLineSettingsTests {
                 == "-whiteList: \"junk\" is not an IP address or network, such as 10.1.2.3, 10.0.0.0/8 or fd00::/8"
         )
         #expect(
-            Line.message(["volume", "-images.fix.orientation"])
-                == "-images.fix.orientation is not supported: this server does not modify images")
+            Line.message(["volume", "-images.fix.orientation", "-images.workers=0"])
+                == "-images.fix.orientation needs a worker: remove -images.workers=0")
+        #expect(
+            Line.message(["server", "-volume.images.workers=-1"])
+                == "-volume.images.workers=-1 must be from 0 to 256")
     }
 
     @Test("a gRPC port that is taken is named with the flag that chooses another")

@@ -1,4 +1,5 @@
 import HTTPServer
+import Images
 public import Metrics
 import Model
 import Needles
@@ -26,6 +27,7 @@ extension VolumeService {
         writeDirectories(to: &text)
         writeCopies(to: &text)
         ScrubSummary(self).write(to: &text, instruments)
+        reads.images?.write(to: &text)
         text.counter(
             "weed_invalid_tokens_total", "Requests without a valid token, refused or not."
         ) { $0.add(counters.invalidTokens.load(ordering: .relaxed)) }

@@ -104,23 +104,35 @@ struct ConditionalRequest: Sendable {
 ///
 /// A file that is stored packed has two forms with a strong tag each, because their bytes differ.
 struct EntityTag {
-    private var text: [16 of UInt8]
+    private var text = [20 of UInt8](repeating: 0x22)
     private var count = 10
 
     /// The tag of a checksum; `isPacked`: of the form whose content is gzip.
     @inline(__always)
     init(_ checksum: UInt32, isPacked: Bool = false) {
-        text = [16 of UInt8](repeating: 0x22)
-        for i in 0..<8 {
-            let digit = UInt8(truncatingIfNeeded: checksum >> UInt32(28 - 4 * i)) & 15
-            text[i + 1] = digit < 10 ? 0x30 + digit : 0x61 + digit - 10
-        }
+        write(checksum, at: 1)
         guard isPacked else { return }
         // -gz
         text[9] = 0x2d
         text[10] = 0x67
         text[11] = 0x7a
         count = 13
+    }
+
+    /// The tag of an image that was made of the file with `checksum`.
+    init(_ checksum: UInt32, variant: UInt32) {
+        write(checksum, at: 1)
+        text[9] = 0x2d
+        write(variant, at: 10)
+        count = 19
+    }
+
+    @inline(__always)
+    private mutating func write(_ number: UInt32, at start: Int) {
+        for i in 0..<8 {
+            let digit = UInt8(truncatingIfNeeded: number >> UInt32(28 - 4 * i)) & 15
+            text[start + i] = digit < 10 ? 0x30 + digit : 0x61 + digit - 10
+        }
     }
 
     /// Lends the bytes, quotation marks included.

@@ -1,3 +1,4 @@
+import Images
 internal import Log
 internal import Model
 internal import Needles
@@ -37,13 +38,15 @@ final class ReadContext: Sendable {
     let holders: LocationCache?
     /// Fetches from other servers; without one, `proxy` answers 404 for what is not here.
     let forwarder: (any ReadForwarder)?
+    /// Resizes images; `nil` if that is disabled.
+    let images: ImageProcessor?
     /// Where faults are told.
     let failures: ReadFailureLog
 
     init(
         store: VolumeStore, replicas: ReplicaHost, pool: WorkerPool, readMode: ReadMode,
         serverHeader: String, holders: LocationCache?, logger: Logger, chunks: any ChunkFetcher,
-        forwarder: (any ReadForwarder)?
+        forwarder: (any ReadForwarder)?, imageWorkers: Int
     ) {
         self.store = store
         self.replicas = replicas
@@ -56,6 +59,7 @@ final class ReadContext: Sendable {
         self.chunks = chunks
         self.holders = holders
         self.forwarder = forwarder
+        images = imageWorkers > 0 ? ImageProcessor(workers: imageWorkers, logger: logger) : nil
         failures = ReadFailureLog(logger)
     }
 }

@@ -1,5 +1,6 @@
 internal import Bytes
 import HTTPServer
+import Images
 internal import Model
 internal import Needles
 import Replication
@@ -52,7 +53,7 @@ struct ReadJob: Sendable {
     /// The request.
     let request: HTTPRequest
     /// What it asks for.
-    let ask: ReadRequest
+    var ask: ReadRequest
     /// Where the answer goes.
     let exchange: Exchange
     /// The file.
@@ -97,6 +98,7 @@ struct ReadJob: Sendable {
 
     /// Answers with a file that was found on the event loop.
     func answer(_ needle: StoredNeedle) {
+        if let wanted = ask.query?.resize { return resize(needle, wanted) }
         do {
             if let answer = try plan(needle, mayBlock: false) {
                 deliver(answer)
@@ -112,6 +114,15 @@ struct ReadJob: Sendable {
     func onReadThread(
         in volume: Volume?, _ read: @escaping @Sendable () throws -> StoredNeedle?
     ) {
+        guard ask.query?.resize == nil else {
+            return exchange.loop.run(read, on: context.pool) { result in
+                switch result {
+                case .success(let needle?): answer(needle)
+                case .success(nil): notFound(volume)
+                case .failure(let error): fail(error)
+                }
+            }
+        }
         let work = { @Sendable () throws -> ReadAnswer? in
             guard let needle = try read() else { return nil }
             return try plan(needle, mayBlock: true) ?? .failure(500)
@@ -211,7 +222,8 @@ struct ReadJob: Sendable {
         }
     }
 
-    private func refuse(_ answer: ReadAnswer, _ error: ChunkError) {
+    /// Answers that a chunk cannot be read.
+    func refuse(_ answer: ReadAnswer, _ error: ChunkError) {
         context.failures.report(fileID, error)
         var answer = answer
         answer.become(500, message: "\(error)\n")

@@ -1,5 +1,6 @@
 internal import Bytes
 import HTTPServer
+import Images
 internal import Model
 internal import Needles
 internal import Platform
@@ -14,21 +15,25 @@ enum ReadPlan {
     /// Unpacked data up to this size is held in memory; more is unpacked twice, piece by piece.
     static let heldBytes = 1 << 20
 
-    /// The answer for a file.
+    /// The answer for a file, or for the image `resized` that was made of it.
     ///
     /// `nil`: it takes blocking or much work; ask again on a read thread with `mayBlock`.
     ///
     /// - Throws: `InflateError`, `ChunkManifestError` or `NeedleError` when the file is unreadable.
     static func answer(
-        for needle: StoredNeedle, id: FileID, _ ask: ReadRequest, mayBlock: Bool
+        for needle: StoredNeedle, id: FileID, _ ask: ReadRequest, mayBlock: Bool,
+        resized: ResizedImage? = nil
     ) throws -> ReadAnswer? {
         let isEmpty = needle.body.length == 0
         let checksum = isEmpty ? 0 : needle.checksum
         let lastModified = needle.lastModified == 0 ? nil : needle.lastModified
-        let isPacked = needle.isCompressed && sendsPacked(checksum, ask)
-        let tag = EntityTag(checksum, isPacked: isPacked)
+        let hasTwoForms = needle.isCompressed && resized == nil
+        let isPacked = hasTwoForms && sendsPacked(checksum, ask)
+        let tag =
+            resized.map { EntityTag(checksum, variant: $0.image.checksum) }
+            ?? EntityTag(checksum, isPacked: isPacked)
         var answer = ReadAnswer()
-        answer.dependsOnCodings = needle.isCompressed
+        answer.dependsOnCodings = hasTwoForms
         answer.tag = tag
         answer.lastModified = lastModified
         switch ask.conditions.verdict(tag: tag, lastModified: lastModified) {
@@ -42,8 +47,8 @@ enum ReadPlan {
             return answer
         }
         guard
-            let source = try Source(
-                needle, id: id, ask, isPacked: isPacked, mayBlock: mayBlock)
+            let source = try resized.map(Source.init)
+                ?? Source(needle, id: id, ask, isPacked: isPacked, mayBlock: mayBlock)
         else { return nil }
         answer.acceptsRanges = true
         describe(needle, source, ask, in: &answer)
@@ -83,6 +88,7 @@ enum ReadPlan {
             if name.isNone { name = HeaderText(needle.name) }
             mime = HeaderText(needle.mime)
         }
+        if let type = source.mediaType { mime = .text(type) }
         if mime.withSpan(ContentType.isOpaque) { mime = .none }
         if mime.isNone, let implied = name.withSpan(ContentType.forName) { mime = .text(implied) }
         answer.contentType = mime

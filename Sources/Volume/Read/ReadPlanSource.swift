@@ -1,4 +1,5 @@
 internal import Bytes
+import Images
 internal import Model
 internal import Needles
 
@@ -11,6 +12,15 @@ extension ReadPlan {
         var isGzip = false
         /// The manifest that describes them.
         var manifest: ChunkManifest?
+        /// Their type, if it is not that of the stored file.
+        var mediaType: String?
+
+        /// An image that was made of the stored file.
+        init(_ resized: ResizedImage) {
+            content = .bytes(resized.image.bytes)
+            manifest = resized.manifest
+            mediaType = resized.format.mediaType
+        }
 
         /// Finds out.
         ///

@@ -1,4 +1,5 @@
 import HTTPServer
+import Images
 
 /// What a read asks for, as far as the answer depends on it.
 struct ReadRequest: Sendable {
@@ -46,6 +47,8 @@ struct ReadQuery: Sendable {
     var isDownload = false
     /// Another server sent this client here, or asks for it.
     var isProxied = false
+    /// The size and region wanted of an image.
+    var resize: Resize?
     /// Headers that the client wants otherwise.
     var overrides: [(header: StaticString, value: String)] = []
 
@@ -74,6 +77,7 @@ struct ReadQuery: Sendable {
         wantsManifest = first("cm") == "false"
         isDownload = ["1", "t", "T", "true", "TRUE", "True"].contains(first("dl") ?? "")
         isProxied = first("proxied") == "true"
+        resize = Resize(items)
         for (parameter, header) in ReadQuery.overridable {
             if let value = first(parameter), !value.isEmpty { overrides.append((header, value)) }
         }

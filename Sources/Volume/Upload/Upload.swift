@@ -94,6 +94,16 @@ final class PreparedUpload: Sendable {
         contentMD5 = expected
     }
 
+    /// The same upload with other bytes; its MD5 stays that of the bytes that were sent.
+    init(_ upload: PreparedUpload, replacingBody bytes: ByteBuffer) {
+        var content = upload.content
+        (content.body, content.checksum) = (.bytes(bytes), nil)
+        self.content = content
+        size = UInt64(bytes.readableBytes)
+        (name, mime, contentMD5) = (upload.name, upload.mime, upload.contentMD5)
+        (sentName, sentMime) = (upload.sentName, upload.sentMime)
+    }
+
     private static func digest(
         of file: UploadedFile, needsMD5: Bool, isReplicate: Bool
     ) -> (size: UInt64, md5: String?) {
@@ -261,6 +271,14 @@ final class UploadContext: Sendable {
         } catch {
             return hop { self.refuse(error) }
         }
+        guard needsOrientation(upload) else { return write(upload) }
+        hop { self.writeUpright(upload) }
+    }
+
+    /// Writes an upload and answers.
+    ///
+    /// On the event loop or a disk thread.
+    func write(_ upload: PreparedUpload) {
         var mutation = head.mutation
         mutation.kind = .put(upload.content)
         (mutation.sentName, mutation.sentMime) = (upload.sentName, upload.sentMime)

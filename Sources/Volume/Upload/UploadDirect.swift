@@ -93,6 +93,8 @@ extension VolumeService {
         guard let upload = PlainUpload(request, fileID),
             upload.length <= configuration.fileSizeLimit, let volume = store.volume(fileID.volume),
             volume.readOnlyReason == nil, volume.replication.copies == 1, volume.hold == .none,
+            !configuration.fixesOrientation
+                || !UploadRules.isJPEG(name: upload.name, mime: upload.mime),
             budget.take(upload.length)
         else { return false }
         exchange.subject = UInt64(fileID.volume)

@@ -189,6 +189,7 @@ struct VolumeFlags {
     let scrubPeriodSeconds: Int
     let cachedUploadMBps: Int
     let preStopSeconds: Int
+    let images: ImageFlags
     let minFreeSpace: FreeSpaceChoice?
     let minFreeSpacePercent: FreeSpaceChoice?
 
@@ -258,6 +259,7 @@ struct VolumeFlags {
         minFreeSpacePercent = flags.optional(
             prefix + "minFreeSpacePercent",
             "Minimum free space as a percentage; see -minFreeSpace.")
+        images = ImageFlags(flags, prefix: prefix)
         flags.takeForeignVolumeFlags(prefix: prefix)
     }
 }

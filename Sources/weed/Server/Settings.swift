@@ -171,6 +171,8 @@ struct VolumeSettings: Sendable {
     var preStopSeconds: Int
     /// Free space below which a directory takes no writes; `nil` leaves room to vacuum.
     var minFreeSpace: FreeSpaceChoice?
+    /// What it does with images.
+    var images: ImageSettings
 
     /// A directory of volumes.
     struct Directory: Sendable, Equatable {
@@ -218,6 +220,7 @@ struct VolumeSettings: Sendable {
         self.masters = masters
         preStopSeconds = try Checked.seconds(
             flags.preStopSeconds, "\(prefix)preStopSeconds", 0...3600)
+        images = try ImageSettings(flags.images, prefix: prefix)
         minFreeSpace = flags.minFreeSpace ?? flags.minFreeSpacePercent
         let name = flags.minFreeSpace == nil ? "minFreeSpacePercent" : "minFreeSpace"
         try Checked.count(minFreeSpace?.values.count ?? 1, prefix + name, directories.count)

@@ -202,6 +202,8 @@ extension VolumeConfiguration {
         dataCenter = settings.dataCenter
         rack = settings.rack
         scrubPeriodSeconds = settings.scrubPeriodSeconds
+        imageWorkers = settings.images.workers
+        fixesOrientation = settings.images.fixesOrientation
         fileSizeLimit = settings.fileSizeLimit
         readMode = MissingVolumeMode(settings.readMode)
         access = process.access.control

@@ -1,0 +1,82 @@
+internal import Bytes
+package import Model
+
+/// The content of a stored file, as far as it can be told without reading it.
+package struct ImageVersion: Hashable, Sendable {
+    let file: FileID
+    let checksum: UInt32
+    let writtenAt: UInt64
+    let isChunked: Bool
+
+    /// `writtenAt` tells overwrites with equal checksums apart.
+    ///
+    /// A chunk can be overwritten while its manifest stays, so results of chunked files expire.
+    package init(file: FileID, checksum: UInt32, writtenAt: UInt64, isChunked: Bool) {
+        self.file = file
+        self.checksum = checksum
+        self.writtenAt = writtenAt
+        self.isChunked = isChunked
+    }
+}
+
+/// Recent outcomes, in two generations: when the young one is full, the old one is dropped, and a hit
+/// makes an entry young again.
+struct ImageCache {
+    struct Key: Hashable {
+        let version: ImageVersion
+        let task: ImageTask
+    }
+
+    private struct Entry {
+        let outcome: ImageOutcome
+        let expiry: ContinuousClock.Instant?
+
+        var bytes: Int {
+            guard case .changed(let image) = outcome else { return ImageCache.entryBytes }
+            return ImageCache.entryBytes + image.bytes.storageCapacity
+        }
+    }
+
+    private struct Generation {
+        var entries: [Key: Entry] = [:]
+        var bytes = 0
+
+        mutating func remove(_ key: Key) -> Entry? {
+            let entry = entries.removeValue(forKey: key)
+            bytes -= entry?.bytes ?? 0
+            return entry
+        }
+    }
+
+    /// What an entry is charged beside its image: its slot in the table, and a failure's text.
+    static let entryBytes = 768
+
+    private let capacity: Int
+    private var young = Generation()
+    private var old = Generation()
+
+    init(capacity: Int) { self.capacity = capacity }
+
+    var bytes: Int { young.bytes + old.bytes }
+
+    mutating func outcome(for key: Key, now: ContinuousClock.Instant) -> ImageOutcome? {
+        guard let entry = remove(key), entry.expiry.map({ now < $0 }) ?? true else { return nil }
+        add(entry, for: key)
+        return entry.outcome
+    }
+
+    /// Keeps an outcome, unless it would take more than an eighth of the cache.
+    mutating func store(_ outcome: ImageOutcome, for key: Key, until: ContinuousClock.Instant?) {
+        _ = remove(key)
+        let entry = Entry(outcome: outcome, expiry: until)
+        if entry.bytes <= capacity / 8 { add(entry, for: key) }
+    }
+
+    private mutating func remove(_ key: Key) -> Entry? { young.remove(key) ?? old.remove(key) }
+
+    private mutating func add(_ entry: Entry, for key: Key) {
+        if young.bytes + entry.bytes > capacity / 2 { (old, young) = (young, Generation()) }
+        young.entries[key] = entry
+        young.bytes += entry.bytes
+    }
+}

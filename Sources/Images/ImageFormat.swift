@@ -1,0 +1,43 @@
+/// A format that images are decoded from and encoded to.
+package enum ImageFormat: Int32, Sendable {
+    case jpeg, png, gif, webp
+
+    /// The format that a file name's extension stands for, in any case.
+    package init?(extension text: some StringProtocol) {
+        switch text.lowercased() {
+        case "jpg", "jpeg": self = .jpeg
+        case "png": self = .png
+        case "gif": self = .gif
+        case "webp": self = .webp
+        default: return nil
+        }
+    }
+
+    /// The format of a file that begins with these bytes; twelve are enough.
+    init?(signature bytes: [UInt8]) {
+        if bytes.starts(with: [0xff, 0xd8, 0xff]) {
+            self = .jpeg
+        } else if bytes.starts(with: [0x89] + "PNG".utf8) {
+            self = .png
+        } else if bytes.starts(with: "GIF8".utf8) {
+            self = .gif
+        } else if bytes.starts(with: "RIFF".utf8), bytes.dropFirst(8).starts(with: "WEBP".utf8) {
+            self = .webp
+        } else {
+            return nil
+        }
+    }
+
+    /// The name in media types and in the operations of libvips.
+    var name: String {
+        switch self {
+        case .jpeg: "jpeg"
+        case .png: "png"
+        case .gif: "gif"
+        case .webp: "webp"
+        }
+    }
+
+    /// The value of `Content-Type`.
+    package var mediaType: String { "image/" + name }
+}

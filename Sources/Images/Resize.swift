@@ -1,0 +1,96 @@
+/// The size and the region of an image that a read asks for.
+package struct Resize: Hashable, Sendable {
+    /// How an image is brought to a given width and height.
+    enum Mode: Int32 {
+        /// Stretched; a square is filled.
+        case standard
+        /// Scaled to lie inside the box.
+        case fit
+        /// Scaled to cover the box, and cut to its centre.
+        case fill
+    }
+
+    /// A rectangle; `x2` and `y2` are the first column and row outside it.
+    struct Region: Hashable {
+        var x1: Int32 = 0, y1: Int32 = 0, x2: Int32 = 0, y2: Int32 = 0
+
+        var isValid: Bool { x1 >= 0 && y1 >= 0 && x1 < x2 && y1 < y2 }
+        var size: ImageSize { ImageSize(width: Int(x2 - x1), height: Int(y2 - y1)) }
+    }
+
+    /// What is to be done with one image.
+    struct Plan: Equatable {
+        /// The region to keep, before scaling.
+        var crop: Region?
+        /// The size of the result.
+        var size: ImageSize
+        /// Whether the aspect ratio is kept by cutting the edges off.
+        var fills = false
+    }
+
+    /// 0 if not given.
+    var width: Int32 = 0, height: Int32 = 0
+    var mode = Mode.standard
+    /// Not valid if not given.
+    var crop = Region()
+
+    /// What to do with an upright image; `nil` if it is to be sent as stored.
+    func plan(for source: ImageSize) -> Plan? {
+        let isCropped = crop.isValid && crop.x2 <= source.width && crop.y2 <= source.height
+        var plan = Plan(crop: isCropped ? crop : nil, size: isCropped ? crop.size : source)
+        let (from, box) = (plan.size, ImageSize(width: Int(width), height: Int(height)))
+        guard (1..<from.width).contains(box.width) || (1..<from.height).contains(box.height) else {
+            return isCropped ? plan : nil
+        }
+        plan.size = box
+        if box.height == 0 {
+            plan.size.height = (box.width * from.height + from.width / 2) / from.width
+        } else if box.width == 0 {
+            plan.size.width = (box.height * from.width + from.height / 2) / from.height
+        } else if mode != .fit {
+            plan.fills = mode == .fill || box.width == box.height
+        } else if from.width * box.height > box.width * from.height {
+            plan.size.height = box.width * from.height / from.width
+        } else {
+            plan.size.width = box.height * from.width / from.height
+        }
+        plan.size = ImageSize(width: max(1, plan.size.width), height: max(1, plan.size.height))
+        return plan
+    }
+}
+
+extension Resize {
+    /// What query parameters ask for; `nil` if that changes no image.
+    ///
+    /// The first of each name counts. A value that is no integer is 0.
+    package init?(_ items: [(name: String, value: String)]) {
+        guard items.contains(where: { Resize.isRequired($0.name) }) else { return nil }
+        func text(_ name: String) -> String? { items.first { $0.name == name }?.value }
+        func number(_ name: String) -> Int32 {
+            Int32(clamping: text(name).flatMap { Int($0) } ?? 0)
+        }
+        self.init(width: max(0, number("width")), height: max(0, number("height")))
+        if width > 0, height > 0 {
+            mode = text("mode") == "fit" ? .fit : text("mode") == "fill" ? .fill : .standard
+        }
+        let region = Region(
+            x1: number("crop_x1"), y1: number("crop_y1"), x2: number("crop_x2"),
+            y2: number("crop_y2"))
+        if region.isValid { crop = region }
+        guard self != Resize() else { return nil }
+    }
+
+    /// Whether a parameter is one of those without which nothing changes.
+    private static func isRequired(_ name: String) -> Bool {
+        name == "width" || name == "height" || name == "crop_x2"
+    }
+}
+
+/// The width and height of an image in pixels, both below 2³¹.
+struct ImageSize: Equatable, CustomStringConvertible {
+    var width: Int
+    var height: Int
+
+    var pixels: Int { width * height }
+    var description: String { "\(width) x \(height)" }
+}

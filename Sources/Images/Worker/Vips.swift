@@ -1,0 +1,74 @@
+internal import CImages
+
+/// Bytes that libvips owns: an encoded image.
+@safe final class VipsBlob {
+    private let handle: UnsafeMutableRawPointer
+
+    fileprivate init(_ handle: UnsafeMutableRawPointer) { unsafe self.handle = handle }
+
+    /// Uninitialized bytes; `nil` without memory.
+    convenience init?(length: Int) {
+        guard let handle = unsafe weed_vips_blob_make(length) else { return nil }
+        unsafe self.init(handle)
+    }
+
+    deinit { unsafe weed_vips_blob_release(handle) }
+
+    /// Valid as long as the blob.
+    var bytes: UnsafeMutableRawBufferPointer {
+        var length = 0
+        let start = unsafe weed_vips_blob_bytes(handle, &length)
+        return unsafe UnsafeMutableRawBufferPointer(start: start, count: length)
+    }
+
+    /// Runs an operation that makes an image of these bytes.
+    ///
+    /// Pixels are decoded when they are needed.
+    func load(_ operation: String, _ options: [String]) throws(ImageFailure) -> VipsImage {
+        defer { withExtendedLifetime(self) {} }
+        return unsafe VipsImage(try call(operation, "buffer", handle, options, output: "out"))
+    }
+}
+
+/// An image of libvips: a header, and a way to compute the pixels.
+@safe final class VipsImage {
+    private let handle: UnsafeMutableRawPointer
+
+    fileprivate init(_ handle: UnsafeMutableRawPointer) { unsafe self.handle = handle }
+
+    deinit { unsafe weed_vips_image_release(handle) }
+
+    /// An integer field of the header; 1 if there is none.
+    subscript(field: String) -> Int { Int(unsafe weed_vips_image_int(handle, field, 1)) }
+
+    func has(_ field: String) -> Bool { unsafe weed_vips_image_has(handle, field) != 0 }
+
+    func remove(fields prefix: String) { unsafe weed_vips_image_remove(handle, prefix) }
+
+    /// Runs an operation that makes another image; `input` is what it calls this one.
+    func apply(
+        _ operation: String, _ options: [String] = [], input: String = "in"
+    ) throws(ImageFailure) -> VipsImage {
+        defer { withExtendedLifetime(self) {} }
+        return unsafe VipsImage(try call(operation, input, handle, options, output: "out"))
+    }
+
+    /// Computes the pixels and encodes them.
+    func save(as format: ImageFormat, _ options: [String]) throws(ImageFailure) -> VipsBlob {
+        defer { withExtendedLifetime(self) {} }
+        let operation = format.name + "save_buffer"
+        return unsafe VipsBlob(try call(operation, "in", handle, options, output: "buffer"))
+    }
+}
+
+private func call(
+    _ operation: String, _ input: String, _ value: UnsafeMutableRawPointer, _ options: [String],
+    output: String
+) throws(ImageFailure) -> UnsafeMutableRawPointer {
+    let options = options.joined(separator: ",")
+    guard let result = unsafe weed_vips_call(operation, input, value, options, output) else {
+        let reason = unsafe String(cString: weed_vips_error())
+        throw ImageFailure(.invalid, "\(operation) failed: \(reason)")
+    }
+    return unsafe result
+}

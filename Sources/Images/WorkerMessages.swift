@@ -1,0 +1,79 @@
+internal import Bytes
+
+// A task is four messages: the request, the reply `ready`, the source, and the final reply. Both sides
+// are the same program, so there are no versions.
+
+/// Announces a task and the length of its source.
+struct WorkerRequest: Equatable, Sendable {
+    private static let fieldCount = 9
+    static let size = fieldCount * 4
+
+    let task: ImageTask
+    let length: Int
+
+    var encoded: ByteBuffer {
+        var (format, resize): (Int32, Resize) = (-1, Resize())
+        if case .resize(let wanted, let output) = task {
+            (format, resize) = (output.rawValue, wanted)
+        }
+        let crop = resize.crop
+        var bytes = ByteBuffer(capacity: WorkerRequest.size)
+        for field in [
+            Int32(length), format, resize.width, resize.height, resize.mode.rawValue, crop.x1,
+            crop.y1, crop.x2, crop.y2,
+        ] { bytes.writeInteger(field) }
+        return bytes
+    }
+}
+
+extension WorkerRequest {
+    init?(_ bytes: ByteBuffer) {
+        var bytes = bytes
+        let fields = (0..<WorkerRequest.fieldCount).compactMap { _ -> Int32? in bytes.readInteger()
+        }
+        guard fields.count == WorkerRequest.fieldCount, fields[0] >= 0,
+            let mode = Resize.Mode(rawValue: fields[4])
+        else { return nil }
+        let crop = Resize.Region(x1: fields[5], y1: fields[6], x2: fields[7], y2: fields[8])
+        let resize = Resize(width: fields[2], height: fields[3], mode: mode, crop: crop)
+        task = ImageFormat(rawValue: fields[1]).map { .resize(resize, $0) } ?? .fixOrientation
+        length = Int(fields[0])
+    }
+}
+
+/// The head of a reply.
+///
+/// An image follows if the status is `changed`, otherwise a message.
+struct WorkerReply {
+    enum Status: Int32 {
+        case ready, changed, unchanged, invalid, tooLarge
+        /// libvips cannot be loaded.
+        case unavailable
+        /// The worker's resource limits cannot be set.
+        case unconfined
+    }
+
+    static let size = 8
+    static let messageBytes = 256
+
+    let status: Status
+    let length: Int
+
+    var encoded: ByteBuffer {
+        var bytes = ByteBuffer(integer: status.rawValue)
+        bytes.writeInteger(Int32(length))
+        return bytes
+    }
+}
+
+extension WorkerReply {
+    /// A worker has run decoders on a user's bytes, so nothing that it says is trusted.
+    init?(_ bytes: ByteBuffer) {
+        var bytes = bytes
+        guard let code: Int32 = bytes.readInteger(), let length: Int32 = bytes.readInteger(),
+            let status = Status(rawValue: code), length >= 0,
+            length <= (status == .changed ? ImageLimits.resultBytes : WorkerReply.messageBytes)
+        else { return nil }
+        self.init(status: status, length: Int(length))
+    }
+}

@@ -1,0 +1,116 @@
+internal import Bytes
+internal import Metrics
+internal import Platform
+import Synchronization
+
+/// The worker processes of a server.
+///
+/// The caller runs at most `count` tasks at a time.
+final class Workers: Sendable {
+    /// Bytes of a source that the server holds at a time.
+    private static let pieceBytes: UInt64 = 1 << 20
+    /// Smaller results are not tracked: a connection that reads a file holds as much.
+    private static let largeResultBytes = 256 << 10
+
+    /// Ends the reading of a source.
+    private struct SourceTimedOut: Error {}
+
+    let durations = SharedDurations()
+    private let program: String
+    private let limits: ImageLimits
+    /// Threads that wait for the pipes.
+    ///
+    /// A worker ends with the thread that started it.
+    private let pool: WorkerPool
+    private let idle = Mutex<[WorkerProcess]>([])
+    private let library = Mutex<(failure: ImageFailure, until: ContinuousClock.Instant)?>(nil)
+    /// Results that a cache, a connection or an upload may still refer to.
+    private let largeResults = Mutex<[ByteBuffer]>([])
+
+    init(count: Int, program: String, limits: ImageLimits) {
+        self.program = program
+        self.limits = limits
+        pool = WorkerPool(name: "image", count: count)
+    }
+
+    /// Why libvips could not be loaded, if that was a short time ago.
+    var missingLibrary: ImageFailure? {
+        library.withLock { $0.flatMap { .now < $0.until ? $0.failure : nil } }
+    }
+
+    func run(_ task: ImageTask, on source: ImageSource) async -> ImageOutcome {
+        if let failure = missingLibrary { return .failed(failure) }
+        guard source.length <= ImageLimits.sourceBytes else {
+            let reason = "it has \(source.length) bytes; the limit is \(ImageLimits.sourceBytes)"
+            return .failed(ImageFailure(.tooLarge, reason))
+        }
+        guard liveResultBytes < limits.liveResultBytes else { return .busy }
+        let start = ContinuousClock.now
+        defer { durations.add(since: start) }
+        do {
+            return try await exchange(WorkerRequest(task: task, length: Int(source.length)), source)
+        } catch let failure as ImageFailure {
+            if failure.kind == .unavailable {
+                library.withLock { $0 = (failure, .now + limits.shortLifetime) }
+            }
+            return .failed(failure)
+        } catch {
+            return error is SourceTimedOut ? .busy : .unreadable(error)
+        }
+    }
+
+    /// A worker is dropped, and so killed, unless it has given its whole reply.
+    private func exchange(
+        _ request: WorkerRequest, _ source: ImageSource
+    ) async throws -> ImageOutcome {
+        let worker = try await pool.run { try self.worker(accepting: request) }
+        try await send(source, to: worker)
+        let outcome = try await pool.run { try worker.outcome(of: request) }
+        if worker.taskCount < limits.tasksPerWorker { idle.withLock { $0.append(worker) } }
+        if case .changed(let image) = outcome, image.bytes.readableBytes > Workers.largeResultBytes
+        {
+            largeResults.withLock { $0.append(image.bytes) }
+        }
+        return outcome
+    }
+
+    /// Blocks.
+    private func worker(accepting request: WorkerRequest) throws(ImageFailure) -> WorkerProcess {
+        // If it was killed or stopped while idle, this image is not to blame.
+        if let worker = idle.withLock({ $0.popLast() }), (try? worker.begin(request)) != nil {
+            return worker
+        }
+        let worker = try WorkerProcess(program: program, timeout: limits.workerTimeout)
+        try worker.begin(request)
+        return worker
+    }
+
+    private func send(_ source: ImageSource, to worker: WorkerProcess) async throws {
+        let (stream, pieces) = AsyncThrowingStream.makeStream(of: ByteBuffer.self)
+        let timer = Task { [limits] in
+            try await Task.sleep(for: limits.sourceTimeout)
+            pieces.finish(throwing: SourceTimedOut())
+        }
+        defer { timer.cancel() }
+        var iterator = stream.makeAsyncIterator()
+        var offset: UInt64 = 0
+        while offset < source.length {
+            source.read(offset..<min(source.length, offset + Workers.pieceBytes)) {
+                pieces.yield(with: $0)
+            }
+            guard let piece = try await iterator.next() else { throw SourceTimedOut() }
+            try await pool.run { try worker.send(piece) }
+            offset += UInt64(piece.readableBytes)
+        }
+    }
+
+    /// Forgets the results that nothing else refers to, and adds up the others.
+    private var liveResultBytes: Int {
+        largeResults.withLock { results in
+            for i in results.indices.reversed() where results[i].isUnique() {
+                results.remove(at: i)
+            }
+            return results.reduce(0) { $0 + $1.storageCapacity }
+        }
+    }
+}

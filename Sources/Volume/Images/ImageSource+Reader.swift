@@ -1,0 +1,24 @@
+import Bytes
+import Images
+import Model
+import Sockets
+
+extension ImageSource {
+    /// The bytes of a file as a reader on an event loop gives them.
+    ///
+    /// Called on that loop. `open` is called for the first read, so not for a cached result.
+    init(_ file: FileID, length: UInt64, on loop: Loop, open: @escaping () -> any ContentReader) {
+        var reader: (any ContentReader)?
+        let read = loop.returning { (wanted: (range: Range<UInt64>, deliver: Delivery)) in
+            let (offset, count) = (wanted.range.lowerBound, wanted.range.count)
+            if reader == nil { reader = open() }
+            reader?.read(at: offset, count: count) { result in
+                if case .success(let bytes) = result, !(0..<count ~= bytes.readableBytes - 1) {
+                    return wanted.deliver(.failure(ContentEndedEarly(offset: offset)))
+                }
+                wanted.deliver(result)
+            }
+        }
+        self.init(name: file.description, length: length) { read(($0, $1)) }
+    }
+}

@@ -1,0 +1,108 @@
+import Bytes
+import HTTPServer
+import Images
+import Model
+import Needles
+import Sockets
+
+/// A resized image, which is sent in place of the stored file.
+struct ResizedImage: Sendable {
+    let image: EncodedImage
+    let format: ImageFormat
+    /// Of the stored file, if that is chunked.
+    let manifest: ChunkManifest?
+}
+
+/// Reads with image parameters.
+///
+/// They begin like any other: token, cookie, TTL, deletion and the state of the replica have been
+/// checked when the file arrives here, so the cache cannot show what a plain read would not.
+extension ReadJob {
+    /// Answers with a file resized, or as it is stored if it is no image.
+    func resize(_ needle: StoredNeedle, _ resize: Resize) {
+        guard context.images != nil,
+            !(needle.isChunkManifest && ask.query?.wantsManifest == true),
+            needle.isChunkManifest || format(of: needle, nil) != nil
+        else { return answerAsStored(needle) }
+        let find = { @Sendable (mayBlock: Bool) in
+            try ReadPlan.Source(needle, id: fileID, ask, isPacked: false, mayBlock: mayBlock)
+        }
+        if let source = try? find(false) { return checkChunks(needle, source, resize) }
+        exchange.loop.run({ try find(true) }, on: context.pool) { result in
+            switch result {
+            case .success(let source?): checkChunks(needle, source, resize)
+            case .success(nil): send(.failure(500))
+            case .failure(let error): fail(error)
+            }
+        }
+    }
+
+    /// The extension in the URL decides, or else that of the stored name.
+    private func format(of needle: StoredNeedle, _ manifest: ChunkManifest?) -> ImageFormat? {
+        let stored = needle.name.map { String(decoding: $0.readableBytesView, as: UTF8.self) }
+        for name in [UploadRules.baseName(request.decodedPath), manifest?.name, stored] {
+            guard let name, let dot = name.lastIndex(of: ".") else { continue }
+            return ImageFormat(extension: name[name.index(after: dot)...])
+        }
+        return nil
+    }
+
+    /// A deleted chunk is as much a reason not to use the cache as a deleted file.
+    private func checkChunks(_ needle: StoredNeedle, _ source: ReadPlan.Source, _ resize: Resize) {
+        guard let format = format(of: needle, source.manifest) else {
+            return answerAsStored(needle)
+        }
+        guard let manifest = source.manifest else { return submit(needle, source, resize, format) }
+        context.chunks.firstMissing(of: manifest.chunks.map(\.fileID), on: exchange.loop) {
+            if let missing = $0 { return refuse(ReadAnswer(), missing) }
+            submit(needle, source, resize, format)
+        }
+    }
+
+    private func submit(
+        _ needle: StoredNeedle, _ source: ReadPlan.Source, _ resize: Resize, _ format: ImageFormat
+    ) {
+        let loop = exchange.loop
+        let bytes = ImageSource(fileID, length: source.content.length, on: loop) {
+            source.content.makeReader(context, on: loop)
+        }
+        let version = ImageVersion(
+            file: fileID, checksum: needle.checksum, writtenAt: needle.appendedAtNanoseconds,
+            isChunked: source.manifest != nil)
+        let finish = loop.returning { (outcome: ImageOutcome) in
+            switch outcome {
+            case .changed(let image):
+                answer(
+                    needle, ResizedImage(image: image, format: format, manifest: source.manifest))
+            case .unchanged: answerAsStored(needle)
+            case .failed(let failure): answerAsStored(needle, isTemporary: failure.isTransient)
+            case .unreadable(let error as ChunkError): refuse(ReadAnswer(), error)
+            case .unreadable(let error): fail(error)
+            case .busy: send(.unavailable)
+            }
+        }
+        context.images?.submit(
+            .resize(resize, format), source: bytes, version: version, then: finish)
+    }
+
+    private func answer(_ needle: StoredNeedle, _ resized: ResizedImage) {
+        do {
+            let answer = try ReadPlan.answer(
+                for: needle, id: fileID, ask, mayBlock: false, resized: resized)
+            deliver(answer ?? .failure(500))
+        } catch {
+            fail(error)
+        }
+    }
+
+    /// `isTemporary`: a cache is not to keep the whole image under the URL of a thumbnail.
+    private func answerAsStored(_ needle: StoredNeedle, isTemporary: Bool = false) {
+        var job = self
+        job.ask.query?.resize = nil
+        if isTemporary {
+            job.ask.query?.overrides.removeAll { "\($0.header)" == "Cache-Control" }
+            job.ask.query?.overrides.append(("Cache-Control", "no-store"))
+        }
+        job.answer(needle)
+    }
+}

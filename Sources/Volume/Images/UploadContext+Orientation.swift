@@ -1,0 +1,57 @@
+import Bytes
+import HTTPServer
+import Images
+import Model
+import Needles
+import Sockets
+
+/// `-images.fix.orientation`.
+///
+/// Only the server that a client uploads to turns the image, before the write is replicated. Others store
+/// what they are sent, so replicas are equal whatever their flags and their versions of libvips.
+extension UploadContext {
+    /// Whether an upload may have to be turned.
+    func needsOrientation(_ upload: PreparedUpload) -> Bool {
+        service.configuration.fixesOrientation && !head.isReplicate && !head.isChunkManifest
+            && !upload.content.isCompressed
+            && UploadRules.isJPEG(name: upload.sentName, mime: upload.sentMime)
+    }
+
+    /// Stores an upload upright, or as it was sent if it cannot be turned.
+    ///
+    /// Called on the event loop.
+    func writeUpright(_ upload: PreparedUpload) {
+        guard let images = service.reads.images else { return write(upload) }
+        let (loop, pool, body) = (exchange.loop, service.diskPool, upload.content.body)
+        let source = ImageSource(head.fileID, length: body.length, on: loop) {
+            switch body {
+            case .bytes(let bytes): StoredReader(.bytes(bytes), pool: pool, on: loop)
+            case .spool(let spool): SpoolReader(spool, pool: pool, on: loop)
+            }
+        }
+        let finish = loop.returning { [self] (outcome: ImageOutcome) in
+            switch outcome {
+            case .changed(let image)
+            where image.bytes.readableBytes <= service.configuration.fileSizeLimit:
+                write(PreparedUpload(upload, replacingBody: image.bytes))
+            case .changed, .unchanged, .failed: write(upload)
+            case .unreadable(let error): fail(error as? NeedleError ?? .closed(volume.id))
+            case .busy:
+                service.respond(
+                    exchange, to: request, 503,
+                    error: "too many images are waiting to be processed, try again", retryAfter: 1)
+                release()
+            }
+        }
+        images.submit(.fixOrientation, source: source, version: nil, then: finish)
+    }
+}
+
+extension UploadRules {
+    /// Whether the name or the type of an upload says that it is a JPEG.
+    static func isJPEG(name: String, mime: String) -> Bool {
+        let name = name.lowercased()
+        return name.hasSuffix(".jpg") || name.hasSuffix(".jpeg")
+            || mime.lowercased().hasPrefix("image/jpeg")
+    }
+}
