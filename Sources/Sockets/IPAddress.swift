@@ -13,7 +13,9 @@ public struct IPAddress: Sendable, Hashable {
 
     /// Reads an address; an interface behind it (`fe80::1%eth0`) does not count.
     public init?(_ text: some StringProtocol) {
-        let bare = text.utf8.firstIndex(of: 0x25).map { String(text[..<$0]) } ?? String(text)
+        // Every write asks, and searching a generic text is slow.
+        var bare = String(text)
+        if let zone = bare.utf8.firstIndex(of: 0x25) { bare = String(bare[..<zone]) }
         if bare.utf8.contains(0x3a) {
             var halves = (UInt64(0), UInt64(0))
             guard unsafe inet_pton(AF_INET6, bare, &halves) == 1 else { return nil }
