@@ -29,6 +29,21 @@ extension BlackBox {
 
         private func volume(_ fid: String) -> String { String(fid.prefix { $0 != "," }) }
 
+        @Test("a vacuum that fails is reported before the master has heard of the garbage")
+        func failedVacuum() throws {
+            let cluster = try AdminCluster(servers: 1)
+            let (fid, id) = try cluster.firstFile("000")
+            let copy = "\(cluster.directory(0))/\(id).cpd"
+            try FileManager.default.createDirectory(
+                atPath: copy, withIntermediateDirectories: false)
+            try cluster.succeed("delete \(fid)")
+            let failed = try cluster.run("volume vacuum -garbage=0")
+            #expect(failed.code == 1)
+            #expect(failed.errors.contains("not reclaimed") && failed.errors.contains(copy))
+            try? FileManager.default.removeItem(atPath: copy)
+            #expect(try cluster.succeed("volume vacuum -garbage=0").contains("size now"))
+        }
+
         @Test("listed, marked, grown, vacuumed, deleted")
         func volumes() throws {
             let cluster = try AdminCluster(servers: 2)

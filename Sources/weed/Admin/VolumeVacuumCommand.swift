@@ -1,0 +1,107 @@
+internal import Flags
+internal import Model
+internal import WireMessages
+
+extension VolumeAdmin {
+    /// `weed volume vacuum`.
+    struct Vacuum: Runnable {
+        static let command = Command(
+            "vacuum", "Reclaim the space of deleted files while volumes stay online.",
+            details: """
+                weed volume vacuum
+                weed volume vacuum -garbage=0 3
+
+                Masters vacuum automatically. Use this command to reclaim space immediately.
+                """, Vacuum.init)
+
+        let admin: AdminFlags
+        let garbage: Double
+        let collection: String
+        let numbers: VolumeNumbers
+
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags)
+            garbage = flags.value(
+                "garbage", default: 0.3, "Garbage ratio, 0 to 1, above which a volume is vacuumed.")
+            collection = flags.value("collection", default: "", "Only this collection.")
+            numbers = VolumeNumbers(flags, isRequired: false)
+        }
+
+        func check() throws {
+            guard (0...1).contains(garbage) else {
+                throw UsageError("-garbage must be from 0 to 1")
+            }
+            _ = try numbers.ids()
+        }
+
+        func run() throws {
+            let (ids, garbage, collection) = (try numbers.ids(), garbage, collection)
+            let outcomes = Outcomes(admin.format)
+            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.checkUnlocked()
+                let wanted = collection.isEmpty ? nil : collection
+                let before =
+                    ids.isEmpty
+                    ? try await cluster.volumes(collection: wanted)
+                    : try await cluster.volumes(named: ids)
+                let earlier = try await cluster.failedVacuums()
+                for id in ids.isEmpty ? [0] : ids {
+                    _ = try await cluster.ask(
+                        MasterPb_Seaweed.vacuumVolume,
+                        .with {
+                            $0.garbageThreshold = Float(garbage)
+                            $0.volumeID = id
+                            $0.collection = collection
+                        }, within: nil)
+                }
+                let after = try await cluster.volumes(collection: wanted, ids)
+                let failed = try await cluster.failedVacuums().filter {
+                    !earlier.contains(where: $0.isSame)
+                }
+                Vacuum.tell(before, after, failed, garbage, outcomes)
+            }
+            if outcomes.isEmpty, admin.format == .text {
+                Terminal.out("no volume has more than \(Int(garbage * 100)) % garbage")
+            }
+            try outcomes.finish()
+        }
+
+        private static func tell(
+            _ before: [ListedVolume], _ after: [ListedVolume], _ failed: [ListedJob],
+            _ garbage: Double, _ outcomes: Outcomes
+        ) {
+            // Neither listing has to show the latest writes and deletes.
+            let infos = Dictionary(before.map { ($0.id, $0.info) }) { first, _ in first }
+            for volume in after {
+                let size = volume.info.size
+                if let old = infos[volume.id]?.size, size < old {
+                    outcomes.done(
+                        volume.id,
+                        "\(Quantity.size(old - size)) reclaimed, size now \(Quantity.size(size))")
+                } else if let error = failed.last(where: { $0.volume == volume.id })?.error {
+                    outcomes.failed(volume.id, CommandFailure("garbage not reclaimed: \(error)"))
+                } else if let old = infos[volume.id],
+                    old.compactRevision < volume.info.compactRevision
+                {
+                    outcomes.done(volume.id, "vacuumed, size now \(Quantity.size(size))")
+                } else if volume.info.garbageRatio > garbage {
+                    outcomes.failed(
+                        volume.id,
+                        CommandFailure(
+                            "\(Quantity.size(volume.info.deletedByteCount)) of garbage not reclaimed: "
+                                + (volume.reason ?? "see the master's log")))
+                }
+            }
+        }
+    }
+}
+
+extension Cluster {
+    /// The vacuum jobs that were tried and failed; none if the leader has no jobs.
+    fileprivate func failedVacuums() async throws(CommandFailure) -> [ListedJob] {
+        guard try await client.hasJobs() else { return [] }
+        return try await jobs([]).filter {
+            $0.kind == "vacuum" && $0.state == "failed" && $0.cause != "refused"
+        }
+    }
+}
