@@ -90,7 +90,9 @@ import Testing
         volume.abandonWithoutClosing()
         volume = try bench.open().volume
         defer { volume.close() }
-        #expect(try #require(try volume.keyState(1)).stamp - stamp < 100)
+        // not the source's own time, by which a backup recognizes a data file
+        let kept = try #require(try volume.keyState(1)).stamp
+        #expect((100..<1_000_100).contains(kept - stamp))
         #expect(try #require(try volume.keyState(2)).stamp >= clock.now)
         #expect(try volume.get(1) == pattern(1, 100))
         clock.advance(seconds: 102)

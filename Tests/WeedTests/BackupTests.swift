@@ -154,6 +154,50 @@ extension BlackBox {
             #expect(try setup.run("restore -verify").contains("1 file "))
         }
 
+        @Test("a sole replica that was rolled back fails the run, also when it has grown again")
+        func rollback() throws {
+            let setup = try BackupSetup(servers: 0, volume: nil)
+            let (disk, image) = (setup.cluster.directory(0), setup.cluster.directory(1))
+            var server = try setup.cluster.start()
+            let port = String(try setup.cluster.server(0).drop { $0 != ":" }.dropFirst())
+            func whileStopped(_ body: (FileManager) throws -> Void) throws {
+                server.signal(SIGTERM)
+                _ = server.wait()
+                try body(.default)
+                server = try setup.cluster.start(0, "-port=\(port)")
+                try setup.cluster.waitUntil("it is back", "cluster status") { $0.code == 0 }
+            }
+            func restoreImage() throws {
+                try whileStopped { files in
+                    try files.removeItem(atPath: disk)
+                    try files.copyItem(atPath: image, toPath: disk)
+                }
+            }
+            try setup.cluster.waitUntil("grown", "volume grow") { $0.code == 0 }
+            try setup.put(one, "first")
+            try whileStopped { try $0.copyItem(atPath: disk, toPath: image) }
+            try setup.put(two, "second")
+            try setup.run("backup -generations=1")
+
+            try restoreImage()
+            #expect(try setup.run("backup", code: 1).contains("bytes and had"))
+            // Its record ends where the lost one did.
+            try setup.put(three, "second")
+            try setup.put("1,04dddddddd", "fourth")
+            #expect(try setup.run("backup", code: 1).contains("no longer has the last record"))
+            try setup.run("restore -missing")
+            #expect(try setup.get(two) == "second")
+            try setup.delete(one)
+            try setup.vacuum()
+            try setup.run("backup")
+            #expect(try setup.run("restore -verify").contains("3 files"))
+
+            try restoreImage()
+            #expect(try setup.run("backup", code: 1).contains("before its last vacuum"))
+            try setup.run("backup -full")
+            #expect(try setup.run("backup").contains("unchanged"))
+        }
+
         @Test("wrong flags and foreign directories are refused")
         func refusals() throws {
             let setup = try BackupSetup()

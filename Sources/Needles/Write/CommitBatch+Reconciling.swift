@@ -40,12 +40,17 @@ extension CommitBatch {
     }
 
     /// The append time that a copied file keeps, so that it expires when its source does.
+    ///
+    /// The clock moves it by less than a millisecond, within its second: a backup takes data files that have the
+    /// same append time at the same offset for the same file.
     private func keptTime(_ stamp: UInt64, of content: NeedleContent) -> UInt64? {
+        let now = volume.environment.now()
         guard data.version == 3, content.body.length > 0,
             !content.ttl.isNone || !data.superBlock.ttl.isNone, stamp > 0,
-            stamp <= volume.environment.now() + CommitBatch.keptTimeLead
+            stamp <= now + CommitBatch.keptTimeLead
         else { return nil }
-        return stamp
+        // a prime, for clocks that count microseconds
+        return stamp + now % min(999_983, 1_000_000_000 - stamp % 1_000_000_000)
     }
 
     private mutating func appendLost(

@@ -27,6 +27,7 @@ struct CatalogVolume: Sendable, Decodable {
 
     var volume: VolumeID
     var collection, replication, ttl, diskType, stage, mode: String
+    var epoch: UInt64?
     var issues: [String]
     /// Why what it needs cannot start.
     var obstacle: String?

@@ -134,7 +134,8 @@ struct BackupRun {
             do {
                 // one that has failed is the last choice
                 let sources = try await ask(
-                    nodes.filter { !tried.contains($0) } + nodes.filter(tried.contains), id)
+                    nodes.filter { !tried.contains($0) } + nodes.filter(tried.contains), of: members
+                )
                 return try await copy(members, from: sources, history, bar) {
                     tried.append($0.node)
                 }
@@ -159,15 +160,18 @@ struct BackupRun {
     }
 
     /// The replicas that answer; throws if none does.
-    private mutating func ask(_ nodes: [PeerAddress], _ id: VolumeID) async throws
+    private mutating func ask(_ nodes: [PeerAddress], of volume: VolumeMembers) async throws
         -> [SourceReplica]
     {
         var (sources, errors) = ([SourceReplica](), [String]())
         for node in nodes {
             do {
-                let status = try await VolumeTransfer.status(of: id, at: node, cluster.channels)
+                let status = try await VolumeTransfer.status(
+                    of: volume.info.id, at: node, cluster.channels)
                 sources.append(
-                    SourceReplica(node: node, status: status, channels: cluster.channels))
+                    SourceReplica(
+                        node: node, epoch: volume.epoch, status: status, channels: cluster.channels)
+                )
                 failures[node] = nil
             } catch {
                 if (error as? PeerError)?.kind == .unreachable { failures[node, default: 0] += 1 }

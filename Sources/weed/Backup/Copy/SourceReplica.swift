@@ -8,13 +8,15 @@ internal import WireMessages
 /// A member of a volume from which a backup can be taken.
 struct SourceReplica: Sendable {
     let node: PeerAddress
+    /// See ``SourcePosition/epoch``.
+    let epoch: UInt64?
     let status: VolumeTransfer.FileStatus
     let channels: PeerChannels
 
     /// Where its data file ends, given the bytes before that.
     func position(length: UInt64, anchor: [UInt8]) -> SourcePosition {
         SourcePosition(
-            node: node.http, revision: status.compactionRevision, length: length,
+            node: node.http, epoch: epoch, revision: status.compactionRevision, length: length,
             anchor: Data(anchor))
     }
 
@@ -26,15 +28,29 @@ struct SourceReplica: Sendable {
 
     /// Whether its data file is the one that ended at a position, or a copy of it, and what follows can be fetched.
     func continues(_ position: SourcePosition) async throws -> Bool {
-        let isSameNode = node.http == position.node
+        let isUnchanged = node.http == position.node && status.datFileSize == position.length
         // records of older formats have no append time, which makes the anchor unique
         guard status.compactionRevision == position.revision, status.datFileSize >= position.length,
-            isSameNode || status.version == 3
+            isUnchanged || status.version == 3
         else { return false }
-        guard let anchor = try await anchor(at: position.length) else {
-            return isSameNode && status.datFileSize == position.length
+        return try await anchor(at: position.length)?.elementsEqual(position.anchor) ?? isUnchanged
+    }
+
+    /// What shows that its data file has gone back in time since it ended at a position; `nil` if nothing does.
+    func rollback(since position: SourcePosition) async throws -> String? {
+        guard node.http == position.node, status.gapBytes == 0 else { return nil }
+        if status.compactionRevision == position.revision, status.datFileSize < position.length {
+            return "has \(status.datFileSize) bytes and had \(position.length)"
         }
-        return anchor.elementsEqual(position.anchor)
+        // a replica that was moved away and back has the same files in other bytes
+        guard epoch == position.epoch, status.compactionRevision <= position.revision else {
+            return nil
+        }
+        if status.compactionRevision < position.revision { return "is from before its last vacuum" }
+        guard let anchor = try await anchor(at: position.length),
+            !anchor.elementsEqual(position.anchor)
+        else { return nil }
+        return "no longer has the last record that was backed up"
     }
 
     /// The bytes before an offset; `nil` without a record, and from SeaweedFS, which sends only whole files.
@@ -60,6 +76,7 @@ struct VolumeMembers: Sendable {
     var info: VolumeInfo
     /// The servers whose replicas have every acknowledged change.
     var nodes: [PeerAddress]
+    var epoch: UInt64?
     /// Whether they are known to have different files.
     var differ = false
     var isDeleted = false
@@ -80,7 +97,7 @@ extension Cluster {
         return VolumeMembers(
             info: volume.info,
             nodes: (witnesses.isEmpty ? volume.members : witnesses).compactMap(\.address),
-            differ: volume.has("diverged"), isDeleted: volume.isDeleted)
+            epoch: volume.epoch, differ: volume.has("diverged"), isDeleted: volume.isDeleted)
     }
 
     /// The cluster's topology id; empty if its leader tells none.

@@ -1,3 +1,4 @@
+internal import FoundationEssentials
 internal import Log
 internal import Model
 internal import Needles
@@ -41,29 +42,29 @@ struct VolumeCopier {
                 // a server that had opened the directory may have appended to it
                 let file = try PosixDisk().open(history.path(of: base.file), .readWrite)
                 if try file.length() > base.length { try file.truncate(to: base.length) }
-                return (base, "unchanged")
+                var content = base
+                content.source = source.position(
+                    length: base.source.length, anchor: Array(base.source.anchor))
+                return (content, "unchanged")
             }
             if let content = try await extend(base, from: source, partial) {
                 return (content, "incremental")
             }
         }
-        try refuseRollback()
+        try await refuseRollback()
         onSource(best[0])
         let content = try await copyAll(from: best[0], keeping: 0)
         return (content, "full")
     }
 
-    /// Throws if the only replica has become shorter: new generations would push out those with its lost files.
-    private func refuseRollback() throws {
-        let status = sources[0].status
-        guard !options.isFull, sources.count == 1, status.gapBytes == 0,
-            let last = try history.newest()?.content?.source, last.node == sources[0].node.http,
-            last.revision == status.compactionRevision, status.datFileSize < last.length
+    /// Throws if the only replica was rolled back: new generations would push out those with its lost files.
+    private func refuseRollback() async throws {
+        guard !options.isFull, sources.count == 1, let last = try history.newest()?.content?.source,
+            let sign = try await sources[0].rollback(since: last)
         else { return }
         throw CommandFailure(
-            "its data file on \(last.node) has \(status.datFileSize) bytes and had \(last.length), so "
-                + "it has lost changes: see `weed restore -volumeId=\(info.id)`, then back it up with -full"
-        )
+            "its data file on \(last.node) \(sign), so it has lost changes: see `weed restore "
+                + "-volumeId=\(info.id)`, then back it up with -full")
     }
 
     private func first(

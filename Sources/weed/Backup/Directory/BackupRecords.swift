@@ -86,6 +86,8 @@ struct SourcePosition: Codable, Sendable, Equatable {
     static let anchorBytes = 32
 
     var node: String
+    /// The volume's epoch in the catalog; while it stays, no replica was replaced or reconciled.
+    var epoch: UInt64?
     var revision: UInt32
     var length: UInt64
     /// The bytes before `length`.
