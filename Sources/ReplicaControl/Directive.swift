@@ -25,7 +25,7 @@ package struct Directive: Sendable, Hashable {
         /// Count the live files that none of these replicas has with the same content. In any epoch.
         case compare(with: [ReplicaPeer])
         /// Reply with the digest, and count files that these other members lack or have in another version,
-        /// although nothing explains it. With peers, all must be active in the same epoch.
+        /// although nothing explains it. With peers, all must be active, or fenced witnesses, in the same epoch.
         case audit(with: [ReplicaPeer])
         /// Delete the replica. Needs the fence of the same epoch.
         case remove

@@ -11,9 +11,10 @@ package struct PeerRead: Sendable, Hashable {
         ///
         /// The reply ends at ``PeerRead/byteLimit``, if necessary within a record.
         case records([NeedleKey], offset: UInt64)
-        /// Of which of at most ``PeerRead/keyLimit`` keys the server is coordinating a change.
+        /// Of which of at most ``PeerRead/keyLimit`` keys the server is coordinating a change, or has left one
+        /// on only some members.
         ///
-        /// Refused unless the replica is active in that epoch.
+        /// Refused unless the replica is active, or a fenced witness, in that epoch.
         case changing([NeedleKey], in: Epoch)
     }
 

@@ -223,11 +223,17 @@ final class Coordination<C: Change>: Sendable {
     }
 
     private func leaveTurn() {
-        let hadTurn = progress.withLock { progress in
+        let (hadTurn, partialEpoch) = progress.withLock { progress in
             defer { progress.hasTurn = false }
-            return progress.hasTurn
+            return (progress.hasTurn, progress.partialEpoch)
         }
-        if hadTurn { host.coordinated.leave(ref, host.environment) }
+        guard hadTurn else { return }
+        if let partialEpoch {
+            replica.state.withLock { [key = change.key] state in
+                if state.stampEpoch == partialEpoch { state.partialKeys?.insert(key) }
+            }
+        }
+        host.coordinated.leave(ref, host.environment)
     }
 
     private func finish(_ outcome: Outcome) {

@@ -20,6 +20,11 @@ final class Replica: Sendable {
         var stampEpoch: UInt64 = 0
         var peers: [String] = []
         var standby: Standby?
+        /// The keys of changes that it coordinated since its activation, and that may have reached only some
+        /// members; `nil` if any key may differ.
+        ///
+        /// The first one ends the epoch, so they are at most those that were under way then.
+        var partialKeys: Set<NeedleKey>? = []
         var admitted = 0
         /// Counts the drains, and the admitted changes without an epoch that came after the last one began.
         var drains: UInt64 = 0

@@ -3,11 +3,10 @@ internal import Needles
 internal import ReplicaControl
 internal import Synchronization
 
-/// Compares the members of an epoch while they take changes, and changes nothing.
+/// Compares witnesses while they take changes or are fenced, and changes nothing.
 ///
-/// A difference counts if it is the same before and after a moment at which each member was active and coordinated no
-/// change of that key. A change that had reached only some members would have ended by then, on all of them or by
-/// suspending its coordinator.
+/// A difference counts if it is the same before and after a moment at which no member coordinated a change of that
+/// key or remembered one that ended on only some members.
 extension ReplicaHost {
     /// Differences of one page that are looked at again.
     private static let auditedKeys = 64
@@ -23,17 +22,7 @@ extension ReplicaHost {
         var diff = ReplicaDiff(access, peers: peers)
         while let rows = try await diff.next() {
             guard !diff.hasIncompletePeer, !replica.volume.isIncomplete else { return 0 }
-            let suspects = try await access.run { volume in
-                var suspects: [ReplicaDiff.Row] = []
-                for row in rows where row.differsWithoutDamage && suspects.count < Self.auditedKeys
-                {
-                    guard let stamp = row.own?.stamp,
-                        try volume.outlives(row.key, stamp: stamp, seconds: Self.expirySlack)
-                    else { continue }
-                    suspects.append(row)
-                }
-                return suspects
-            }
+            let suspects = rows.filter(\.differsWithoutDamage)
             guard !suspects.isEmpty else { continue }
             let keys = suspects.map(\.key)
             var busy = Set(try changing(keys, of: replica, in: epoch))
@@ -41,16 +30,27 @@ extension ReplicaHost {
                 busy.formUnion(
                     try await access.read(.changing(keys, in: epoch), from: peer).differences)
             }
-            var count: UInt64 = 0
-            for (position, row) in suspects.enumerated() where !busy.contains(UInt32(position)) {
-                if try await isUnchanged(row, access, peers) { count += 1 }
+            let unexplained = try await access.run { [busy] volume in
+                var rows: [ReplicaDiff.Row] = []
+                for (position, row) in suspects.enumerated()
+                where !busy.contains(UInt32(position)) && rows.count < Self.auditedKeys {
+                    guard let stamp = row.own?.stamp,
+                        try volume.outlives(row.key, stamp: stamp, seconds: Self.expirySlack)
+                    else { continue }
+                    rows.append(row)
+                }
+                return rows
             }
+            var count: UInt64 = 0
+            for row in unexplained where try await isUnchanged(row, access, peers) { count += 1 }
             if count > 0 { return count }
         }
         return 0
     }
 
-    /// The positions of the keys whose change this server is coordinating; throws unless the replica is active.
+    /// The positions of the keys whose change this server is coordinating, or has left on only some members.
+    ///
+    /// Throws unless the replica is active, or a fenced witness.
     func changing(
         _ keys: [NeedleKey], of replica: Replica, in epoch: Epoch
     ) throws(StepError) -> [UInt32] {
@@ -59,15 +59,14 @@ extension ReplicaHost {
             throw StepError(
                 .refused, "volume \(id): expected at most \(PeerRead.keyLimit) keys in a read")
         }
-        // First: a change that fails suspends the replica before it leaves its queue.
-        let positions = keys.indices.filter {
-            coordinated.contains(KeyRef(volume: id, key: keys[$0]))
-        }
-        let status = replica.state.withLock { $0.status }
-        guard status.phase == .active, status.epoch == epoch, !status.hasUnreplicatedChanges else {
-            throw StepError(.stale, "volume \(id) is not active in epoch \(epoch)")
-        }
-        return positions.map { UInt32($0) }
+        // First: a change that fails is remembered before it leaves its queue.
+        let isQueued = keys.map { coordinated.contains(KeyRef(volume: id, key: $0)) }
+        let (status, partialKeys) = replica.state.withLock { ($0.status, $0.partialKeys) }
+        guard status.phase == .active || status.phase == .fenced && status.isWitness,
+            status.epoch == epoch, !status.hasUnreplicatedChanges
+        else { throw StepError(.stale, "volume \(id) is no witness in epoch \(epoch)") }
+        return keys.indices.filter { isQueued[$0] || partialKeys?.contains(keys[$0]) ?? true }
+            .map { UInt32($0) }
     }
 
     private func isUnchanged(

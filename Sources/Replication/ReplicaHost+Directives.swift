@@ -22,6 +22,7 @@ extension ReplicaHost {
                 guard state.isFenced(directive.openID, in: directive.epoch) else {
                     throw state.refusal(directive)
                 }
+                if reconciliation.rule == .merge { state.partialKeys = nil }
             }
             (reply.files, reply.displaced) = try await reconciler(replica, fencedBy: directive)
                 .run(reconciliation)
@@ -214,7 +215,7 @@ extension Replica.State {
         }
         status.isWitness = true
         if activation.replication != nil { status.configured = nil }
-        (stampEpoch, standby) = (authority &+ status.epoch, nil)
+        (stampEpoch, standby, partialKeys) = (authority &+ status.epoch, nil, [])
         peers = activation.mode == .epochs ? activation.peers : []
     }
 }

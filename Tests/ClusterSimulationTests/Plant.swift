@@ -58,6 +58,10 @@ enum Plant: String, CaseIterable, Sendable {
     case repair
     /// An audit overlooks the changes that other members are coordinating.
     case audit
+    /// A reconfiguration takes every difference between witnesses for a failed change.
+    case overwrite
+    /// A coordinator forgets the changes that reached only some members.
+    case partialChanges
     /// An undelete does not check that the file is still deleted.
     case undelete
 
@@ -82,7 +86,8 @@ enum Plant: String, CaseIterable, Sendable {
         case .convergence: [.wipe]
         case .scrub, .repair: [.damage]
         case .audit: [.slowDisk, .delay]
-        case .undelete: [.delay]
+        case .partialChanges: [.loss, .move]
+        case .undelete, .overwrite: [.delay]
         }
     }
 
@@ -100,7 +105,7 @@ enum Plant: String, CaseIterable, Sendable {
         case .membership: [2]
         case .verification: [3]
         case .damage, .gap: [4]
-        case .health, .audit: [5]
+        case .health, .audit, .overwrite, .partialChanges: [5]
         case .convergence, .scrub: [6]
         case .repair: [4]
         default: [1, 2]
@@ -136,7 +141,7 @@ extension World {
     func planted(_ read: PeerRead, at server: Server) -> PeerRead {
         var read = read
         if plant == .openID { read.openID = server.status(read.volume)?.openID ?? 0 }
-        if plant == .audit, case .changing(_, let epoch) = read.query {
+        if plant == .audit, read.fence == nil, case .changing(_, let epoch) = read.query {
             read.query = .changing([], in: epoch)
         }
         return read
@@ -155,6 +160,12 @@ extension World {
         var directive = directive
         plantRepair(directive, at: server)
         if plant == .openID { directive.openID = server.status(directive.volume)?.openID ?? 0 }
+        if plant == .overwrite || plant == .partialChanges, case .fence = directive.action,
+            let replica = server.volumes[directive.volume].flatMap(server.host.replica)
+        {
+            let keys: Set<NeedleKey>? = plant == .overwrite ? nil : []
+            replica.state.withLock { $0.partialKeys = keys }
+        }
         if plant == .verification, case .heal(let peers, _) = directive.action {
             directive.action = .heal(from: peers, readsAll: false)
         }

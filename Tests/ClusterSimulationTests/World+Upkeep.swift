@@ -79,19 +79,23 @@ extension World {
 
     // MARK: Audit
 
-    /// Only an audit takes a volume straight from an epoch to being diverged, and no fault makes members differ.
+    /// Only a comparison of witnesses takes a volume straight from an epoch to being diverged, and no fault
+    /// makes them differ without a trace.
     func checkAudit(_ change: CatalogChange, by proposer: Leader) {
         guard case .put(let row) = change, row.hasDiverged,
             proposer.catalog[row.id]?.mode == .epochs,
             row.id != divergedVolume
         else { return }
         fail(
-            5, "an audit reports members that a change is about to make equal: \(describe(row.id))")
+            5, "members are reported as diverged although a change explains it: \(describe(row.id))"
+        )
     }
 
     /// Changes one member of a settled volume behind the protocol's back: that is reported, and both versions stay.
+    ///
+    /// An audit finds it, or a reconfiguration that meets changes of other keys.
     func divergeOnce() throws(Violation) {
-        guard let interval = settings.auditInterval, let leader, settings.balanceInterval == nil,
+        guard let leader, settings.balanceInterval == nil,
             !leader.scheduler.balance.isRunning,
             let set = oracle.ids.compactMap({ ReplicaSet($0, in: leader) })
                 .first(where: { $0.isAuditable && $0.row.ttl.isNone }),
@@ -108,8 +112,18 @@ extension World {
         let contents = { servers.map { $0.contents(set.id)?[0] } }
         let before = contents()
         guard before.contains(where: { $0 != before[0] }) else { return }
-        try run(for: 3 * interval.ticks)
-        coverage.count("silent differences")
+        if let interval = settings.auditInterval, chance(50) {
+            try run(for: 3 * interval.ticks)
+            coverage.count("silent differences")
+        } else {
+            for key in 1..<History.keyCount {
+                server.after(pick(0...20_000)) { self.change(key, of: set.id, on: server) }
+            }
+            try run(for: pick(0...10_000))
+            pick(from: servers)?.suspend(set.id)
+            try run(for: 5 * second)
+            coverage.count("silent differences at a fence")
+        }
         if register.catalog[set.id]?.hasDiverged != true || contents() != before {
             fail(5, "members that differ are overwritten or not reported: \(describe(set.id))")
         }
@@ -157,5 +171,14 @@ extension World {
             else { return }
             fail(1, "an undelete replaced the live file under key \(key) of volume \(id)")
         }
+    }
+}
+
+extension Server {
+    /// Ends a replica's epoch, as a change that has failed does.
+    func suspend(_ id: VolumeID) {
+        guard let replica = volumes[id].flatMap(host.replica) else { return }
+        _ = replica.suspend(replica.state.withLock { $0.stampEpoch })
+        statusChanged()
     }
 }

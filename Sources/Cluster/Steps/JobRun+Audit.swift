@@ -23,6 +23,10 @@ extension JobRun {
             if error.kind == .stale { return }
             throw error
         }
+        reportDivergence(of: set)
+    }
+
+    func reportDivergence(of set: ReplicaSet) {
         environment.log(
             .error,
             "the replicas of volume \(id) on \(set.urls) differ, although none is damaged and no change "

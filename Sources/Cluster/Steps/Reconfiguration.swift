@@ -66,12 +66,10 @@ struct Reconfiguration: Sendable {
         let epoch = try await beginEpoch(members)
         let fenced = try await fence(members, outsiders, in: epoch)
         let answered = fenced.filter { set.row[$0.directory] == .member }
-        if set.row.mode == .epochs, !change.merges,
-            answered.contains(where: { $0.replica.status?.hasUnreplicatedChanges == true })
-        {
-            job.environment.log(
-                .warning, "volume \(id) took a change outside its epoch: comparing its replicas")
-            try await enterCompatibility(applying: MemberChange())
+        let verdict = await compareWitnesses(answered, in: epoch)
+        if verdict == .unreplicated || verdict == .diverged {
+            try await enterCompatibility(
+                applying: MemberChange(), hasDiverged: verdict == .diverged)
             if isPlain { return }
             throw StepError(
                 .refused, "the replicas of volume \(id) may differ: see weed cluster status")
@@ -80,6 +78,7 @@ struct Reconfiguration: Sendable {
             guard try await areAdoptable(answered, in: epoch) else { return }
         }
         let (source, isMerged) = try await chooseContent(answered, fenced, in: epoch)
+        if case .unknown(let reason) = verdict { warnOfOverwrite(of: answered, by: source, reason) }
         let reconciled = try await reconcile(fenced, to: source, isMerged: isMerged, in: epoch)
         let absorbed = await absorb(fenced, into: source, in: epoch)
         let mode = try await commit(reconciled, excluding: absorbed, in: epoch)

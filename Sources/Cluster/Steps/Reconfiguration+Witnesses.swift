@@ -1,0 +1,59 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Keeps a reconfiguration from overwriting a witness unless the protocol explains why it differs.
+extension Reconfiguration {
+    /// Why fenced witnesses differ.
+    enum Verdict: Equatable {
+        /// They do not, or only over damage, expiry and changes that reached some of them.
+        case explained
+        /// One took a change outside its epoch.
+        case unreplicated
+        /// There is no known cause, so nothing says which one is right.
+        case diverged
+        /// A failed change cannot be ruled out, for this reason.
+        case unknown(String)
+    }
+
+    /// Logs the verdicts that end the reconfiguration.
+    func compareWitnesses(_ members: [Fenced], in epoch: Epoch) async -> Verdict {
+        guard set.row.mode == .epochs, !change.merges else { return .explained }
+        if members.contains(where: { $0.replica.status?.hasUnreplicatedChanges == true }) {
+            job.environment.log(
+                .warning, "volume \(id) took a change outside its epoch: comparing its replicas")
+            return .unreplicated
+        }
+        let witnesses = members.filter(\.replica.isWitness)
+        guard Set(witnesses.compactMap(\.digest)).count > 1 else { return .explained }
+        // Only its coordinator knows of a change that reached some members, and only until it restarts.
+        guard witnesses.count == set.row.members.count else {
+            return .unknown("a member that is away or restarted may have left a change unfinished")
+        }
+        let results = await witnesses.inParallel { witness throws(StepError) in
+            let peers = witnesses.filter { $0.directory != witness.directory }
+                .compactMap { $0.replica.peer(fence: epoch) }
+            return try await job.direct(
+                witness.replica, .audit(with: peers), epoch: epoch,
+                timeout: Reconfiguration.fenceTimeout
+            ).files
+        }
+        if results.contains(where: { (try? $0.get()) ?? 0 > 0 }) {
+            job.reportDivergence(of: set)
+            return .diverged
+        }
+        for case .failure(let error) in results {
+            return .unknown("their comparison failed: \(error)")
+        }
+        return .explained
+    }
+
+    func warnOfOverwrite(of members: [Fenced], by source: Fenced, _ reason: String) {
+        let urls = members.filter { $0.replica.isWitness && !source.hasContent(of: $0) }
+            .map(\.replica.server.url).joined(separator: ", ")
+        job.environment.log(
+            .warning,
+            "volume \(id): overwriting the files on \(urls) that differ from "
+                + "\(source.replica.server.url); \(reason)")
+    }
+}
