@@ -232,6 +232,79 @@ import Testing
         }
     }
 
+    @Test func aMoveReportsWitnessesThatDifferForNoReason() {
+        World.play(racks: [3]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            guard let server = world.machines[0].server else { return }
+            world.divergedVolume = id
+            world.oracle.volumes[id]?.excuse(0, at: world.now)
+            let operation = world.oracle.begin(id, key: 0, isDelete: false, on: server)
+            server.apply(operation, to: try world.volume(id, on: 0)) { _ in }
+            try world.wait(for: "the change") { operation.hasEffect }
+            let before = [0, 1].map { world.contents(id, on: $0) }
+
+            let job = try world.perform(.move(from: world.key(0), to: world.key(2)), for: id)
+            try world.expect(job.failure == .refused, "the move to be refused")
+            try world.run(for: 5 * second)
+            try world.expect(world.health(of: id)?.has(.diverged) == true, "a report")
+            try world.expect([0, 1].map { world.contents(id, on: $0) } == before, "both versions")
+            world.oracle.end(operation)
+            try world.perform(.merge(including: nil), for: id)
+            try world.waitForOrder(id, on: [0, 1])
+        }
+    }
+
+    @Test func aRestartedSurvivorIsRepairedOntoALeftoverIfNoServerIsFree() {
+        World.play(racks: [3], repairDelay: .seconds(30)) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.breakMove(of: id, from: 0, to: 2)
+            try world.put(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            world.machines[1].crash()
+            world.machines[0].stop()
+            world.machines[0].start()
+            world.machines[2].start()
+            try world.wait(for: "two active members") {
+                world.health(of: id).map { $0.set.isWhole && $0.set.isActive } == true
+                    && world.register.catalog[id]?[world.machines[2].directory] == .member
+            }
+            try world.expect(world.contents(id, on: 2) == wanted, "the acknowledged files")
+        }
+    }
+
+    @Test func aRefusedMergeNamesTheWayOutIfUnlistedReplicasBlockTheRepair() {
+        World.play(racks: [3], repairDelay: .seconds(2)) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.copyByHand(id, to: 2)
+            try world.put(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            world.machines[1].crash()
+            try world.run(for: 40 * second)
+            let merge = JobRequest.merge(including: world.key(2))
+            let refusal = Result { try world.perform(merge, for: id) }
+            try world.expect("\(refusal)".contains("weed volume accept \(id)"), "advice")
+            try world.perform(.accept(nil), for: id)
+            try world.perform(merge, for: id)
+            try world.wait(for: "two members") { world.health(of: id)?.set.isWhole == true }
+            try world.expect(world.contents(id, on: 2) == wanted, "the acknowledged files")
+        }
+    }
+
+    @Test func aReplicaThatIsMovedByHandDuringItsAdoptionIsOneMember() {
+        World.play(racks: [2], directories: 2) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.recoverMasters()
+            try world.wait(for: "the adoption") {
+                world.register.catalog[id].map { $0.stage == .adopting && $0.members.count == 2 }
+                    == true
+            }
+            world.machines[1].moveByHand(id)
+            world.machines[1].start()
+            try world.waitForOrder(id, on: [0, 1])
+            try world.expect(world.register.catalog[id]?.members.count == 2, "two members")
+        }
+    }
+
     @Test func aVacuumKeepsNewFilesOffAVolumeOnlyWhileItCompacts() {
         World.play(racks: [2]) { world in
             let id = try world.makeVolume(1, on: [0, 1])

@@ -138,8 +138,7 @@ extension World {
             let isWaiting = set.row.stage == .adopting || !set.hasSource && !set.missing.isEmpty
             ask(isWaiting ? .accept(nil) : .repair)
         }
-        // Unlisted replicas may occupy every target of the repair, and none is deleted without a current member.
-        if !set.hasSource, !set.missing.isEmpty, !set.unlisted.isEmpty { return ask(.accept(nil)) }
+        if isBlockedByUnlisted(set, leader) { return ask(.accept(nil)) }
         if set.row.hasDiverged { return ask(.merge(including: nil)) }
         if set.members.count > set.wanted { return ask(.setReplication(set.row.replication)) }
         for replica in set.unlisted {
@@ -149,6 +148,16 @@ extension World {
             let key = replica.server.key
             return ask(count > 0 ? .merge(including: key) : .remove(key, .proof, isTool: false))
         }
+    }
+
+    /// Unlisted replicas may occupy every target of a repair.
+    ///
+    /// None is deleted without a current member, or merged while one is missing.
+    private func isBlockedByUnlisted(_ set: ReplicaSet, _ leader: Leader) -> Bool {
+        guard !set.missing.isEmpty, !set.unlisted.isEmpty else { return false }
+        let planner = Planner(
+            map: leader, conditions: leader.conditions, scheduler: leader.scheduler)
+        return !set.hasSource || (try? planner.repair(set)) == nil
     }
 
     /// Every member of a settled volume coordinates a change.

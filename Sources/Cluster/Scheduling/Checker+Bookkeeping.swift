@@ -66,6 +66,7 @@ extension Checker {
             // Its files were moved to another directory of the server, or its directory got a new id.
             let successor = set.unlisted.first { replica in
                 guard row[replica.directory] != .member else { return false }
+                if case .remove(replica.directory, _) = running?.step { return false }
                 if member.server?.key == replica.server.key { return true }
                 let directory = replica.server.directories.first { $0.id == replica.directory }
                 return member.server == nil && row[replica.directory] == nil
@@ -73,6 +74,9 @@ extension Checker {
             }
             if let successor {
                 (row[member.directory], row[successor.directory]) = (nil, .member)
+            } else if set.members.contains(where: { $0.server.key == member.server?.key }) {
+                // An adoption has admitted its successor already.
+                row[member.directory] = nil
             } else if member.absence == .removed, running == nil {
                 row[member.directory] = nil
             }

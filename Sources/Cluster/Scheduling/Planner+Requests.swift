@@ -104,7 +104,8 @@ extension Planner {
         throw Obstacle(
             isComing ? .busy : .refused,
             "only \(set.responsive.count) of the \(set.row.members.count) replicas of volume "
-                + "\(set.id) are connected: start the other servers, or repair it first")
+                + "\(set.id) are connected: start the other servers, or repair it first; if no "
+                + "server is eligible for that, go on without them (weed volume accept \(set.id))")
     }
 
     /// Servers choose the directory, so each of theirs is joining until one has the replica.

@@ -13,20 +13,24 @@ struct Planner<Map: ClusterMap> {
     /// Brings back a replica that was away, or was left by a job, by its differences.
     func rejoin(_ set: ReplicaSet, toward relocation: Relocation? = nil) -> Job? {
         guard set.takesDirectives, set.row.mode != .compatibility, set.hasSource else { return nil }
+        guard let candidate = leftover(of: set, toward: relocation) else { return nil }
+        let key = candidate.server.key
+        let change = MemberChange(add: key, drop: replaced(in: set))
+        var job = Job(.rejoin, set, [.catchUp(key), .reconfigure(change)], load: .differences)
+        (job.target, job.servers) = (candidate.server, [key])
+        return job
+    }
+
+    /// A leftover replica that stands where a member is wanted.
+    private func leftover(of set: ReplicaSet, toward relocation: Relocation?) -> ObservedReplica? {
         let (replication, staying) = (set.row.replication, sound(set).map(\.server.location))
-        let candidate = set.leftovers.first { replica in
+        return set.leftovers.first { replica in
             let place = replica.server.location
             let isWanted =
                 relocation?.wants(place, beside: staying)
                 ?? (replication.fit(staying + [place]) > replication.fit(staying))
             return isWanted && replica.status != nil && !replica.server.isSilent
         }
-        guard let candidate else { return nil }
-        let key = candidate.server.key
-        let change = MemberChange(add: key, drop: replaced(in: set))
-        var job = Job(.rejoin, set, [.catchUp(key), .reconfigure(change)], load: .differences)
-        (job.target, job.servers) = (candidate.server, [key])
-        return job
     }
 
     /// Lets an unlisted replica in that has missed nothing.
@@ -60,12 +64,22 @@ struct Planner<Map: ClusterMap> {
             job.kind = .repair
             return job
         }
-        let target = try target(
-            for: set, staying: staying, near: lost.first ?? source.server.location.dataCenter,
-            mustComplete: false, requiresDirectives: false, toward: relocation)
+        var row = set.row
+        let target: ServerFacts
+        do {
+            target = try self.target(
+                for: set, staying: staying, near: lost.first ?? source.server.location.dataCenter,
+                mustComplete: false, requiresDirectives: false, toward: relocation)
+        } catch {
+            // Leftovers may occupy every eligible server, and none rejoins while a member is awaited.
+            guard error.kind == .refused, set.takesDirectives, !set.hasSource, !set.missing.isEmpty,
+                leftover(of: set, toward: relocation) != nil
+            else { throw error }
+            row.abandon(set.missing.map(\.directory))
+            return Job(.repair, set, [.record(.put(row))])
+        }
         let key = target.key
         var steps: [Step] = []
-        var row = set.row
         let isFenced = set.takesDirectives && target.takesDirectives && row.mode != .compatibility
         // Without a fence the copy is safe only because a volume that lacks a member takes no changes.
         if !isFenced || !set.hasSource, !set.missing.isEmpty {
