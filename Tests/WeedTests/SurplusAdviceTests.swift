@@ -112,6 +112,32 @@ extension BlackBox {
             #expect(try cluster.get("\(fid)?proxied=true", on: 2) == "unmistakable")
         }
 
+        @Test("an unlisted replica that cannot be opened is deleted only with -yes")
+        func unopenableAndUnlisted() throws {
+            let cluster = try AdminCluster(servers: 1)
+            let (fid, id) = try cluster.firstFile("000")
+            try FileManager.default.createDirectory(
+                atPath: cluster.directory(1), withIntermediateDirectories: true)
+            // one volume has a row, and the other has none
+            let paths = ["\(id)", "900"].map { ($0, "\(cluster.directory(1))/\($0).dat") }
+            for (_, path) in paths {
+                try Data(repeating: 0xff, count: 64).write(to: URL(filePath: path))
+            }
+            try cluster.start()
+            for (volume, path) in paths {
+                let line = "volume delete -node=\(try cluster.server(1)) \(volume)"
+                let refused = try cluster.run(line)
+                #expect(refused.code == 1 && refused.errors.contains("pass -yes"), "\(refused)")
+                #expect(FileManager.default.fileExists(atPath: path))
+                try cluster.waitUntil("deleted", line + " -yes") { $0.code == 0 }
+                #expect(!FileManager.default.fileExists(atPath: path))
+            }
+            #expect(
+                try cluster.run("volume delete -node=\(try cluster.server(0)) 900 -yes").code == 1)
+            try cluster.awaitHealth()
+            #expect(try cluster.get(fid, on: 0) == "unmistakable")
+        }
+
         @Test(
             "a data file that is removed while it is open is a fault, and a drain saves its files")
         func removedWhileOpen() throws {

@@ -15,6 +15,8 @@ package enum JobRequest: Sendable, Hashable {
     case join(ServerKey)
     /// Deletes one replica. A tool's request ignores the admin lock, and is force for the last replica.
     case remove(ServerKey, RemovalRule, isTool: Bool)
+    /// Deletes a replica that cannot be opened, and that the catalog does not list.
+    case discard(ServerKey)
     /// Deletes the volume, also on servers that are away, when they return.
     case delete
     /// Makes members that differ equal; `including` also takes the files of an unlisted replica.

@@ -10,7 +10,7 @@ extension JobRequest {
         case .repair: .repair
         case .setReplication: .replication
         case .join: .join
-        case .remove: .remove
+        case .remove, .discard: .remove
         case .delete: .delete
         case .merge: .merge
         case .accept: .accept
@@ -28,6 +28,7 @@ extension Planner {
             return try create(
                 info, servers, .create(servers, preallocate: preallocate, timeout: timeout))
         }
+        if case .discard(let server) = request { return try discard(id, on: server) }
         guard let set = ReplicaSet(id, in: map) else {
             throw Obstacle(.notFound, "volume \(id) is not on any connected server")
         }
@@ -230,6 +231,21 @@ extension Planner {
         }
         var job = Job(.remove, set, steps, load: steps.count > 1 ? .scan : .light)
         job.source = victim.server
+        return job
+    }
+
+    /// A server does not report the directory of such a replica, so any of its directories stands for it.
+    private func discard(_ id: VolumeID, on key: ServerKey) throws(Obstacle) -> Job {
+        let server = try connected(key)
+        let isListed = ReplicaSet(id, in: map)?.replicas.contains { $0.server?.key == key } == true
+        guard map.absence(of: id, on: key) == .failed, !isListed,
+            let directory = server.directories.first
+        else {
+            throw Obstacle(
+                .notFound, "\(server.url) has no unlisted replica of it that cannot be opened")
+        }
+        var job = Job(.remove, volume: id)
+        (job.source, job.steps) = (server, [.remove(directory.id, .force)])
         return job
     }
 

@@ -105,6 +105,9 @@ extension JobRun {
 
     /// Deletes one replica.
     func remove(_ directory: PlaceID, _ rule: RemovalRule) async throws(StepError) {
+        if case .discard(let key) = job.request {
+            return try await delete(on: try server(key), onlyEmpty: false)
+        }
         let set = try look()
         guard let victim = set.replicas.first(where: { $0.directory == directory }) else { return }
         guard let server = victim.server else {

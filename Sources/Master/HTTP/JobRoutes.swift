@@ -148,6 +148,7 @@ extension LeaderView {
             }
             let rule: RemovalRule = parameters["force"] == "true" ? .force : .proof
             return .remove(try server(named: try parameters.node()).key, rule, isTool: false)
+        case "discard": return .discard(try server(named: try parameters.node()).key)
         case "replication":
             guard case let text = parameters["replication"], !text.isEmpty,
                 let replication = try? ReplicaPlacement(parsing: text)
@@ -156,7 +157,8 @@ extension LeaderView {
         default:
             throw Refusal(
                 400,
-                "kind is required: repair, replication, remove, delete, merge, accept or forget")
+                "kind is required: repair, replication, remove, discard, delete, merge, accept or forget"
+            )
         }
     }
 }

@@ -25,11 +25,9 @@ extension VolumeAdmin.Delete {
     static func submitRemoval(
         of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: Cluster
     ) async throws(CommandFailure) -> String {
-        let volume = try await cluster.client.requireVolume(id)
-        guard let own = volume.replica(on: node) else {
-            throw CommandFailure(
-                "volume \(id) is not on \(node.http), but on "
-                    + volume.replicas.map(\.node).joined(separator: ", "))
+        let listed = try await cluster.client.catalogVolume(id)
+        guard let volume = listed, let own = volume.replica(on: node) else {
+            return try await submitDiscard(of: id, listed, on: node, isConfirmed, cluster)
         }
         guard
             volume.isDeleted
@@ -73,6 +71,28 @@ extension VolumeAdmin.Delete {
             throw CommandFailure("not deleted: \(error.text)")
         }
         return "deleted, although \(objection ?? "")"
+    }
+
+    /// Deletes a replica that the leader does not list; there is one only if its server cannot open it.
+    private static func submitDiscard(
+        of id: VolumeID, _ volume: CatalogVolume?, on node: PeerAddress, _ isConfirmed: Bool,
+        _ cluster: Cluster
+    ) async throws(CommandFailure) -> String {
+        let absence =
+            volume.map {
+                "volume \(id) is not on \(node.http), but on "
+                    + $0.replicas.map(\.node).joined(separator: ", ")
+            } ?? "not on any connected server"
+        guard isConfirmed else {
+            throw CommandFailure(
+                "\(absence); pass -yes to delete a replica that \(node.http) cannot open")
+        }
+        do throws(JobFailure) {
+            try await cluster.perform("discard", id, [("node", node.http)])
+        } catch {
+            throw CommandFailure("\(absence); \(error.text)")
+        }
+        return "deleted, although it could not be opened"
     }
 }
 
