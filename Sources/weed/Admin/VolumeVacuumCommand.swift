@@ -14,6 +14,9 @@ extension VolumeAdmin {
                 Masters vacuum automatically. Use this command to reclaim space immediately.
                 """, Vacuum.init)
 
+        /// A SeaweedFS master lists the result only after the servers' next heartbeat, within 5 s.
+        private static let heartbeatTimeout = Duration.seconds(12)
+
         let admin: AdminFlags
         let garbage: Double
         let collection: String
@@ -44,7 +47,8 @@ extension VolumeAdmin {
                     ids.isEmpty
                     ? try await cluster.volumes(collection: wanted)
                     : try await cluster.volumes(named: ids)
-                let earlier = try await cluster.failedVacuums()
+                let hasJobs = try await cluster.client.hasJobs()
+                let earlier = hasJobs ? try await cluster.failedVacuums() : []
                 for id in ids.isEmpty ? [0] : ids {
                     _ = try await cluster.ask(
                         MasterPb_Seaweed.vacuumVolume,
@@ -54,10 +58,14 @@ extension VolumeAdmin {
                             $0.collection = collection
                         }, within: nil)
                 }
-                let after = try await cluster.volumes(collection: wanted, ids)
-                let failed = try await cluster.failedVacuums().filter {
-                    !earlier.contains(where: $0.isSame)
+                var after = try await cluster.volumes(collection: wanted, ids)
+                let deadline = ContinuousClock.now + (hasJobs ? .zero : Vacuum.heartbeatTimeout)
+                while after.contains(where: { $0.info.garbageRatio > garbage }), .now < deadline {
+                    try? await Task.sleep(for: .milliseconds(500))
+                    after = try await cluster.volumes(collection: wanted, ids)
                 }
+                let later = hasJobs ? try await cluster.failedVacuums() : []
+                let failed = later.filter { !earlier.contains(where: $0.isSame) }
                 Vacuum.tell(before, after, failed, garbage, outcomes)
             }
             if outcomes.isEmpty, admin.format == .text {
@@ -97,10 +105,9 @@ extension VolumeAdmin {
 }
 
 extension Cluster {
-    /// The vacuum jobs that were tried and failed; none if the leader has no jobs.
+    /// The vacuum jobs that were tried and failed.
     fileprivate func failedVacuums() async throws(CommandFailure) -> [ListedJob] {
-        guard try await client.hasJobs() else { return [] }
-        return try await jobs([]).filter {
+        try await jobs([]).filter {
             $0.kind == "vacuum" && $0.state == "failed" && $0.cause != "refused"
         }
     }
