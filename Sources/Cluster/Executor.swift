@@ -13,7 +13,7 @@ package struct Executor: Sendable {
 
     /// Runs until the term ends or the task is cancelled.
     ///
-    /// The owner has marked every row of the catalog dirty, and marks a volume again whenever a replica changes.
+    /// The owner marks a volume dirty whenever a replica changes.
     package func run() async {
         await withDiscardingTaskGroup { group in
             group.addTask { try? await auditPeriodically() }
@@ -133,15 +133,19 @@ package struct Executor: Sendable {
         queueTimeout: Duration = .seconds(600)
     ) async -> (compacted: Int, busy: [VolumeID]) {
         // Least live data first: on a full disk they make the room that the others need.
-        let ordered = try? environment.withState { _, map, _ in
-            ids.map { id in
-                let sizes = map.replicas(of: id).map {
-                    $0.info.size - min($0.info.deletedByteCount, $0.info.size)
+        var liveBytes: [(UInt64, VolumeID)] = []
+        for start in stride(from: 0, to: ids.count, by: Scheduler.pageLimit) {
+            let page = try? environment.withState { _, map, _ in
+                ids[start...].prefix(Scheduler.pageLimit).map { id in
+                    let sizes = map.replicas(of: id).map {
+                        $0.info.size - min($0.info.deletedByteCount, $0.info.size)
+                    }
+                    return (sizes.max() ?? 0, id)
                 }
-                return (sizes.max() ?? 0, id)
-            }.sorted { $0 < $1 }.map(\.1)
+            }
+            liveBytes += page ?? []
         }
-        var pending = (ordered ?? [])[...]
+        var pending = liveBytes.sorted { $0 < $1 }.map(\.1)[...]
         var result = (compacted: 0, busy: [VolumeID]())
         await withTaskGroup(of: (VolumeID, Bool?).self) { group in
             var count = 0
@@ -182,7 +186,8 @@ package struct Executor: Sendable {
                 let page = try environment.withState { scheduler, map, conditions in
                     scheduler.vacuumCandidates(from: from, map, conditions)
                 }
-                (ids, first) = (ids + page.ids, page.next)
+                ids += page.ids
+                first = page.next
                 await Task.yield()
             }
             _ = await vacuum(
@@ -196,13 +201,14 @@ package struct Executor: Sendable {
     /// Keeps the catalog's directories in line with the connected servers.
     private func keepDirectories() async throws(StepError) {
         while true {
-            let changes = try environment.withState { _, map, conditions in
-                map.directoryChanges(conditions)
+            let (catalog, servers, conditions) = try environment.withState { _, map, conditions in
+                (map.catalog, map.connectedServers, conditions)
             }
+            let changes = catalog.directoryChanges(servers, conditions)
             _ = await changes.inParallel { [environment] change throws(StepError) in
                 try await environment.commit(change)
             }
-            let count = try environment.withState { _, map, _ in map.catalog.directories.count }
+            let count = catalog.directories.count
             try await environment.sleep(.milliseconds(min(200 + count / 10, 5000)))
         }
     }
@@ -212,14 +218,18 @@ package struct Executor: Sendable {
         let found = try? environment.withState { _, map, _ in
             let gone = map.catalog.directories.values
                 .filter { $0.url == url && map.server(holding: $0.id) == nil }.map(\.id).sorted()
-            let held = map.catalog.rows().filter {
-                $0.stage != .deleted && $0.members.contains(where: gone.contains)
-            }
-            return (gone, held.map(\.id))
+            return (gone, map.catalog)
         }
-        guard let (directories, volumes) = found else { throw Executor.lostLeadership }
+        guard let (directories, catalog) = found else { throw Executor.lostLeadership }
         guard !directories.isEmpty else {
             throw Obstacle(.notFound, "\(url) has no disconnected directory in the catalog")
+        }
+        var volumes: [VolumeID] = []
+        catalog.forEachRow { row in
+            guard row.stage != .deleted, row.members.contains(where: directories.contains) else {
+                return
+            }
+            volumes.append(row.id)
         }
         guard volumes.isEmpty else {
             throw Obstacle(
@@ -241,17 +251,20 @@ extension ClusterEnvironment {
     }
 }
 
-extension ClusterMap {
-    fileprivate func directoryChanges(_ conditions: Conditions) -> [CatalogChange] {
-        let known = catalog.directories
-        var rows = connectedServers.flatMap(\.directories).filter { known[$0.id] != $0 }
+extension Catalog {
+    fileprivate func directoryChanges(_ servers: [ServerFacts], _ conditions: Conditions)
+        -> [CatalogChange]
+    {
+        let connected = servers.flatMap(\.directories)
+        var rows = connected.filter { directories[$0.id] != $0 }
         if !conditions.isWarmingUp {
-            for var row in known.values where row.lastSeen == 0 && server(holding: row.id) == nil {
+            let ids = Set(connected.map(\.id))
+            for var row in directories.values where row.lastSeen == 0 && !ids.contains(row.id) {
                 row.lastSeen = max(1, conditions.wallSeconds)
                 rows.append(row)
             }
         }
-        return rows.sorted { $0.id < $1.id }.prefix(Scheduler.checkLimit).map { .putDirectory($0) }
+        return rows.sorted { $0.id < $1.id }.prefix(Scheduler.pageLimit).map { .putDirectory($0) }
     }
 }
 
@@ -261,13 +274,13 @@ extension Scheduler {
         from first: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
     ) -> (ids: [VolumeID], next: VolumeID?) {
         guard !isVacuumDisabled else { return ([], nil) }
-        let rows = map.catalog.rows(from: first, limit: Scheduler.checkLimit)
+        let rows = map.catalog.rows(from: first, limit: Scheduler.pageLimit)
         let ids = rows.map(\.id).filter { id in
             notes[id]?.backOffs[.vacuum]?.retryAt ?? .zero <= conditions.now
                 && map.replicas(of: id).contains {
                     $0.info.garbageRatio > settings.garbageThreshold
                 }
         }
-        return (ids, rows.count < Scheduler.checkLimit ? nil : rows.last.map { $0.id + 1 })
+        return (ids, rows.count < Scheduler.pageLimit ? nil : rows.last.map { $0.id + 1 })
     }
 }

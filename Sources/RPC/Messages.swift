@@ -12,13 +12,18 @@ public struct RPCAsyncSequence<Element: WireMessage>: AsyncSequence, Sendable {
 
         /// The next message; `nil` when the other side has ended its part of the call.
         public mutating func next() async throws -> Element? {
+            try await nextEncoded()?.decode()
+        }
+
+        /// The same for a reader that chooses when to decode.
+        package mutating func nextEncoded() async throws -> EncodedMessage<Element>? {
             guard let bytes = try await messages.next() else {
                 // a cancelled task gets no more, whether there was more or not
                 try Task.checkCancellation()
                 return nil
             }
             sequence.inbox.read(bytes)
-            return try Element(call: bytes, limit: sequence.limit)
+            return EncodedMessage(bytes: bytes, limit: sequence.limit)
         }
     }
 
@@ -26,6 +31,16 @@ public struct RPCAsyncSequence<Element: WireMessage>: AsyncSequence, Sendable {
     public func makeAsyncIterator() -> AsyncIterator {
         AsyncIterator(messages: inbox.messages.makeAsyncIterator(), sequence: self)
     }
+}
+
+/// A message as it came, which takes a fraction of the memory that it will once it is decoded.
+package struct EncodedMessage<Element: WireMessage>: Sendable {
+    fileprivate let bytes: [UInt8]
+    fileprivate let limit: FieldLimit?
+
+    package var byteCount: Int { bytes.count }
+
+    package func decode() throws(RPCError) -> Element { try Element(call: bytes, limit: limit) }
 }
 
 /// Where messages to the other side are written.

@@ -37,7 +37,7 @@ public struct RemoteMaster: MasterPeer {
         guard let membership = await heartbeat.joined(within: RemoteMaster.joinTime) else {
             throw PeerError(.unreachable, heartbeat.problem)
         }
-        replicas.update(report.volumes) { try? await locations(of: $0) }
+        replicas.update(report.volumes) { await locations(of: $0) }
         let memory = heartbeat.memory
         var reply = ReportReply(
             volumeSizeLimit: membership.volumeSizeLimit, topologyID: memory.topologyID,
@@ -72,6 +72,18 @@ public struct RemoteMaster: MasterPeer {
     /// `host:port` of the servers that hold a volume; empty when none is known.
     public func locations(of volume: VolumeID) async throws(PeerError) -> [String] {
         try await places(of: volume).map(\.url)
+    }
+
+    /// The same for many volumes, as far as the leader knows them.
+    private func locations(of volumes: [VolumeID]) async -> [VolumeID: [String]]? {
+        guard let master = heartbeat.mastersToAsk.first,
+            let answer = try? await channels.call(
+                master, timeout: RemoteMaster.questionTime, MasterPb_Seaweed.lookupVolume,
+                .with { $0.volumeOrFileIds = volumes.map { "\($0)" } })
+        else { return nil }
+        return answer.volumeIDLocations.reduce(into: [:]) { found, entry in
+            if let id = VolumeID(entry.volumeOrFileID) { found[id] = entry.locations.map(\.url) }
+        }
     }
 
     /// The servers that hold a volume; empty when none is known.

@@ -3,8 +3,11 @@ internal import Synchronization
 
 /// Asks the master where the other replicas of a server's volumes are, and resolves those names.
 final class ReplicaPrefetch: Sendable {
-    /// Volumes that are looked up in one pass.
-    private static let batchLimit = 64
+    /// The addresses of each volume's replicas; `nil` if no master answers.
+    typealias Lookup = @Sendable ([VolumeID]) async -> [VolumeID: [String]]?
+
+    /// Volumes that are looked up in one call.
+    private static let batchLimit = 256
     /// The wait before a pass; the other replicas of a new volume register meanwhile.
     private static let pause = Duration.milliseconds(500)
     /// A volume is looked up again after this time, because its other replicas may move.
@@ -27,7 +30,7 @@ final class ReplicaPrefetch: Sendable {
 
     /// Notes the volumes of a heartbeat and looks up those that are due, in the background.
     func update(
-        _ volumes: [VolumeInfo], locations: @escaping @Sendable (VolumeID) async -> [String]?
+        _ volumes: [VolumeInfo], locations: @escaping Lookup
     ) {
         let now = ContinuousClock.now
         state.withLock { state in
@@ -53,16 +56,15 @@ final class ReplicaPrefetch: Sendable {
         task?.cancel()
     }
 
-    private func run(_ locations: @Sendable (VolumeID) async -> [String]?) async {
+    private func run(_ locations: Lookup) async {
         while (try? await Task.sleep(for: ReplicaPrefetch.pause)) != nil {
             let due = takeDue()
             if due.isEmpty { return }
-            for volume in due where !Task.isCancelled {
-                let found = await locations(volume)
-                for address in found ?? [] { NamePrefetch.shared.add(address, refresh: false) }
-                schedule(volume, found: found?.count ?? 0)
-                if found == nil { break }
+            let found = await locations(due) ?? [:]
+            for address in Set(found.values.joined()) {
+                NamePrefetch.shared.add(address, refresh: false)
             }
+            for volume in due { schedule(volume, found: found[volume]?.count ?? 0) }
         }
     }
 

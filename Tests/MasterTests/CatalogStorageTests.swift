@@ -51,6 +51,7 @@ import Testing
                 if rows[id]?.revision == revision { rows[id] = nil } else { expected = .conflict }
             case 1:
                 var row = DirectoryRow(name: "d\(id)", serverID: "s", url: "h:\(step)")
+                if step % 2 == 0 { (row.publicURL, row.grpcPort) = ("p:\(step)", UInt16(step)) }
                 (row.path, row.dataCenter, row.rack, row.lastSeen) = (
                     "/é", "dc", "r", random.next()
                 )

@@ -257,6 +257,7 @@ import WireMessages
         try await first.report(server.report, from: server)
         _ = try await first.assign(wish())
         await settled(first)
+        await MasterTests.settled { !memory.state.catalog.directories.isEmpty }
         let second = try await makeCore(state: memory.afterCrash())
         do {
             _ = try await second.assign(wish())
@@ -264,7 +265,8 @@ import WireMessages
         } catch let AssignRefusal.warmingUp(seconds) {
             #expect((1...16).contains(seconds))
         }
-        if case .warmingUp = second.lookUp(1) {} else { Issue.record("a miss, not a wait") }
+        #expect(try second.locations(of: 1) == ["s:1"])
+        if case .warmingUp = second.lookUp(9) {} else { Issue.record("a miss, not a wait") }
         try await second.report(server.report, from: server)
         _ = try #require(second.assignNow(wish()))
         #expect(second.shared.withLock { $0.topology.acceptedVolumeID } == 2)
@@ -274,9 +276,10 @@ import WireMessages
         let now = ContinuousClock.now
         var warmUp = WarmUp(seconds: 15, awaited: ["a:1": [], "b:1": [PlaceID("disk")]], now: now)
         #expect(warmUp.secondsLeft(now: now + .milliseconds(14_500)) == 1)
-        warmUp.reported(ServerIdentity(id: "a", url: "a:1"))
+        _ = warmUp.reported(ServerIdentity(id: "a", url: "a:1"), now: now)
         #expect(warmUp.secondsLeft(now: now) != nil)
-        warmUp.reported(ServerIdentity(id: "b", url: "moved:1", directories: ["disk"]))
+        _ = warmUp.reported(
+            ServerIdentity(id: "b", url: "moved:1", directories: ["disk"]), now: now)
         #expect(warmUp.secondsLeft(now: now) == nil)
         var late = WarmUp(seconds: 15, awaited: ["a:1": []], now: now)
         #expect(late.expire(now: now) == false)

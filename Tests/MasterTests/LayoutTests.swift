@@ -7,8 +7,8 @@ import Testing
 @Suite struct LayoutTests {
     private func slot(_ id: VolumeID, _ remaining: Int64, crowded: Bool = false) -> WritableSlot {
         WritableSlot(
-            volume: id, remaining: remaining, averageFile: 1000, isCrowded: crowded,
-            targets: [AssignTarget(server: Int(id), url: "s\(id)", publicURL: "s\(id)")])
+            volume: id, isCrowded: crowded, remaining: remaining, averageFile: 1000,
+            servers: ServerList([Int(id)]))
     }
 
     @Test func choiceEvensVolumesOut() {

@@ -1,4 +1,5 @@
 import Allocation
+import Cluster
 import Model
 import Platform
 import Raft
@@ -79,10 +80,12 @@ import Wire
         let server = FakeServer("s:1")
         try await one.report(server.report, from: server)
         let given = try await one.assign(wish())
-        await settled { one.growths.isEmpty }
+        await settled { one.growths.isEmpty && !cluster.state.catalog.directories.isEmpty }
         cluster.elect(2)
+        try await two.awaitCatalog()
         #expect(one.topology.servers.isEmpty && one.topology.volumes.isEmpty)
-        if case .warmingUp = two.lookUp(given.fid.volume) {} else { Issue.record("a miss") }
+        #expect(try two.locations(of: given.fid.volume) == ["s:1"])
+        if case .warmingUp = two.lookUp(99) {} else { Issue.record("a miss") }
         // An assign waits for the server and is answered as soon as it has reported.
         async let waiting = two.assign(wish())
         try await two.report(server.report, from: server)

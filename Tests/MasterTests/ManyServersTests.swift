@@ -1,4 +1,5 @@
 import Allocation
+import Cluster
 import Model
 import Platform
 import Synchronization

@@ -9,7 +9,7 @@ import Wire
 
 @testable import Master
 
-/// The first report of a large server is taken in portions.
+/// A long heartbeat is taken in parts.
 @Suite struct ReportPortionTests {
     private let servers = ["a:1", "b:1", "c:1"].map { FakeServer($0) }
 
@@ -69,19 +69,20 @@ import Wire
                 if isNew {
                     whole.disconnect(server.id)
                     parts.disconnect(server.id)
-                } else if parts.serverKey(server.id) != nil {
+                } else if parts.serverKey(server.id) != nil, random.next() % 2 == 0 {
                     // what came since, without the whole
                     (beat.volumes, beat.added) = (nil, beat.volumes ?? [])
                 }
-                for part in beat.portions(isNew: isNew, of: 3) {
-                    #expect(part.lists.joined().count <= 3)
+                let isFirst = parts.serverKey(server.id) == nil
+                for part in beat.parts(of: 3) {
+                    #expect(part.added.count + part.changed.count <= 3)
                     try take(part, of: server, &parts)
                     let node = try #require(parts.server(at: server.url))
-                    for id in beat.volumes?.map(\.id) ?? [] where node.volumes[id] == nil {
+                    for id in beat.volumes?.map(\.id) ?? [] where isFirst && node.volumes[id] == nil
+                    {
                         #expect(node.absence(of: id) == .opening)
                     }
                 }
-                try take(beat, of: server, &parts)
                 try take(beat, of: server, &whole)
                 try #require(sight(parts) == sight(whole))
             }
@@ -90,6 +91,6 @@ import Wire
 
     @Test func aSmallServerIsTakenAtOnce() {
         servers[0].add(VolumeInfo(id: 1))
-        #expect(Array(Heartbeat(servers[0].report).portions(isNew: true)).isEmpty)
+        #expect(Array(Heartbeat(servers[0].report).parts()).count == 1)
     }
 }

@@ -68,7 +68,8 @@ import Wire
         #expect(reason(topology, 3) == "1 of 2 replicas connected: on a:1")
         topology.report(two.report, from: two)
         #expect(isWritable(topology, 3))
-        #expect(topology.layouts[0].slots[0].targets.map(\.url) == ["a:1", "b:1"])
+        #expect(
+            topology.targets(topology.layouts[0].slots[0].servers).map(\.url) == ["a:1", "b:1"])
         topology.disconnect(one.id)
         #expect(reason(topology, 3) == "1 of 2 replicas connected: on b:1")
         two.change(3) { $0.collection = "x" }
@@ -221,11 +222,12 @@ import Wire
         report.url = "b:2"
         report.publicURL = "b.example:2"
         topology.report(report, from: server)
-        let locations = String(decoding: topology.volumes[1]?.locations ?? [], as: UTF8.self)
+        let targets = topology.targets(topology.volumes[1]?.lookup ?? ServerList())
+        let locations = String(decoding: targets.flatMap(\.location), as: UTF8.self)
         #expect(
-            locations == #"[{"url":"b:2","publicUrl":"b.example:2","#
-                + #""dataCenter":"DefaultDataCenter","grpcPort":18080}]"#)
-        #expect(topology.layouts[0].slots[0].targets[0].url == "b:2")
+            locations == #"{"url":"b:2","publicUrl":"b.example:2","#
+                + #""dataCenter":"DefaultDataCenter","grpcPort":18080}"#)
+        #expect(topology.targets(topology.layouts[0].slots[0].servers).map(\.url) == ["b:2"])
     }
 
     @Test func freeSlotsCountWhatIsBeingMadeAndAreNeverNegative() {

@@ -1,3 +1,4 @@
+import Cluster
 import Model
 import Platform
 import Synchronization
@@ -19,7 +20,7 @@ import Wire
     private func join(
         _ watchers: inout Watchers, _ client: ClientIdentity, _ now: Int64
     ) throws -> Watching {
-        guard let watching = watchers.join(client, volumes: [], now: now) else { throw Full() }
+        guard let watching = watchers.join(client, now: now) else { throw Full() }
         return watching
     }
 
@@ -133,8 +134,8 @@ import Wire
         let gateway = try join(&watchers, ClientIdentity(type: "s3", address: "g"), 1)
         let tool = try join(&watchers, ClientIdentity(type: "client", address: "t"), 1)
         let two = try join(&watchers, filer("f:2"), 2)
-        _ = watchers.join(filer("f:1"), volumes: [], now: 2)
-        _ = watchers.join(filer("f:9", group: "other"), volumes: [], now: 2)
+        _ = watchers.join(filer("f:1"), now: 2)
+        _ = watchers.join(filer("f:9", group: "other"), now: 2)
         #expect(watchers.hasChangedRings)
         watchers.renewRings(now: 100)
         #expect(!watchers.hasChangedRings)

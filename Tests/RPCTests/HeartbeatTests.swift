@@ -100,6 +100,30 @@ import WireMessages
         await pair.end()
     }
 
+    @Test("A master that accepts deltas gets digests, and the list only when it asks")
+    func digests() async throws {
+        let pair = try await HeartbeatPair(topologyID: "cluster-1", pulse: .milliseconds(50))
+        let accepts = MasterPb_HeartbeatResponse.with { $0.acceptsDeltas = true }
+        var asks = accepts
+        asks.resendFullVolumeList = true
+        pair.master.react(.news(Array(repeating: accepts, count: 59) + [asks]))
+        var hearing = Hearing(pair.master)
+        var listed = report([VolumeInfo(id: 1)])
+        listed.takesDirectives = true
+        pair.client.update(listed)
+        let first = await hearing.beat()
+        let pulse = await hearing.beat { $0.volumes.isEmpty }
+        #expect(pulse.replicaDigest == first.replicaDigest && pulse.hasReplicaDigest)
+        #expect(!pulse.hasNoVolumes_p && pulse.maxVolumeCounts == ["": 8])
+        listed.volumes[0].size = 99
+        pair.client.update(listed)
+        let grown = await hearing.beat { $0.replicaDigest != first.replicaDigest }
+        #expect(grown.volumes.isEmpty && grown.changedVolumes.map(\.size) == [99])
+        // The sixtieth message is answered with a request for the list.
+        #expect(await hearing.beat { !$0.volumes.isEmpty }.volumes.map(\.size) == [99])
+        await pair.end()
+    }
+
     @Test("To the Go original, which names no cluster, the id is ip:port unless one was given")
     func ids() async throws {
         for (id, expected) in [("", ""), ("node-7", "node-7")] {

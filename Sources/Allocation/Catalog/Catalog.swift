@@ -23,9 +23,9 @@ package enum CatalogOutcome: UInt8, Sendable, Hashable {
 /// Every volume with its replicas, and every data directory; nothing is ever evicted.
 package struct Catalog: Sendable, Hashable {
     /// Replicas that may exist, in all; retired ones do not count.
-    package static let replicaLimit = 1 << 21
+    package static let replicaLimit = 1 << 24
     /// Rows of volumes, deleted ones included.
-    package static let volumeLimit = 1 << 22
+    package static let volumeLimit = 1 << 24
     package static let directoryLimit = 1 << 19
     /// Bytes of all rows: what a snapshot holds.
     package static let byteLimit = 1 << 30
@@ -40,6 +40,8 @@ package struct Catalog: Sendable, Hashable {
     package private(set) var volumeCount = 0
     package private(set) var replicaCount = 0
     private var pages: [UInt64: RowPage] = [:]
+    /// The numbers of the pages that hold volumes, ascending.
+    private var volumePages: [UInt64] = []
     private var byteCount = 0
 
     package init() {}
@@ -56,7 +58,7 @@ package struct Catalog: Sendable, Hashable {
     /// Up to `limit` rows with ids from `first` on, ascending.
     package func rows(from first: VolumeID = 0, limit: Int = .max) -> [VolumeRow] {
         var rows: [VolumeRow] = []
-        for number in volumePages(from: Catalog.page(of: first)) {
+        for number in volumePages[volumePages.position(from: Catalog.page(of: first))...] {
             guard rows.count < limit, let page = pages[number] else { break }
             var input = page.reader(at: page.position(from: UInt64(first)))
             while rows.count < limit, !input.isAtEnd, let row = try? input.volume() {
@@ -64,6 +66,23 @@ package struct Catalog: Sendable, Hashable {
             }
         }
         return rows
+    }
+
+    /// Calls `body` for every row, ascending, without decoding all at once.
+    package func forEachRow(_ body: (VolumeRow) -> Void) {
+        for number in volumePages {
+            guard var input = pages[number]?.reader(at: 0) else { continue }
+            while !input.isAtEnd, let row = try? input.volume() { body(row) }
+        }
+    }
+
+    /// The ids of all rows, ascending.
+    package var volumeIDs: [VolumeID] {
+        volumePages.flatMap { pages[$0]?.keys.map { VolumeID(truncatingIfNeeded: $0) } ?? [] }
+    }
+
+    package func contains(_ id: VolumeID) -> Bool {
+        pages[Catalog.page(of: id)]?.reader(for: UInt64(id)) != nil
     }
 
     /// Makes one write, or leaves the catalog as it was.
@@ -104,17 +123,20 @@ package struct Catalog: Sendable, Hashable {
         guard new != 0, new != authority else { return }
         authority = new
         (volumeCount, replicaCount) = (0, 0)
-        for number in volumePages(from: 0) {
-            guard let page = pages.removeValue(forKey: number) else { continue }
-            byteCount -= page.bytes.count
-            var input = page.reader(at: 0)
-            while !input.isAtEnd, var row = try? input.volume() {
-                guard row.stage == .adopting || row.stage == .established else { continue }
+        for number in volumePages {
+            guard let old = pages[number] else { continue }
+            let page = old.rewritten { row in
+                guard row.stage == .adopting || row.stage == .established else { return false }
                 row.restartAdoption()
                 row.revision &+= 1
-                store(row, as: row.id, replacing: nil)
+                volumeCount += 1
+                replicaCount += Catalog.weight(row)
+                return true
             }
+            byteCount += page.bytes.count - old.bytes.count
+            pages[number] = page.keys.isEmpty ? nil : page
         }
+        volumePages = volumePages.filter { pages[$0] != nil }
     }
 
     /// The authority of a cluster's id and epoch; never 0.
@@ -142,12 +164,15 @@ package struct Catalog: Sendable, Hashable {
         let growth = pages[number, default: RowPage()]
             .set(row, for: key, room: Catalog.byteLimit - byteCount)
         byteCount += growth ?? 0
-        if pages[number]?.keys.isEmpty == true { pages[number] = nil }
+        let isEmpty = pages[number]?.keys.isEmpty == true
+        if isEmpty { pages[number] = nil }
+        if number < Catalog.firstDirectoryPage {
+            let position = volumePages.position(from: number)
+            let isListed = position < volumePages.count && volumePages[position] == number
+            if isEmpty, isListed { volumePages.remove(at: position) }
+            if !isEmpty, !isListed { volumePages.insert(number, at: position) }
+        }
         return growth != nil
-    }
-
-    private func volumePages(from first: UInt64) -> [UInt64] {
-        pages.keys.filter { $0 >= first && $0 < Catalog.firstDirectoryPage }.sorted()
     }
 
     private static func page(of id: VolumeID) -> UInt64 { UInt64(id) >> volumePageBits }
@@ -173,6 +198,7 @@ extension Catalog {
             pages[number] = page
             byteCount += bytes.count
         }
+        volumePages = pages.keys.filter { $0 < Catalog.firstDirectoryPage }.sorted()
     }
 
     /// Counts the next row of a stored page; returns its key.

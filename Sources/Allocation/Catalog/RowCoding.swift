@@ -55,6 +55,12 @@ struct RowWriter {
     mutating func put(_ row: DirectoryRow) {
         put(row.id)
         put(row.lastSeen)
+        if row.name.isEmpty || !row.publicURL.isEmpty || row.grpcPort > 0 {
+            // An empty text in place of the name announces these fields.
+            put("")
+            put(row.publicURL)
+            put(UInt64(row.grpcPort))
+        }
         for text in [row.name, row.serverID, row.url, row.path, row.dataCenter, row.rack] {
             put(text)
         }
@@ -169,7 +175,10 @@ struct RowReader {
 
     mutating func directory() throws(MasterCodingError) -> DirectoryRow {
         let (id, lastSeen) = (try place(), try number())
-        var row = DirectoryRow(name: try text(), serverID: try text(), url: try text())
+        var (name, publicURL, grpcPort) = (try text(), "", UInt64(0))
+        if name.isEmpty { (publicURL, grpcPort, name) = (try text(), try number(), try text()) }
+        var row = DirectoryRow(name: name, serverID: try text(), url: try text())
+        (row.publicURL, row.grpcPort) = (publicURL, try checked(UInt16(exactly: grpcPort)))
         (row.id, row.lastSeen) = (id, lastSeen)
         (row.path, row.dataCenter, row.rack) = (try text(), try text(), try text())
         return row

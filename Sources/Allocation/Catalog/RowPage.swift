@@ -30,13 +30,19 @@ struct RowPage: Sendable, Hashable {
     }
 
     /// The position of the first row whose key is not smaller.
-    func position(from key: UInt64) -> Int {
-        var (low, high) = (0, keys.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if keys[middle] < key { low = middle + 1 } else { high = middle }
+    func position(from key: UInt64) -> Int { keys.position(from: key) }
+
+    /// A page of volumes with those rows for which `change` returns true, as it leaves them.
+    func rewritten(_ change: (inout VolumeRow) -> Bool) -> RowPage {
+        var (page, input, out) = (RowPage(), reader(at: 0), RowWriter())
+        while !input.isAtEnd, var row = try? input.volume() {
+            guard change(&row) else { continue }
+            page.keys.append(UInt64(row.id))
+            page.starts.append(UInt32(out.bytes.count))
+            out.put(row)
         }
-        return low
+        page.bytes = out.bytes
+        return page
     }
 
     /// A reader at the beginning of the row at a position.
@@ -73,5 +79,17 @@ struct RowPage: Sendable, Hashable {
 
     private func start(_ position: Int) -> Int {
         position < starts.count ? Int(starts[position]) : bytes.count
+    }
+}
+
+extension [UInt64] {
+    /// The position of the first element that is not smaller; they must be ascending.
+    func position(from key: UInt64) -> Int {
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low + high) / 2
+            if self[middle] < key { low = middle + 1 } else { high = middle }
+        }
+        return low
     }
 }

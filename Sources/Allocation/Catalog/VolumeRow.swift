@@ -106,6 +106,9 @@ package struct DirectoryRow: Sendable, Hashable {
     package var serverID: String
     /// `host:port` of its server.
     package var url: String
+    /// How clients reach its server; empty and 0 in a row that was stored without.
+    package var publicURL = ""
+    package var grpcPort: UInt16 = 0
     package var path = ""
     package var dataCenter = ""
     package var rack = ""

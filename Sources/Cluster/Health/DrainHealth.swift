@@ -34,7 +34,7 @@ package struct DrainHealth: Sendable {
         guard !drains.isEmpty else { return [] }
         var listed: [PlaceID: [VolumeID]] = [:]
         for directory in drains.flatMap(\.directories) { listed[directory] = [] }
-        map.forEachRow { row in
+        map.catalog.forEachRow { row in
             for replica in row.replicas { listed[replica.directory]?.append(row.id) }
         }
         for index in drains.indices {

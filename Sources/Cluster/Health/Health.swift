@@ -3,7 +3,7 @@ package import Model
 
 /// The difference between the catalog and what servers report; what is unknown is not healthy.
 ///
-/// It reads every row, so make it from copies and outside any lock.
+/// It goes through every volume, so make it from copies and outside any lock.
 package struct Health: Sendable {
     /// Volumes that are kept as examples of each kind of issue.
     package static let exampleLimit = 256
@@ -29,7 +29,7 @@ package struct Health: Sendable {
     /// Servers that the last leader knew may still be on their way.
     package let isWarmingUp: Bool
 
-    /// `visit` sees every volume.
+    /// `visit` sees every volume that has an issue, and may see others.
     package init(
         _ map: some ClusterMap, _ scheduler: Scheduler, _ conditions: Conditions,
         visit: (VolumeHealth) -> Void = { _ in }
@@ -38,6 +38,10 @@ package struct Health: Sendable {
         silentServers = map.connectedServers.filter(\.isSilent)
         var missing: [PlaceID: Int] = [:]
         for id in map.volumeIDs {
+            guard !map.isKnownHealthy(id) else {
+                volumeCount += 1
+                continue
+            }
             guard let set = ReplicaSet(id, in: map) else { continue }
             let volume = VolumeHealth(set, map, scheduler, conditions)
             count(volume)
@@ -110,13 +114,7 @@ package struct AbsentServer: Sendable {
 extension ClusterMap {
     /// The volumes that the catalog or a connected server has, ascending.
     package var volumeIDs: [VolumeID] {
-        var ids: [VolumeID] = []
-        forEachRow { ids.append($0.id) }
-        var others = Set<VolumeID>()
-        let known = Set(ids)
-        for server in connectedServers {
-            others.formUnion(volumes(on: server.key).filter { !known.contains($0) })
-        }
+        let (ids, others) = (catalog.volumeIDs, uncataloguedVolumes)
         return others.isEmpty ? ids : (ids + others).sorted()
     }
 
@@ -124,17 +122,5 @@ extension ClusterMap {
     var disconnectedDirectories: [DirectoryRow] {
         catalog.directories.values.filter { server(holding: $0.id) == nil }
             .sorted { ($0.url, $0.path, $0.id) < ($1.url, $1.path, $1.id) }
-    }
-
-    /// In portions, so that a large catalog is never decoded at once.
-    func forEachRow(_ body: (VolumeRow) -> Void) {
-        let (catalog, portion) = (catalog, 1 << 16)
-        var first: VolumeID = 0
-        while true {
-            let rows = catalog.rows(from: first, limit: portion)
-            for row in rows { body(row) }
-            guard rows.count == portion, let last = rows.last, last.id < .max else { return }
-            first = last.id + 1
-        }
     }
 }

@@ -16,14 +16,31 @@ package struct VolumeHealth: Sendable {
     package init(
         _ set: ReplicaSet, _ map: some ClusterMap, _ scheduler: Scheduler, _ conditions: Conditions
     ) {
+        self.init(
+            set, note: scheduler.notes[set.id], job: scheduler.running[set.id],
+            acceptedID: map.acceptedVolumeID, conditions)
+    }
+
+    /// Whether a volume is live, whole and without any issue; neither time nor the scheduler can change that.
+    package static func hasNoIssue(_ set: ReplicaSet, in map: some ClusterMap) -> Bool {
+        guard set.isLive, set.isWhole else { return false }
+        let anyTime = Conditions(now: .zero, wallSeconds: 0)
+        return VolumeHealth(set, note: nil, job: nil, acceptedID: map.acceptedVolumeID, anyTime)
+            .issues.isEmpty
+    }
+
+    private init(
+        _ set: ReplicaSet, note: VolumeNote?, job: Job?, acceptedID: VolumeID,
+        _ conditions: Conditions
+    ) {
         self.set = set
-        note = scheduler.notes[set.id]
-        job = scheduler.running[set.id]
+        self.note = note
+        self.job = job
         guard set.isLive else {
             if set.row.stage == .deleted { judgeDeleted() }
             return
         }
-        if set.id > map.acceptedVolumeID { add(.notAdopted) }
+        if set.id > acceptedID { add(.notAdopted) }
         guard !hasExpired(conditions) else {
             add(.expired)
             return

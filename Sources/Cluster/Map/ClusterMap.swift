@@ -29,6 +29,10 @@ package protocol ClusterMap {
     func volumes(on server: ServerKey) -> [VolumeID]
     /// Why a server does not list a volume, if it says.
     func absence(of id: VolumeID, on server: ServerKey) -> Absence?
+    /// Whether ``VolumeHealth/hasNoIssue(_:in:)`` is known to hold, so that a report can skip the volume.
+    func isKnownHealthy(_ id: VolumeID) -> Bool
+    /// The volumes that are open on connected servers and have no row, in any order.
+    var uncataloguedVolumes: [VolumeID] { get }
 }
 
 /// Who a connected volume server is.
@@ -52,7 +56,8 @@ package final class ServerFacts: Sendable {
     package let isSilent: Bool
 
     package init(
-        key: ServerKey, id: String, address: PeerAddress, location: Location,
+        key: ServerKey, id: String, address: PeerAddress, publicURL: String = "",
+        location: Location,
         directories: [(name: String, path: String)], diskTypes: [String] = [""],
         takesDirectives: Bool, isSilent: Bool = false
     ) {
@@ -64,6 +69,7 @@ package final class ServerFacts: Sendable {
         self.directories = (directories.isEmpty ? [(id, "")] : directories).map { name, path in
             var row = DirectoryRow(name: name, serverID: id, url: address.http)
             (row.path, row.dataCenter, row.rack) = (path, location.dataCenter, location.rack)
+            (row.publicURL, row.grpcPort) = (publicURL, UInt16(clamping: address.grpcPort))
             return row
         }
         self.diskTypes = diskTypes
@@ -133,6 +139,25 @@ package enum DrainMark {
 }
 
 extension ClusterMap {
+    package func isKnownHealthy(_ id: VolumeID) -> Bool { false }
+
+    package var uncataloguedVolumes: [VolumeID] {
+        let catalog = catalog
+        let open = connectedServers.flatMap { volumes(on: $0.key) }
+        return Array(Set(open.filter { !catalog.contains($0) }))
+    }
+
+    /// The directories of a volume's members, for lookups before their servers have reported to a new leader.
+    ///
+    /// `nil` if the catalog cannot tell: an adoption has not settled the members, or it lacks their addresses.
+    package func memberDirectories(of id: VolumeID) -> [DirectoryRow]? {
+        let catalog = catalog
+        guard catalog.isEnabled, let row = catalog[id], row.stage != .adopting else { return nil }
+        guard row.stage == .established else { return [] }
+        let members = row.members.compactMap { catalog.directories[$0] }.filter { $0.grpcPort > 0 }
+        return members.count == row.members.count ? members.sorted { $0.url < $1.url } : nil
+    }
+
     /// The marks of all drains.
     package var drains: [PlaceID] { marks.marks[VolumeHolders.drained] ?? [] }
 

@@ -115,7 +115,9 @@ package struct ReplicaSet: Sendable {
     }
 
     /// Whether it has all the members it should, and they are connected.
-    package var isWhole: Bool { members.count >= wanted && missing.isEmpty }
+    package var isWhole: Bool { members.count >= wanted && !hasMissing }
+
+    private var hasMissing: Bool { replicas.contains { $0.role == .member && $0.observed == nil } }
 
     /// Open replicas that never were members, or are no more, and that the leader may overwrite or delete.
     package var leftovers: [ObservedReplica] {
@@ -170,6 +172,16 @@ package struct ReplicaSet: Sendable {
         !members.isEmpty && missing.isEmpty && members.allSatisfy(isActive)
     }
 
+    /// Whether all its open replicas are active members, so that no client waits for the scheduler's check.
+    package var isUndisturbed: Bool {
+        guard row.stage == .established, !isProvisional, !members.isEmpty else { return false }
+        return members.count == replicas.count { $0.observed != nil }
+            && members.allSatisfy { member in
+                isActive(member) && !member.isHeld && member.status?.configured == nil
+                    && member.status?.epoch ?? 0 <= row.epoch
+            }
+    }
+
     /// Whether the members stand where the replication wants them, as far as there are members.
     package var isWellPlaced: Bool {
         row.replication.fit(members.map(\.server.location)) == min(members.count, wanted)
@@ -197,7 +209,7 @@ package struct ReplicaSet: Sendable {
     ///
     /// A reconfiguration does not count against it: changes wait for that.
     package var isAssignable: Bool {
-        isLive && members.count == wanted && missing.isEmpty
+        isLive && members.count == wanted && !hasMissing
             && members.allSatisfy { !$0.server.isSilent && $0.status?.standby ?? 0 == 0 }
     }
 }

@@ -75,6 +75,18 @@ package struct Balance: Sendable {
     /// How long a volume that it moved stays, however others grow.
     private static let restTime = Duration.seconds(600)
 
+    /// Moves that are weighed in one call, beyond those between its first two servers.
+    private static let searchLimit = 1024
+
+    /// Where the search for a move goes on, by the servers' ranks.
+    private struct Search {
+        var source = 0
+        var target = 0
+        /// A move that would help had to wait.
+        var isBusy = false
+        var isInterrupted = false
+    }
+
     /// The disk types that are being balanced.
     private var diskTypes: [String] = []
     private var isWanted = false
@@ -82,6 +94,10 @@ package struct Balance: Sendable {
     /// When to look for a move again, after all candidates were busy.
     private var nextTry = Duration.zero
     private var moved: [VolumeID: Duration] = [:]
+
+    private var search = Search()
+    /// When a search that was interrupted goes on.
+    private(set) var resumeAt: Duration?
 
     package var isRunning: Bool { isWanted || !diskTypes.isEmpty }
 
@@ -96,20 +112,28 @@ package struct Balance: Sendable {
 
     mutating func next(_ planner: Planner<some ClusterMap>) -> Job? {
         let (now, scheduler) = (planner.conditions.now, planner.scheduler)
+        resumeAt = nil
         guard !planner.conditions.isWarmingUp else { return nil }
         compareServers(planner)
+        if search.isInterrupted, nextTry > now { resumeAt = nextTry }
         guard !diskTypes.isEmpty, nextTry <= now, planner.conditions.lockHolder == nil,
             !scheduler.running.values.contains(where: { $0.kind == .balance })
         else { return nil }
         for type in diskTypes {
             let shares = ServerShare.all(type, planner.map, scheduler)
-            var isBusy = false
+            var search = search
+            (self.search, search.isInterrupted) = (Search(), false)
             if ServerShare.spread(shares) > Balance.end,
-                let job = bestMove(shares, planner, isBusy: &isBusy)
+                let job = bestMove(shares, planner, &search)
             {
                 return job
             }
-            if isBusy {
+            if search.isInterrupted {
+                (self.search, nextTry) = (search, now + .milliseconds(5))
+                resumeAt = nextTry
+                diskTypes = [type] + diskTypes.filter { $0 != type }
+                return nil
+            } else if search.isBusy {
                 nextTry = now + .milliseconds(500)
             } else {
                 diskTypes.removeAll { $0 == type }
@@ -140,11 +164,14 @@ package struct Balance: Sendable {
 
     /// The move that helps most, from the fullest server that has one.
     private func bestMove(
-        _ shares: [ServerShare], _ planner: Planner<some ClusterMap>, isBusy: inout Bool
+        _ shares: [ServerShare], _ planner: Planner<some ClusterMap>, _ search: inout Search
     ) -> Job? {
         let (map, now) = (planner.map, planner.conditions.now)
         let ordered = shares.sorted { $0.excess / $0.capacity > $1.excess / $1.capacity }
-        for source in ordered where source.excess > 0 {
+        var weighed = 0
+        for (rank, source) in ordered.enumerated().dropFirst(search.source) where source.excess > 0
+        {
+            if rank != search.source { (search.source, search.target) = (rank, 0) }
             let sizes = map.volumes(on: source.server.key).compactMap { id -> (VolumeID, Double)? in
                 guard moved[id].map({ now - $0 >= Balance.restTime }) ?? true,
                     let info = map.replicas(of: id).first(where: {
@@ -154,16 +181,21 @@ package struct Balance: Sendable {
                 else { return nil }
                 return (id, Double(info.size))
             }
-            for target in ordered.reversed()
+            for (rank, target) in ordered.reversed().enumerated().dropFirst(search.target)
             where target.excess < 0 && target.server.takesDirectives
                 && target.server.location.dataCenter == source.server.location.dataCenter
             {
+                guard weighed < Balance.searchLimit else {
+                    (search.target, search.isInterrupted) = (rank, true)
+                    return nil
+                }
+                weighed += sizes.count + 1
                 let gains = sizes.map { (id: $0, gain: source.gain(moving: $1, to: target)) }
                 for (id, _) in gains.filter({ $0.gain > 0 }).sorted(by: { $0.gain > $1.gain }) {
                     do throws(Obstacle) {
                         return try planner.balance(id, from: source.server, to: target.server)
                     } catch {
-                        isBusy = isBusy || error.kind == .busy
+                        search.isBusy = search.isBusy || error.kind == .busy
                     }
                 }
             }

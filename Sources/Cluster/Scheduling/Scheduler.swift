@@ -11,9 +11,13 @@ package struct Scheduler: Sendable {
     package static let waitingLimit = 10_000
     /// Ended jobs that are remembered.
     package static let endedLimit = 1000
-    /// Volumes that are checked in one call, and rows that the patrol adds each second.
-    static let checkLimit = 512
+    /// Rows that are read in one step of a scan, and requests that are looked at.
+    static let pageLimit = 512
+    /// Volumes that are checked in one call: assigns wait for so many.
+    static let checkLimit = 64
+    /// Rows that the patrol adds each second, and the sweep after each of its pauses.
     static let patrolLimit = 256
+    private static let sweepPause = Duration.milliseconds(10)
 
     package let settings: SchedulerSettings
     /// Whether the periodic vacuum is switched off.
@@ -25,7 +29,7 @@ package struct Scheduler: Sendable {
     package private(set) var waiting: [Job] = []
     /// Oldest first.
     package private(set) var ended: [Job] = []
-    package internal(set) var notes: [VolumeID: VolumeNote] = [:]
+    package internal(set) var notes = VolumeTable<VolumeNote>()
 
     private(set) var controlling: [VolumeID: Job] = [:]
     /// Results of jobs that a caller awaits, by job id; the caller removes its entry.
@@ -35,7 +39,12 @@ package struct Scheduler: Sendable {
     private var backlog = VolumeQueue()
     private var loads: [Load: Int] = [:]
     private var serverLoads: [ServerKey: [Load: Int]] = [:]
-    private var earliestWake: Duration?
+    /// An entry counts only while it is its note's ``VolumeNote/wakeAt``.
+    private var timers = TimerQueue()
+    /// Where the sweep goes on, which checks every row once in a leader term; `nil` when it is over.
+    private var sweepCursor: VolumeID? = 0
+    /// `nil` before the sweep has begun, and after it.
+    private var nextSweep: Duration?
     private var nextPatrol = Duration.zero
     private var patrolCursor: VolumeID = 0
     private var knownDrains: [PlaceID] = []
@@ -49,12 +58,18 @@ package struct Scheduler: Sendable {
         for id in ids { dirty.append(id) }
     }
 
+    /// Whether the sweep has yet to begin, so that volumes that are ``ReplicaSet/isUndisturbed`` need no marking.
+    ///
+    /// While a large cluster reports to a new leader, most volumes would only seem to lack a replica.
+    package var isAwaitingSweep: Bool { sweepCursor != nil && nextSweep == nil }
+
     /// All listed jobs: those under way, those that wait, then the newest that ended.
     package var jobs: [Job] { running.values.sorted { $0.id < $1.id } + waiting + ended.reversed() }
 
     /// Whether a volume has a job, or has not been checked since it changed.
     package func isBusy(_ id: VolumeID) -> Bool {
         running[id] != nil || controlling[id] != nil || dirty.contains(id) || backlog.contains(id)
+            || sweepCursor.map { $0 <= id } ?? false
     }
 
     /// The kind of the job that keeps new files off a volume: a vacuum that is compacting, or an expiry.
@@ -125,6 +140,7 @@ package struct Scheduler: Sendable {
     package mutating func next(
         _ map: some ClusterMap, _ conditions: Conditions
     ) -> (jobs: [Job], wakeAt: Duration) {
+        sweep(map, conditions)
         collectDue(map, conditions.now)
         var started = startRequests(map, conditions)
         var checked = 0
@@ -137,17 +153,29 @@ package struct Scheduler: Sendable {
             started.append(start(job, conditions))
         }
         let hasMore = !dirty.isEmpty && hasRoom(.light, on: [])
-        return (started, hasMore ? conditions.now : min(earliestWake ?? nextPatrol, nextPatrol))
+        let times = [timers.earliest, nextSweep, balance.resumeAt].compactMap(\.self)
+        return (started, hasMore ? conditions.now : times.reduce(nextPatrol, min))
+    }
+
+    private mutating func sweep(_ map: some ClusterMap, _ conditions: Conditions) {
+        guard let first = sweepCursor, nextSweep ?? .zero <= conditions.now,
+            nextSweep != nil || !conditions.isWarmingUp
+                || map.catalog.volumeCount <= settings.eagerSweepLimit
+        else { return }
+        nextSweep = conditions.now + Scheduler.sweepPause
+        // What has changed goes first.
+        guard first == 0 || dirty.count < Scheduler.patrolLimit else { return }
+        let rows = map.catalog.rows(from: first, limit: Scheduler.patrolLimit)
+        markDirty(rows.map(\.id))
+        sweepCursor = rows.count < Scheduler.patrolLimit ? nil : rows.last?.id
+        if sweepCursor == nil { nextSweep = nil }
     }
 
     /// Marks the volumes dirty whose timers have run out, a few others in turn, and those of new drains.
     private mutating func collectDue(_ map: some ClusterMap, _ now: Duration) {
-        if let earliest = earliestWake, earliest <= now {
-            let times = notes.compactMap { id, note in note.wakeAt.map { (id: id, at: $0) } }
-            markDirty(times.filter { $0.at <= now }.map(\.id).sorted())
-            // With many timers, a scan for each would be quadratic.
-            let gap = Duration.microseconds(min(times.count * 10, 1_000_000))
-            earliestWake = times.lazy.map(\.at).filter { $0 > now }.min().map { max($0, now + gap) }
+        for _ in 0..<Scheduler.pageLimit {
+            guard let (at, id) = timers.popDue(now: now) else { break }
+            if notes[id]?.wakeAt == at { dirty.append(id) }
         }
         if map.drains != knownDrains {
             knownDrains = map.drains
@@ -176,7 +204,7 @@ package struct Scheduler: Sendable {
         var started: [Job] = []
         var (index, passed) = (0, 0)
         // A long queue is looked at in turns, so that one call stays short.
-        while index < waiting.count, passed < Scheduler.checkLimit {
+        while index < waiting.count, passed < Scheduler.pageLimit {
             let queued = waiting[index]
             guard let request = queued.request else { break }
             do throws(Obstacle) {
@@ -224,7 +252,7 @@ package struct Scheduler: Sendable {
                 started = [start(job, conditions)]
             }
         }
-        if let at = note.wakeAt { earliestWake = min(earliestWake ?? at, at) }
+        if let at = note.wakeAt, at != notes[id]?.wakeAt { timers.add(id, at: at) }
         notes[id] = note.isEmpty ? nil : note
         return started
     }
@@ -328,32 +356,5 @@ package struct Scheduler: Sendable {
         if ended.count >= Scheduler.endedLimit { ended.removeFirst() }
         ended.append(job)
         return job
-    }
-}
-
-/// Volumes in the order in which they came, each once.
-private struct VolumeQueue: Sendable {
-    private var order: [VolumeID] = []
-    private var head = 0
-    private var members: Set<VolumeID> = []
-
-    var isEmpty: Bool { members.isEmpty }
-
-    func contains(_ id: VolumeID) -> Bool { members.contains(id) }
-
-    mutating func append(_ id: VolumeID) {
-        if members.insert(id).inserted { order.append(id) }
-    }
-
-    mutating func popFirst() -> VolumeID? {
-        guard head < order.count else { return nil }
-        let id = order[head]
-        members.remove(id)
-        head += 1
-        if head * 2 >= order.count {
-            order.removeFirst(head)
-            head = 0
-        }
-        return id
     }
 }

@@ -12,6 +12,8 @@ package struct SchedulerSettings: Sendable {
     /// How often the members of each volume are compared; `nil` never.
     package var auditInterval: Duration?
     package var garbageThreshold = 0.3
+    /// A new leader with more volumes than this checks the undisturbed ones only when its warm-up is over.
+    package var eagerSweepLimit = 4096
 
     package init(repairDelay: Duration?, balanceInterval: Duration?, vacuumInterval: Duration?) {
         self.repairDelay = repairDelay

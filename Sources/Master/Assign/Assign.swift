@@ -91,12 +91,12 @@ extension MasterShared {
     /// Finds a volume and keys for a request, without waiting for anything.
     mutating func assign(_ request: AssignRequest, key reserved: NeedleKey? = nil) -> AssignAttempt
     {
-        guard leader != nil else { return .notLeading }
+        guard leader?.term != nil else { return .notLeading }
         guard let layout = topology.layouts.find(request.layout),
-            let (position, choice) = pick(layout, request.whereabouts)
+            let (position, copies, choice) = pickConnected(layout, request.whereabouts)
         else { return .noVolume }
         guard let key = reserved ?? leader?.keys.take(request.count) else { return .noKeys }
-        let (volume, copies, wantsRoom) = topology.layouts[layout].assign(
+        let (volume, wantsRoom) = topology.layouts[layout].assign(
             position, count: request.count, bytes: request.fileBytes)
         assigned &+= 1
         // SeaweedFS filers and S3 gateways, which state a size, write to every replica they are told of by
@@ -110,26 +110,34 @@ extension MasterShared {
                 needsVolumes: wantsRoom))
     }
 
-    /// A writable volume of a layout and which of its copies to name.
-    private mutating func pick(
+    /// A writable volume of a layout, its servers, and which of them to name.
+    private mutating func pickConnected(
         _ layout: Int, _ whereabouts: PlacementConstraint
-    ) -> (position: Int, choice: Int)? {
-        if whereabouts.isAnywhere {
-            guard let position = topology.layouts[layout].pick(random: &picks) else { return nil }
-            let copies = topology.layouts[layout].slots[position].targets.count
-            guard copies > 0 else { return nil }
-            return (position, copies == 1 ? 0 : Int.random(in: 0..<copies, using: &picks))
+    ) -> (position: Int, targets: [AssignTarget], choice: Int)? {
+        for _ in 0..<Topology.refreshLimit {
+            guard let position = pick(layout, whereabouts) else { return nil }
+            let slot = topology.layouts[layout].slots[position]
+            let targets = topology.targets(slot.servers)
+            guard targets.count == slot.servers.count else {
+                // A large server has just gone, and not all its volumes have been refreshed.
+                topology.refresh(slot.volume)
+                continue
+            }
+            let choice =
+                whereabouts.isAnywhere
+                ? targets.indices.randomElement(using: &picks)
+                : targets.indices.filter { topology.matches(targets[$0].server, whereabouts) }
+                    .randomElement(using: &picks)
+            return choice.map { (position, targets, $0) }
         }
-        func isWanted(_ target: AssignTarget) -> Bool {
-            topology.servers[target.server].map { topology.matches($0, whereabouts) } ?? false
+        return nil
+    }
+
+    private mutating func pick(_ layout: Int, _ whereabouts: PlacementConstraint) -> Int? {
+        if whereabouts.isAnywhere { return topology.layouts[layout].pick(random: &picks) }
+        return topology.layouts[layout].pick(random: &picks) { [topology] slot in
+            slot.servers.contains { topology.matches($0, whereabouts) }
         }
-        guard
-            let position = topology.layouts[layout].pick(
-                random: &picks, where: { $0.targets.contains(where: isWanted) })
-        else { return nil }
-        let targets = topology.layouts[layout].slots[position].targets
-        let fitting = targets.indices.filter { isWanted(targets[$0]) }
-        return fitting.randomElement(using: &picks).map { (position, $0) }
     }
 }
 

@@ -19,7 +19,9 @@ extension MasterShared {
     mutating func place(
         _ plan: GrowthPlan, count: Int, now: ContinuousClock.Instant
     ) -> (volumes: [PlannedVolume], refusal: PlacementRefusal?) {
-        for (key, until) in topology.servers.compactMapValues(\.avoidedUntil) where until <= now {
+        for key in topology.servers.values.filter({ $0.avoidedUntil.map { $0 <= now } ?? false })
+            .map(\.key)
+        {
             topology.withServer(key) { $0.avoidedUntil = nil }
         }
         var avoids = topology.servers.values.contains { $0.avoidedUntil != nil }

@@ -29,9 +29,11 @@ extension MasterCore {
         guard let executor = try? await requireExecutor() else {
             return "this master lost leadership: try again"
         }
-        let ids = shared.withLock { shared in
-            (collection.map { shared.topology.volumes(ofCollection: $0).map(\.id) }
-                ?? Array(shared.topology.volumes.keys)).filter { volume == nil || $0 == volume }
+        let ids = await ListingExecutor.run { [self] in
+            let topology = topology
+            return
+                (collection.map { topology.volumes(ofCollection: $0).map(\.id) }
+                ?? topology.volumes.keys).filter { volume == nil || $0 == volume }
         }
         let busy = await executor.vacuum(ids, threshold: threshold).busy
         guard !busy.isEmpty else { return nil }
@@ -56,7 +58,7 @@ extension MasterCore {
         await awaitGrowths(of: name)
         let executor = try await requireExecutor()
         // What is made from here on belongs to a new collection of that name.
-        let (ids, servers) = contents(ofCollection: name)
+        let (ids, servers) = await ListingExecutor.run { self.contents(ofCollection: name) }
         if ids.isEmpty, servers.isEmpty { return false }
         var failures: [String] = []
         for (url, peer) in servers {
@@ -92,26 +94,23 @@ extension MasterCore {
     private func contents(ofCollection name: String) -> (
         ids: [VolumeID], servers: [(url: String, peer: any VolumeServerPeer)]
     ) {
-        let (catalog, open, accepted) = shared.withLock { shared in
-            let open = shared.topology.volumes(ofCollection: name).map(\.id)
-            return (shared.topology.catalog, open, shared.topology.acceptedVolumeID)
-        }
-        var (ids, deleted) = (Set(open.filter { $0 <= accepted }), [VolumeID]())
-        catalog.forEachRow { row in
+        let topology = topology
+        let open = topology.volumes(ofCollection: name).map(\.id)
+        var ids = Set(open.filter { $0 <= topology.acceptedVolumeID })
+        topology.catalog.forEachRow { row in
             guard row.collection.isExactly(name) else { return }
-            if row.stage != .deleted { ids.insert(row.id) } else { deleted.append(row.id) }
-        }
-        return shared.withLock { shared in
-            let topology = shared.topology
-            // An earlier deletion has failed for these.
-            ids.formUnion(deleted.filter { topology.replicaServers[$0] != nil })
-            let odd = Set(
-                open.filter { $0 > accepted }.flatMap { topology.replicaServers[$0] ?? [] })
-            let servers = topology.sortedServers.filter {
-                odd.contains($0.key) || $0.shards.collections.contains(where: name.isExactly)
+            // An earlier deletion has failed for one that a server still has.
+            if row.stage != .deleted || topology.replicaServers[row.id] != nil {
+                ids.insert(row.id)
             }
-            return (ids.sorted(), servers.map { ($0.url, $0.peer) })
         }
+        let odd = Set(
+            open.filter { $0 > topology.acceptedVolumeID }
+                .flatMap { topology.replicaServers[$0] ?? ServerList() })
+        let servers = topology.sortedServers.filter {
+            odd.contains($0.key) || $0.shards.collections.contains(where: name.isExactly)
+        }
+        return (ids.sorted(), servers.map { ($0.url, $0.peer) })
     }
 
     // MARK: Tools
@@ -122,7 +121,7 @@ extension MasterCore {
         let id = change.volume
         func server() -> (key: ServerKey, hasReplica: Bool)? {
             shared.withLock { shared in
-                shared.topology.server(at: change.url).map { ($0.key, $0.volumes[id] != nil) }
+                shared.topology.server(at: change.url).map { ($0.key, $0.volumes.contains(id)) }
             }
         }
         let deadline = ContinuousClock.now + MasterCore.joinTimeout

@@ -42,13 +42,11 @@ extension MasterHandler {
         }
     }
 
-    /// Makes the page beside the event loop: with 100,000 volumes it takes a while.
     func page(_ request: HTTPRequest, _ exchange: Exchange) {
         let address = PageAddress(prefixes: StatusPage.tables) { request.query[$0] }
-        Task {
+        sendListing(request, exchange) {
             let page = StatusPage.html(core, address)
-            Reply(status: 200, contentType: Reply.html, body: Array(page.markup.utf8))
-                .sendLater(request, exchange)
+            return Reply(status: 200, contentType: Reply.html, body: Array(page.markup.utf8))
         }
     }
 
@@ -92,10 +90,10 @@ extension MasterHandler {
         _ route: Route, _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange
     ) {
         switch route {
-        case .status: directoryStatus(parameters).send(request, exchange)
-        case .volumeStatus: volumeStatus(parameters).send(request, exchange)
+        case .status: sendListing(request, exchange) { directoryStatus(parameters) }
+        case .volumeStatus: sendListing(request, exchange) { volumeStatus(parameters) }
         case .volumeLookup: volumeLookup(parameters).send(request, exchange)
-        case .collectionInfo: collectionInfo(parameters).send(request, exchange)
+        case .collectionInfo: sendListing(request, exchange) { collectionInfo(parameters) }
         default:
             Task {
                 let reply =
@@ -199,7 +197,7 @@ extension MasterHandler {
             reply.retryAfter = 60
             return reply
         }
-        return directoryStatus(parameters)
+        return await ListingExecutor.run { directoryStatus(parameters) }
     }
 
     private func deleteCollection(_ parameters: Parameters) async -> Reply {

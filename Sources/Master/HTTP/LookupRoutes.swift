@@ -1,4 +1,5 @@
 import Access
+import Cluster
 import HTTPClient
 import HTTPServer
 import Model
@@ -51,14 +52,14 @@ extension MasterCore {
         }
     }
 
-    /// The list of a volume's servers in JSON, kept ready for the many who ask; `nil` when the volume
-    /// is to be looked up the long way.
-    fileprivate func listedLocations(of volume: VolumeID) -> [UInt8]? {
+    /// A volume's servers, which have their JSON ready; `nil` when the volume is to be looked up the long way.
+    fileprivate func listedLocations(of volume: VolumeID) -> [AssignTarget]? {
         shared.withLock { shared in
-            guard let locations = shared.topology.volumes[volume]?.locations, !locations.isEmpty
+            guard let keys = shared.topology.volumes[volume]?.lookup,
+                case let targets = shared.topology.targets(keys), !targets.isEmpty
             else { return nil }
             shared.lookedUp &+= 1
-            return locations
+            return targets
         }
     }
 }
@@ -72,14 +73,18 @@ extension MasterHandler {
             let volume = request.withQuery({ MasterHandler.plainVolume($0) }),
             let locations = core.listedLocations(of: volume)
         {
-            var buffer = exchange.takeRecordBuffer(capacity: 96 + locations.count)
+            var buffer = exchange.takeRecordBuffer(
+                capacity: locations.reduce(96) { $0 + $1.location.count + 1 })
             buffer.writeStaticString("{\"volumeOrFileId\":\"")
             buffer.write(decimal: UInt64(volume))
             buffer.writeStaticString("\",\"volumeId\":\"")
             buffer.write(decimal: UInt64(volume))
             buffer.writeStaticString("\",\"locations\":")
-            buffer.writeBytes(locations)
-            buffer.writeInteger(0x7d as UInt8)
+            for (index, target) in locations.enumerated() {
+                buffer.writeInteger(UInt8(ascii: index == 0 ? "[" : ","))
+                buffer.writeBytes(target.location)
+            }
+            buffer.writeStaticString("]}")
             return sendJSON(buffer, exchange)
         }
         withParameters(request, exchange) { parameters in

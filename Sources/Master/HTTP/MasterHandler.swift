@@ -60,10 +60,10 @@ struct MasterHandler: RequestHandler {
         case .file: redirect(request, exchange)
         case .unclean: clean(request, exchange)
         case .page, .ownPage: page(request, exchange)
-        // It judges every volume, which must not hold up the event loop.
-        case .clusterReport: Task { simpleReply(route, request).sendLater(request, exchange) }
+        case .clusterReport, .directories:
+            sendListing(request, exchange) { simpleReply(route, request) }
         case .health, .favicon, .clusterStatus, .clusterHealth, .ready, .unknown,
-            .statsCounter, .statsMemory, .statsTLS, .directories:
+            .statsCounter, .statsMemory, .statsTLS:
             simpleReply(route, request).send(request, exchange)
         case .status, .volumeStatus, .volumeGrow, .volumeVacuum, .volumeLookup,
             .collectionDelete, .collectionInfo, .delete:
@@ -73,12 +73,19 @@ struct MasterHandler: RequestHandler {
         case .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
             .replicas, .forgetServer, .volumeAccept, .ids, .placement:
             withParameters(request, exchange) { parameters in
-                Task {
+                Task(executorPreference: ListingExecutor.shared) {
                     let reply = await operate(route, parameters, request.method)
                     reply.sendLater(request, exchange)
                 }
             }
         }
+    }
+
+    /// Sends a reply that goes through all volumes.
+    func sendListing(
+        _ request: HTTPRequest, _ exchange: Exchange, _ reply: @escaping @Sendable () -> Reply
+    ) {
+        Task(executorPreference: ListingExecutor.shared) { reply().sendLater(request, exchange) }
     }
 
     /// Why a client may not use a route; `nil` when it may.

@@ -85,45 +85,19 @@ struct Heartbeat: Sendable {
     var topologyID = ""
     /// That cluster has no master any more, as far as the server can know.
     var isOrphaned = false
+    /// The digest of all its replicas and absences once this is applied; `nil` if it sends none.
+    var digest: UInt64?
+    var part = Part.whole
 }
 
 extension Heartbeat {
     /// Every volume that the message names as present.
     var lists: [[VolumeInfo]] { [volumes ?? [], added, changed] }
 
-    /// Volumes that are taken at a time, in tens of milliseconds: whoever asks the master something waits
-    /// for that long.
-    static let portion = 2048
-
-    /// What to take before this message so that it changes little itself: what came in portions, and of a server
-    /// that was not connected its volumes, as if it began to serve them one after the other.
-    func portions(isNew: Bool, of most: Int = portion) -> some Sequence<Heartbeat> {
-        let whole = isNew ? volumes ?? [] : []
-        func pieces(_ list: [VolumeInfo]) -> [ArraySlice<VolumeInfo>] {
-            if list.count <= most { return [] }
-            return stride(from: 0, to: list.count, by: most).map { list[$0...].prefix(most) }
-        }
-        let first = pieces(whole)
-        let complete = first.dropFirst() + pieces(changed)
-        var bare = self
-        (bare.volumes, bare.added, bare.changed, bare.removed) = (nil, [], [], [])
-        (bare.shards, bare.addedShards, bare.removedShards, bare.absences) = (nil, [], [], [:])
-        let all = first.prefix(1) + complete + pieces(added)
-        let completeCount = min(1, first.count) + complete.count
-        return all.enumerated().lazy.map { [bare, absences] number, piece in
-            var part = bare
-            if number == 0, !first.isEmpty {
-                part.volumes = Array(piece)
-                // The rest must not look vanished meanwhile.
-                part.absences = absences
-                for info in whole[piece.endIndex...] { part.absences[info.id] = .opening }
-            } else if number < completeCount {
-                part.changed = Array(piece)
-            } else {
-                part.added = Array(piece)
-            }
-            return part
-        }
+    /// It only shows that the server is alive, and how much room it has.
+    var isIdle: Bool {
+        digest != nil && volumes == nil && added.isEmpty && changed.isEmpty && removed.isEmpty
+            && absences.isEmpty && closed?.isEmpty != false
     }
 }
 
@@ -175,12 +149,12 @@ extension Topology {
     /// Volumes of one server.
     static let serverVolumeLimit = 1 << 17
     /// Volumes of the whole cluster, copies counted.
-    static let volumeLimit = 1 << 21
+    static let volumeLimit = Catalog.replicaLimit
     /// Data directories, and disk types, of one server.
     static let directoryLimit = 256
 
     /// Refuses what is absurd before anything is done with it.
-    func checkBounds(_ beat: Heartbeat) throws(HeartbeatRefusal) {
+    static func checkBounds(_ beat: Heartbeat) throws(HeartbeatRefusal) {
         let server = beat.server
         guard !server.id.isEmpty, !server.url.isEmpty else { throw .nameless }
         let names =
@@ -222,18 +196,20 @@ extension Topology {
                 }
             }
         }
-        try checkVolumeCount(beat)
-        try checkShards(beat)
     }
 
     /// Refuses volumes beyond what one server, and all of them, may have.
-    private func checkVolumeCount(_ beat: Heartbeat) throws(HeartbeatRefusal) {
+    func checkCounts(_ beat: Heartbeat) throws(HeartbeatRefusal) {
+        try checkShards(beat)
         let server = beat.server
-        let known = serverKey(server.id).flatMap { servers[$0]?.volumes }
+        let known = serverKey(server.id).flatMap(servers.index(forKey:)).map {
+            servers.values[$0].volumes
+        }
         let held = known?.count ?? 0
-        let added = beat.added.count + beat.changed.count { known?[$0.id] == nil }
+        let added = beat.added.count + beat.changed.count { known?.contains($0.id) != true }
         if held + added > Topology.serverVolumeLimit, beat.volumes == nil {
-            let fresh = Set((beat.added + beat.changed).lazy.map(\.id).filter { known?[$0] == nil })
+            let fresh = Set(
+                (beat.added + beat.changed).lazy.map(\.id).filter { known?.contains($0) != true })
             guard held + fresh.count <= Topology.serverVolumeLimit else {
                 throw .tooMany(
                     what: "volumes including those already reported", server: server.url,
@@ -261,8 +237,9 @@ extension Topology {
         _ server: ServerIdentity, on connection: ConnectionID
     ) throws(HeartbeatRefusal) -> [ServerKey] {
         var replaced: Set<ServerKey> = []
-        if let key = serverKey(server.id), let known = servers[key],
-            known.link.connection != connection
+        if let index = serverKey(server.id).flatMap(servers.index(forKey:)),
+            servers.values[index].link.connection != connection,
+            case let known = servers.values[index]
         {
             if connection < known.link.connection { throw .replaced(server: known.url) }
             let theirs = known.directories
@@ -283,8 +260,7 @@ extension Topology {
         }
         var clashes: [ServerKey: [String]] = [:]
         for directory in server.directories {
-            guard let owner = directoryOwners[PlaceID(directory)], let known = servers[owner],
-                known.id != server.id
+            guard let owner = directoryOwners[PlaceID(directory)], owner != serverKey(server.id)
             else { continue }
             clashes[owner, default: []].append(directory)
         }
@@ -298,7 +274,7 @@ extension Topology {
             replaced.insert(owner)
         }
         if serverKey(server.id) == nil {
-            replaced.formUnion(servers.values.filter { $0.url == server.url }.map(\.key))
+            replaced.formUnion(servers.keys(at: server.url))
             guard servers.count - replaced.count < Topology.serverLimit else {
                 throw .tooMany(
                     what: "servers including itself", server: server.url, found: servers.count + 1,

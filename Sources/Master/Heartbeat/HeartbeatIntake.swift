@@ -11,8 +11,12 @@ extension MasterCore {
     ///
     /// What it says about ids and keys is in the log before its volumes count. Throws
     /// ``HeartbeatRefusal`` when it is not taken and ``ProposalError`` when this master does not lead or
-    /// the log does not work.
-    func take(_ beat: Heartbeat, from link: ServerLink) async throws {
+    /// the log does not work. `accepted` is called in the course of a very long one, so that its server can
+    /// be answered before it gives up. Returns false if the server's digest shows that it has to send its list.
+    @discardableResult
+    func take(
+        _ beat: Heartbeat, from link: ServerLink, accepted: () async throws -> Void = {}
+    ) async throws -> Bool {
         var isTaken = false
         defer { if !isTaken { counters.heartbeats.add("error") } }
         try await awaitCatalog()
@@ -24,31 +28,39 @@ extension MasterCore {
             throw refusal
         }
         // Refused before it can raise ids or keys, and again below: others came meanwhile.
+        try Topology.checkBounds(beat)
         let isNew = try shared.withLock { shared throws(HeartbeatRefusal) in
-            try shared.topology.checkBounds(beat)
+            try shared.topology.checkCounts(beat)
             _ = try shared.topology.checkIdentity(beat.server, on: link.connection)
             return shared.topology.serverKey(beat.server.id) == nil
         }
         try await raiseVolumeID(beat)
         try await raiseKeys(beat)
-        for portion in beat.portions(isNew: isNew) {
-            try change { $0.take(portion, from: link) }.get()
-            await Task.yield()
+        for (number, part) in beat.parts().enumerated() {
+            if number > 0 { await Task.yield() }
+            if number == MasterCore.acceptedParts { try await accepted() }
+            try change { $0.take(part, from: link) }.get()
         }
-        try change { shared in
-            shared.take(beat, from: link).map {
-                shared.leader?.warmUp.reported(beat.server)
-                shared.foreigner = nil
-            }
-        }.get()
+        let digest = change { shared in
+            if shared.leader?.warmUp.reported(beat.server, now: .now) == true { shared.news += 1 }
+            shared.foreigner = nil
+            return shared.topology.digest(of: beat.server.id)
+        }
+        // The same list again would not help.
+        let isInSync = beat.volumes != nil || beat.digest == nil || beat.digest == digest
+        if !isInSync { counters.heartbeats.add("digestMismatch") }
         heartbeatNews.tell()
         isTaken = true
         counters.count(beat, isNew: isNew)
-        guard isNew else { return }
+        guard isNew else { return isInSync }
         logger.info(
             "volume server connected",
             metadata: ["url": "\(beat.server.url)", "volumes": "\(beat.volumes?.count ?? 0)"])
+        return isInSync
     }
+
+    /// Parts after which a message has taken long.
+    private static let acceptedParts = 32
 
     /// A stream has ended: if the server has no later one, its volumes are neither written to nor
     /// found any more.
@@ -109,7 +121,7 @@ extension MasterShared {
         _ beat: Heartbeat, from link: ServerLink
     ) -> Result<Void, HeartbeatRefusal> {
         guard leader?.environment != nil else { return .failure(.notLeader) }
-        news += 1
+        if !beat.isIdle { news += 1 }
         return Result { () throws(HeartbeatRefusal) in
             try topology.take(beat, from: link)
         }

@@ -51,7 +51,9 @@ struct HeartbeatReader {
         (beat.statuses, beat.absences) = (message.replicaStatuses, message.volumeAbsences)
         beat.markedReadOnly = Set(
             [message.volumes, message.changedVolumes].joined().filter(\.isMarkedReadOnly).map(\.id))
-        for id in message.openingVolumes where beat.absences[id] == nil {
+        if message.hasReplicaDigest { beat.digest = message.replicaDigest }
+        // A digest covers the absences, which then name every volume that is being opened.
+        for id in message.openingVolumes where beat.absences[id] == nil && beat.digest == nil {
             beat.absences[id] = .opening
         }
         if isFull {

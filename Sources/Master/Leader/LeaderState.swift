@@ -81,6 +81,7 @@ extension MasterShared {
     /// Leads no more; the caller cancels the task of what it returns, and answers those who wait for volumes.
     mutating func endTerm() -> LeaderState? {
         news += 1
+        discarded = topology
         topology.reset(to: MasterState())
         watchers.leaveAll()
         return leader.take()
@@ -97,7 +98,11 @@ extension MasterShared {
             topology.dirty = []
             news += 1
         }
-        watchers.tell(topology.changes.take())
+        if !topology.outdated.isEmpty { news += 1 }
+        topology.isAwaitingSweep = leader?.scheduler.isAwaitingSweep ?? false
+        let changes = topology.changes.take()
+        for change in changes { topology.told.take(change) }
+        watchers.tell(changes)
     }
 }
 

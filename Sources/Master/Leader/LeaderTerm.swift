@@ -113,6 +113,9 @@ extension MasterCore {
         }
         if let ended {
             ended.task?.cancel()
+            Task(executorPreference: ListingExecutor.shared) {
+                _ = self.shared.withLock { $0.discarded.take() }
+            }
             for waiter in ended.growths.values.flatMap(\.waiters) {
                 waiter.resume(returning: .failed("this master lost leadership"))
             }

@@ -10,8 +10,6 @@ extension MasterCore {
     private static let supportTimeout = Duration.milliseconds(250)
     /// The pause after a failure to turn the catalog on.
     private static let enablingPause = Duration.milliseconds(100)
-    /// Rows that are read at a time.
-    static let catalogPage = 4096
     /// Seconds between two looks at growth.
     private static let growthSeconds = 5
 
@@ -25,6 +23,7 @@ extension MasterCore {
         await withDiscardingTaskGroup { group in
             group.addTask { await self.schedule(term) }
             group.addTask { await self.keepLegacyMarks(term) }
+            group.addTask { await self.updateOutdatedVolumes() }
             var seconds = 0
             // A second by default: a server is silent after half the time after which it is given up.
             let step = configuration.reportTimeout / (2 * ServerNode.silenceLimit)
@@ -34,6 +33,18 @@ extension MasterCore {
                 }
                 seconds += 1
                 if seconds.isMultiple(of: MasterCore.growthSeconds) { tick(now: .now) }
+            }
+        }
+    }
+
+    private func updateOutdatedVolumes() async {
+        func hasWork() -> Bool { shared.withLock { !$0.topology.outdated.isEmpty } }
+        while !Task.isCancelled {
+            if hasWork() {
+                change { $0.topology.updateOutdated() }
+                await Task.yield()
+            } else {
+                await clusterNews.wait(within: nil, unless: hasWork)
             }
         }
     }
@@ -54,7 +65,9 @@ extension MasterCore {
     ///
     /// A server that was told "off" before that would stop its epochs.
     func awaitCatalog() async throws(ProposalError) {
-        func state() -> Bool? { shared.withLock { $0.leader.map { $0.environment != nil } } }
+        func state() -> Bool? {
+            shared.withLock { $0.leader?.term == nil ? nil : $0.leader?.environment != nil }
+        }
         while let isSettled = state(), !Task.isCancelled {
             if isSettled { return }
             await standingNews.wait(within: nil) {
@@ -103,10 +116,9 @@ extension MasterCore {
     private func execute(_ term: LeaderTerm) async {
         guard !Task.isCancelled else { return }
         let environment = LeaderEnvironment(self)
-        let ids = consensus.state.catalog.volumeIDs
         let isCurrent = change { shared in
             guard shared.leader?.term == term else { return false }
-            shared.startExecutor(environment, consensus.state, ids, configuration)
+            shared.startExecutor(environment, consensus.state, configuration)
             return true
         }
         guard isCurrent else { return }
@@ -117,35 +129,17 @@ extension MasterCore {
 
 extension MasterShared {
     fileprivate mutating func startExecutor(
-        _ environment: LeaderEnvironment, _ state: MasterState, _ ids: [VolumeID],
+        _ environment: LeaderEnvironment, _ state: MasterState,
         _ configuration: MasterConfiguration
     ) {
         var scheduler = Scheduler(configuration.schedulerSettings)
         scheduler.isVacuumDisabled = isVacuumDisabled
-        scheduler.markDirty(ids)
         leader?.scheduler = scheduler
         leader?.environment = environment
         let marked = Set(topology.marks.marks.keys).union(topology.marks.expected.keys)
         leader?.legacyMarks = marked.filter { state.catalog[$0] != nil }
         (topology.catalog, topology.restrictions) = (state.catalog, [:])
-        topology.update(topology.replicaServers.keys.sorted())
+        topology.updateSoon(topology.replicaServers.keys.sorted())
         news += 1
-    }
-}
-
-extension Catalog {
-    /// Calls `body` for every row, ascending, without decoding all at once.
-    func forEachRow(_ body: (Allocation.VolumeRow) -> Void) {
-        var page = rows(limit: MasterCore.catalogPage)
-        while let last = page.last {
-            for row in page { body(row) }
-            page = last.id < .max ? rows(from: last.id + 1, limit: MasterCore.catalogPage) : []
-        }
-    }
-
-    fileprivate var volumeIDs: [VolumeID] {
-        var ids: [VolumeID] = []
-        forEachRow { ids.append($0.id) }
-        return ids
     }
 }

@@ -5,11 +5,18 @@ struct WarmUp {
     /// Servers that disconnected this many seconds before the last one stopped with it.
     private static let shutdownSeconds: UInt64 = 60
 
+    /// How long it goes on after an awaited server has reported: many of them take longer than any fixed time.
+    private static let extensionTime = Duration.seconds(3)
+
     private var until: ContinuousClock.Instant?
     /// The directories of the servers that have not reported yet, by address; `nil` when they are not known.
     private var awaited: [String: Set<PlaceID>]?
+    /// The ids of the servers that have reported.
+    private var arrived: Set<String> = []
+    private let length: Duration
 
     init(seconds: Int, awaited: [String: Set<PlaceID>]? = nil, now: ContinuousClock.Instant) {
+        length = .seconds(seconds)
         guard seconds > 0 else { return }
         until = now + .seconds(seconds)
         self.awaited = awaited
@@ -42,14 +49,20 @@ struct WarmUp {
         return Int((until - now) / .seconds(1)) + 1
     }
 
-    /// A server has reported, at its old address or with its old directories.
-    mutating func reported(_ server: ServerIdentity) {
-        guard until != nil, awaited != nil else { return }
+    /// A server has reported, at its old address or with its old directories; returns whether it was awaited.
+    mutating func reported(_ server: ServerIdentity, now: ContinuousClock.Instant) -> Bool {
+        guard let end = until, let count = awaited?.count, !arrived.contains(server.id) else {
+            return false
+        }
+        _ = arrived.insert(server.id, upTo: Topology.serverLimit)
         if awaited?.removeValue(forKey: server.url) == nil {
             let directories = server.directories.map { PlaceID($0) }
             awaited = awaited?.filter { $0.value.isDisjoint(with: directories) }
         }
-        if awaited?.isEmpty == true { until = nil }
+        guard let left = awaited?.count, left < count else { return false }
+        until =
+            left == 0 ? nil : end > now ? max(end, now + min(length, WarmUp.extensionTime)) : end
+        return true
     }
 
     /// Ends it when its time is over; returns whether servers were missing then.

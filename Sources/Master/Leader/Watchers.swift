@@ -52,7 +52,7 @@ enum WatcherNews: Sendable, Hashable {
 struct Watching: Sendable {
     let number: UInt64
     /// Every server with all its volumes, filers of the group, the group's ring.
-    let first: [WatcherNews]
+    var first: [WatcherNews]
     let rest: AsyncStream<WatcherNews>
     /// What of `rest` waits to be taken.
     let backlog: Backlog
@@ -127,11 +127,7 @@ struct Watchers: Sendable {
     var count: Int { watchers.count }
 
     /// A client has connected; `nil` when there are too many.
-    ///
-    /// `volumes` is everything there is at this moment.
-    mutating func join(
-        _ client: ClientIdentity, volumes: [LocationChange], now: Int64
-    ) -> Watching? {
+    mutating func join(_ client: ClientIdentity, now: Int64) -> Watching? {
         guard watchers.count < Watchers.limit else { return nil }
         next += 1
         let number = next
@@ -146,8 +142,7 @@ struct Watchers: Sendable {
             tell(.node(NodeUpdate(client: client, isAdded: true, createdAt: now)))
         }
         if client.type == "filer", !isKnown { changedGroups.insert(client.group) }
-        var first = volumes.map { WatcherNews.locations($0) }
-        first += nodes("filer", group: client.group).map { .node($0) }
+        var first = nodes("filer", group: client.group).map { WatcherNews.node($0) }
         if client.type == "filer" || client.type == "s3", let ring = rings[client.group] {
             first.append(.ring(ring))
         }

@@ -5,11 +5,14 @@ extension MasterCore {
     static let ringDelay = Duration.seconds(1)
 
     /// A client hears of changes from now on; `nil` when there are too many.
+    ///
+    /// It goes through all volumes, outside the lock.
     func watch(_ client: ClientIdentity) -> Watching? {
-        let watching = change { shared in
-            shared.watchers.join(
-                client, volumes: shared.topology.allLocations, now: UnixTime.nanoseconds)
+        let (joined, topology) = change { shared in
+            (shared.watchers.join(client, now: UnixTime.nanoseconds), shared.topology)
         }
+        var watching = joined
+        watching?.first.insert(contentsOf: topology.allLocations.map { .locations($0) }, at: 0)
         renewRingsLater()
         return watching
     }

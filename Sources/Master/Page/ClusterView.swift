@@ -55,7 +55,7 @@ struct ClusterView {
 extension MasterCore {
     var leaderView: LeaderView? { shared.withLock { LeaderView($0) } }
 
-    /// Judges every volume, which takes a while; `visit` sees each.
+    /// Judges every volume, which takes a while; `visit` sees those with an issue.
     func clusterView(visit: (VolumeHealth) -> Void = { _ in }) -> ClusterView {
         let masters = currentMasters
         guard masters.isOwn, let view = leaderView else {

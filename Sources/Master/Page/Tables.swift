@@ -1,3 +1,4 @@
+import Cluster
 import HTTPClient
 import Model
 import Pages
@@ -117,7 +118,7 @@ extension Table<ShownVolume> {
                     "\(Quantity.size($0.garbage))"
                 },
                 Column("Replicas") { row in
-                    let keys = topology.volumes[row.id]?.lookup ?? []
+                    let keys = topology.volumes[row.id]?.lookup ?? ServerList()
                     let urls = keys.compactMap { topology.servers[$0]?.url }
                     return "\(urls.joined(separator: ", "))"
                 },

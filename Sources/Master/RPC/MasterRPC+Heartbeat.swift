@@ -11,6 +11,14 @@ extension MasterRPC {
     /// A server that was answered, and what it was told.
     private typealias Greeted = (server: String, response: MasterPb_HeartbeatResponse)
 
+    /// What came of a message.
+    private enum Applied {
+        case ignored
+        /// The server comes again, as one of this cluster.
+        case takenIn
+        case taken(Heartbeat, isInSync: Bool)
+    }
+
     func sendHeartbeat(
         request: RPCAsyncSequence<MasterPb_Heartbeat>,
         response: RPCWriter<MasterPb_HeartbeatResponse>, context: ServerContext
@@ -84,51 +92,70 @@ extension MasterRPC {
     ) async throws {
         defer { core.disconnected(connection: connection) }
         var reader = HeartbeatReader()
-        var link: (server: PeerAddress, link: ServerLink)?
-        var isAnswered = false
-        let host = context.caller.address
-        for try await message in request {
+        var (isAnswered, awaitsList) = (false, false)
+        func greet(_ server: String) async throws {
+            guard !isAnswered else { return }
+            isAnswered = true
+            var greeting = core.news(for: server)
+            greeting.leader = core.ownAddress.long
+            try await response.write(greeting)
+            greeted.yield((server, greeting))
+        }
+        var messages = request.makeAsyncIterator()
+        while let encoded = try await messages.nextEncoded() {
             try require(.heartbeat, context)
             life.begin()
             defer { life.end() }
-            let beat = reader.read(message)
-            if let beat { try await core.recognizeEarlierCluster(in: beat) }
-            try require(.join, context)
-            guard let beat, let address = PeerAddress(beat.server)
-            else {
-                if message.ip.isEmpty, !HeartbeatReader.isFull(message) { continue }
-                try await refuse(.nameless, response)
+            // A write can wait for the server, so only the first one is made during a turn.
+            func apply() async throws -> Applied {
+                try await self.apply(try encoded.decode(), &reader, connection, context, greet)
             }
-            if link?.server != address || link?.server.grpcPort != address.grpcPort {
-                let calls = peers.volumeServer(address)
-                link = (address, ServerLink(connection: connection, calls: calls, host: host))
-            }
-            guard let link = link?.link else { continue }
+            let applied: Applied
             do {
-                if beat.isOrphaned, try await core.takesIn(beat) {
-                    // It comes again, as one of this cluster.
-                    return try await response.write(core.greeting(core.ownAddress))
-                }
-                try await core.take(beat, from: link)
+                applied =
+                    encoded.byteCount <= IntakeQueue.shortBytes
+                    ? try await apply()
+                    : try await core.intake.withTurn(isNewServer: !isAnswered, apply)
             } catch let refusal as HeartbeatRefusal {
                 if case .notLeader = refusal { throw refusal }
                 try await refuse(refusal, response)
             }
-            NamePrefetch.shared.add(address.http, refresh: !isAnswered)
-            if !isAnswered {
-                isAnswered = true
-                var greeting = core.news(for: beat.server.id)
-                greeting.leader = core.ownAddress.long
-                try await response.write(greeting)
-                greeted.yield((beat.server.id, greeting))
-            }
-            if let closed = beat.closed, case let id = beat.server.id,
-                closed != core.shared.withLock({ $0.topology.drainedDirectories(of: id) })
-            {
-                try await response.write(core.news(for: id))
+            switch applied {
+            case .ignored: continue
+            case .takenIn: return try await response.write(core.greeting(core.ownAddress))
+            case .taken(let beat, let isInSync):
+                NamePrefetch.shared.add(beat.server.url, refresh: !isAnswered)
+                let id = beat.server.id
+                try await greet(id)
+                let asksForList = !isInSync && !awaitsList
+                awaitsList = !isInSync || awaitsList && beat.volumes == nil
+                let drained = core.shared.withLock { $0.topology.drainedDirectories(of: id) }
+                guard asksForList || beat.closed ?? drained != drained else { continue }
+                var news = core.news(for: id)
+                news.resendFullVolumeList = asksForList
+                try await response.write(news)
             }
         }
         try require(.join, context)
+    }
+
+    private func apply(
+        _ message: MasterPb_Heartbeat, _ reader: inout HeartbeatReader, _ connection: ConnectionID,
+        _ context: ServerContext, _ greet: (String) async throws -> Void
+    ) async throws -> Applied {
+        let beat = reader.read(message)
+        if let beat { try await core.recognizeEarlierCluster(in: beat) }
+        try require(.join, context)
+        guard let beat, let address = PeerAddress(beat.server) else {
+            if message.ip.isEmpty, !HeartbeatReader.isFull(message) { return .ignored }
+            throw HeartbeatRefusal.nameless
+        }
+        if beat.isOrphaned, try await core.takesIn(beat) { return .takenIn }
+        let link = ServerLink(
+            connection: connection, calls: peers.volumeServer(address), host: context.caller.address
+        )
+        let isInSync = try await core.take(beat, from: link) { try await greet(beat.server.id) }
+        return .taken(beat, isInSync: isInSync)
     }
 
     /// Ends a stream, saying why.
@@ -235,6 +262,7 @@ extension MasterCore {
             $0.topologyEpoch = topologyEpoch
             $0.masters = memberNames
             $0.catalogAuthority = catalogAuthority
+            $0.acceptsDeltas = true
             guard let gateway = configuration.metricsGateway else { return }
             $0.metricsAddress = gateway.url
             $0.metricsIntervalSeconds = UInt32(gateway.intervalSeconds)

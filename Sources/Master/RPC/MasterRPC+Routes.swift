@@ -20,7 +20,7 @@ extension MasterRPC {
         routes.requiring(.heartbeat) { routes in
             routes.bidirectional(
                 MasterPb_Seaweed.sendHeartbeat, limit: MasterRPC.reportEntries,
-                MasterRPC.offLoop(sendHeartbeat))
+                MasterRPC.offLoop(on: globalConcurrentExecutor, sendHeartbeat))
         }
         routes.requiring(.admin, registerAdministration)
     }
@@ -109,13 +109,13 @@ extension MasterRPC {
         }
     }
 
-    /// Has a method that goes through all volumes run on the threads for tasks: it would hold up other
+    /// Has a method that goes through all volumes run on other threads: it would hold up other
     /// connections of its event loop.
     private static func offLoop<Request: Sendable, Response: Sendable>(
         _ answer: @escaping @Sendable (Request, ServerContext) async throws -> Response
     ) -> @Sendable (Request, ServerContext) async throws -> Response {
         { request, context in
-            try await withTaskExecutorPreference(globalConcurrentExecutor) {
+            try await withTaskExecutorPreference(ListingExecutor.shared) {
                 try await answer(request, context)
             }
         }
@@ -123,12 +123,13 @@ extension MasterRPC {
 
     /// The same for a method with a stream of answers.
     private static func offLoop<Request: Sendable, Response>(
+        on executor: any TaskExecutor = ListingExecutor.shared,
         _ answer:
             @escaping @Sendable (Request, RPCWriter<Response>, ServerContext) async throws ->
             Void
     ) -> @Sendable (Request, RPCWriter<Response>, ServerContext) async throws -> Void {
         { request, response, context in
-            try await withTaskExecutorPreference(globalConcurrentExecutor) {
+            try await withTaskExecutorPreference(executor) {
                 try await answer(request, response, context)
             }
         }

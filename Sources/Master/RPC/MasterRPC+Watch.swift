@@ -10,7 +10,8 @@ extension MasterRPC {
     ) async throws {
         // it is another master that asks, which cannot learn it from a leader
         if PassedOn.isMarked, !core.isLeading {
-            for change in core.shared.withLock({ $0.topology.last.changes }) {
+            let last = core.shared.withLock { $0.topology.last }
+            for change in await ListingExecutor.run({ last.changes }) {
                 try await response.write(MasterPb_KeepConnectedResponse(.locations(change)))
             }
             return
@@ -55,7 +56,7 @@ extension MasterRPC {
     private func watch(
         _ client: ClientIdentity, _ response: RPCWriter<MasterPb_KeepConnectedResponse>
     ) async throws {
-        guard let watching = core.watch(client) else {
+        guard let watching = await ListingExecutor.run({ [core] in core.watch(client) }) else {
             throw RPCError(
                 code: .resourceExhausted,
                 message:

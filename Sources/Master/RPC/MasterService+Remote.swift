@@ -29,12 +29,15 @@ private struct GRPCSide: RemoteSide {
         let wanted = core.configuration.grpcPort
         // A free port for one means a free port for the other.
         let usual = core.configuration.port == 0 ? 0 : httpPort + PeerAddress.grpcOffset
-        let channels = PeerChannels(loops: loops, tls: .masterGRPCClient)
+        let channels = PeerChannels(
+            loops: loops, connectionLimit: Topology.serverLimit + PeerChannels.usualConnectionLimit,
+            tls: .masterGRPCClient)
         let calls = RemoteCalls(channels)
         let server = try await RPCServer.start(
             host: core.configuration.host, port: wanted > 0 ? wanted : usual,
             services: [MasterRPC(core: core, peers: calls)], loops: loops, tls: .masterGRPC,
-            maxRequestBytes: RPCSettings.heartbeatBytes, fast: core.fastPath, logger: core.logger)
+            maxRequestBytes: RPCSettings.heartbeatBytes, fast: core.fastPath,
+            connectionLimit: Topology.serverLimit + RPCServer.connectionLimit, logger: core.logger)
         return GRPCSide(server: server, channels: channels)
     }
 

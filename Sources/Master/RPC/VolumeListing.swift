@@ -49,9 +49,8 @@ extension Topology {
     /// What a collection uses; "" means all of them unless `isExact`.
     func usage(ofCollection name: String, isExact: Bool = false) -> CollectionUsage {
         var usage = CollectionUsage()
-        for entry in volumes.values {
-            guard name.isEmpty && !isExact || layouts[entry.layout].key.collection.isExactly(name)
-            else { continue }
+        for entry in name.isEmpty && !isExact ? Array(volumes.values) : volumes(ofCollection: name)
+        {
             let copies = infos(entry)
             guard let largest = copies.max(by: { $0.size < $1.size }) else { continue }
             usage.volumes += 1

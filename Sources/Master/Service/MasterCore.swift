@@ -17,6 +17,8 @@ struct MasterShared {
     /// Grows with every heartbeat, commit and term: what was missing before may be there now.
     var news: UInt64 = 0
     var topology: Topology
+    /// That of a term that has ended, until it is freed: a large one would hold up Raft's thread.
+    var discarded: Topology?
     /// What the last term that this master led began with.
     var firstKeys: (term: Term, keys: Range<NeedleKey>)?
     /// The first key in no window, as far as known here.
@@ -65,6 +67,7 @@ final class MasterCore: Sendable {
     let heartbeatNews = Broadcast()
     /// Tells that ``MasterShared/news`` has grown.
     let clusterNews = Broadcast()
+    let intake = IntakeQueue()
     /// Where files are read, which blocks.
     let lane: WorkerPool?
     /// Knows the addresses of other masters.

@@ -11,7 +11,13 @@ extension MasterService {
     /// Writes what a dashboard asks of a master, by the names that the original's know.
     ///
     /// What servers report is the leader's to tell: sums over all masters count it once.
-    public func write(to text: inout MetricsText) { core.write(to: &text) }
+    public func write(to text: inout MetricsText) async {
+        text = await ListingExecutor.run { [core, text] in
+            var text = text
+            core.write(to: &text)
+            return text
+        }
+    }
 }
 
 extension MasterCore {

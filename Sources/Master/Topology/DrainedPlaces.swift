@@ -35,14 +35,15 @@ extension Topology {
     /// From now on these places are drained, and no others.
     mutating func setDrained(_ drains: [PlaceID]) {
         marks.set(drains, of: VolumeHolders.drained)
-        for (key, places) in servers.mapValues({ drainMarks($0) }) {
+        for (key, places) in servers.values.map({ ($0.key, drainMarks($0)) }) {
             withServer(key) { $0.drained = places }
         }
     }
 
     /// Ids of the directories that a server is to put no new volumes into.
     func drainedDirectories(of id: String) -> Set<String> {
-        serverKey(id).flatMap { servers[$0]?.drainedDirectories } ?? []
+        serverKey(id).flatMap(servers.index(forKey:)).map { servers.values[$0].drainedDirectories }
+            ?? []
     }
 }
 

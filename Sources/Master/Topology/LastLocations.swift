@@ -1,4 +1,5 @@
 import Allocation
+import Cluster
 import Model
 import RPC
 import ReplicaControl
@@ -6,8 +7,8 @@ import Synchronization
 
 /// Where volumes were when a leader last told.
 ///
-/// Look-ups are answered from it while nobody leads, and on a new leader for servers that have not
-/// reported yet. It has a set of ids for each server, and is as large as what the leader knows of them.
+/// Lookups are answered from it while nobody leads, and on a new leader where the catalog cannot
+/// tell. It has a set of ids for each server, and is as large as what the leader knows of them.
 struct LastLocations: Sendable {
     /// How long what an earlier leader told stays when the next ones say nothing of a server.
     static let memory = Duration.seconds(60)
@@ -49,6 +50,16 @@ struct LastLocations: Sendable {
         if !server.volumes.isEmpty { servers[key] = server }
     }
 
+    /// Takes all that a leader knew of the servers at these addresses.
+    mutating func replace(_ urls: [String], with told: LastLocations) {
+        for url in urls {
+            for areShards in [false, true] {
+                let key = Key(url: url, areShards: areShards)
+                servers[key] = told.servers[key]
+            }
+        }
+    }
+
     /// Whether nothing is remembered.
     var isEmpty: Bool { servers.isEmpty }
 
@@ -73,7 +84,7 @@ struct LastLocations: Sendable {
 }
 
 extension MasterShared {
-    /// Where a volume is: as its servers report or, before they have, as a leader last told.
+    /// Where a volume is: as its servers report or, before they have, as the catalog says or a leader last told.
     ///
     /// `collection` "" takes any; what is remembered has none.
     func places(of id: VolumeID, collection: String = "") -> [ServerLocation] {
@@ -81,7 +92,31 @@ extension MasterShared {
         guard places.isEmpty, retryAfter != nil, topology.catalog[id]?.stage != .deleted else {
             return places
         }
-        return topology.last.holders(of: id)
+        return awaitedMembers(of: id, collection: collection) ?? topology.last.holders(of: id)
+    }
+
+    /// The members that may yet be reported to a new leader; `nil` where the catalog cannot tell.
+    ///
+    /// What a connected server says of a directory, or of an address, counts more than the catalog.
+    private func awaitedMembers(of id: VolumeID, collection: String) -> [ServerLocation]? {
+        // Before that, the catalog may be one from before a recovery.
+        guard leader?.environment != nil, let members = topology.memberDirectories(of: id) else {
+            return nil
+        }
+        guard collection.isEmpty || topology.catalog[id]?.collection.isExactly(collection) == true
+        else { return [] }
+        return members.compactMap { member in
+            if let key = topology.directoryOwners[member.id] {
+                return topology.absence(of: id, on: key) == .opening
+                    ? topology.location(of: key) : nil
+            }
+            guard leader?.warmUp.isAwaiting(member.url) == true,
+                topology.servers.keys(at: member.url).isEmpty
+            else { return nil }
+            return ServerLocation(
+                url: member.url, publicURL: member.publicURL, dataCenter: member.dataCenter,
+                grpcPort: Int(member.grpcPort))
+        }
     }
 
     /// All places of a volume, for a server that changes a file in each copy: also those whose servers have
@@ -91,6 +126,9 @@ extension MasterShared {
         guard retryAfter != nil, let entry = topology.volumes[id],
             places.count < topology.layouts[entry.layout].key.replication.copies
         else { return places }
+        if let awaited = awaitedMembers(of: id, collection: collection) {
+            return places + awaited.filter { !places.contains($0) }
+        }
         return places
             + topology.last.holders(of: id).filter { earlier in
                 guard !places.contains(where: { $0.url == earlier.url }) else { return false }
@@ -100,7 +138,7 @@ extension MasterShared {
     }
 
     /// Seconds after which a volume that was not found may be there; `nil` when it is not.
-    var retryAfter: Int? { leader == nil ? 1 : warmUpSecondsLeft }
+    var retryAfter: Int? { leader?.term == nil ? 1 : warmUpSecondsLeft }
 }
 
 extension MasterCore {

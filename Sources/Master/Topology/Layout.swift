@@ -14,6 +14,8 @@ final class AssignTarget: Sendable {
     let grpcPort: Int
     /// `","url":"…","publicUrl":"…","count":`: the middle of an assign's answer.
     let fragment: [UInt8]
+    /// Its element of a lookup's `locations`.
+    let location: [UInt8]
 
     init(
         server: ServerKey, url: String, publicURL: String, dataCenter: String = "",
@@ -32,19 +34,25 @@ final class AssignTarget: Sendable {
         }
         // `{"url":…,"publicUrl":…,"count":}` without its braces, behind a fid that it closes.
         fragment = Array("\",".utf8) + json.bytes.dropFirst().dropLast()
+        var list = JSONWriter()
+        list.locations([
+            ServerLocation(
+                url: url, publicURL: publicURL, dataCenter: dataCenter, grpcPort: grpcPort)
+        ])
+        location = Array(list.bytes.dropFirst().dropLast())
     }
 }
 
 /// A volume that takes new files.
 struct WritableSlot {
     let volume: VolumeID
+    /// Whether at least nine tenths of the limit are used.
+    var isCrowded: Bool
     /// Bytes below the size limit, less what was assigned since the last report.
     var remaining: Int64
     /// Bytes that a file of the volume has on average; 0 while it has none.
     var averageFile: Int64
-    /// Whether at least nine tenths of the limit are used.
-    var isCrowded: Bool
-    var targets: [AssignTarget]
+    var servers: ServerList
 }
 
 /// Files in a row that go to the same volume: those that are asked for within one tick of a coarse clock.
@@ -68,7 +76,7 @@ struct Layout {
     /// Those that take files, in no order.
     private(set) var slots: [WritableSlot] = []
     /// Where in `slots` a volume is.
-    private var positions: [VolumeID: Int] = [:]
+    private var positions: [VolumeID: Int32] = [:]
     /// The volume that the next files go to.
     private var run: AssignRun?
     /// Bytes that a file had on average in the volume that was heard of last: what a new one will have.
@@ -98,11 +106,11 @@ struct Layout {
     func isWritable(_ volume: VolumeID) -> Bool { positions[volume] != nil }
 
     mutating func setWritable(_ slot: WritableSlot) {
-        if let position = positions[slot.volume] {
+        if let position = positions[slot.volume].map(Int.init) {
             if slots[position].isCrowded { crowded -= 1 }
             slots[position] = slot
         } else {
-            positions[slot.volume] = slots.count
+            positions[slot.volume] = Int32(slots.count)
             slots.append(slot)
         }
         if slot.isCrowded { crowded += 1 }
@@ -114,12 +122,12 @@ struct Layout {
     mutating func wantFewer() { bestRoomy = max(0, bestRoomy - 1) }
 
     mutating func removeWritable(_ volume: VolumeID) {
-        guard let position = positions.removeValue(forKey: volume) else { return }
+        guard let position = positions.removeValue(forKey: volume).map(Int.init) else { return }
         if slots[position].isCrowded { crowded -= 1 }
         let last = slots.removeLast()
         guard last.volume != volume else { return }
         slots[position] = last
-        positions[last.volume] = position
+        positions[last.volume] = Int32(position)
     }
 
     /// Picks a volume: of two at random the one with more room, which then serves a run of assigns.
@@ -133,7 +141,7 @@ struct Layout {
     ) -> Int? {
         guard slots.count > 1 else { return slots.isEmpty ? nil : 0 }
         if let run, run.time == time, run.files > 0, run.bytes > 0,
-            let position = positions[run.volume],
+            let position = positions[run.volume].map(Int.init),
             !slots[position].isCrowded
         {
             return position
@@ -179,10 +187,10 @@ struct Layout {
     /// In place: a layout costs as much to copy as the rest of an assign.
     mutating func assign(
         _ position: Int, count: UInt64, bytes: UInt64
-    ) -> (volume: VolumeID, copies: [AssignTarget], wantsRoom: Bool) {
+    ) -> (volume: VolumeID, wantsRoom: Bool) {
         charge(position, count: count, bytes: bytes)
         isUsed = true
-        return (slots[position].volume, slots[position].targets, wantsRoom)
+        return (slots[position].volume, wantsRoom)
     }
 
     /// Notes that files of about `bytes` each were assigned; 0 takes the volume's average.

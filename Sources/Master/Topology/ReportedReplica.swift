@@ -2,11 +2,15 @@ import Model
 import ReplicaControl
 
 /// A replica as its server last reported it.
-struct ReportedReplica {
+struct ReportedReplica: Equatable {
     var info: VolumeInfo
     var status: ReplicaStatus?
     /// It appeared while its server was connected, and is no member yet.
     var isNew = false
+    /// Its server says that it is read-only only because it was marked.
+    var isMarked = false
+
+    var listed: ListedReplica { ListedReplica(info: info, status: status, isMarked: isMarked) }
 }
 
 /// The volumes that a heartbeat has changed.
@@ -23,28 +27,43 @@ extension ServerNode {
     /// The first one of a stream shows what the server has, not what happened while it was connected.
     /// `isManaged` says whether the catalog is on.
     mutating func take(_ beat: Heartbeat, isFirst: Bool, isManaged: Bool) -> ReplicaChanges {
+        let isFirst = isFirst || isLoading
+        switch beat.part {
+        case .first(let count): beginList(of: count, isFirst: isFirst)
+        case .whole, .last: isLoading = false
+        case .middle: break
+        }
         var changes = ReplicaChanges()
         // The scheduler has long seen the earlier ones.
         if isFirst || removed.count >= Topology.serverVolumeLimit { removed = [] }
         var gone = beat.removed
-        for short in beat.added {
-            take(merged(short), volumes[short.id]?.status, isFirst: isFirst, &changes)
+        func listed(_ info: VolumeInfo) -> ReportedReplica {
+            ReportedReplica(
+                info: info, status: beat.statuses[info.id],
+                isMarked: beat.markedReadOnly.contains(info.id))
         }
-        for info in beat.changed { take(info, beat.statuses[info.id], isFirst: isFirst, &changes) }
-        if let list = beat.volumes {
-            gone += replace(list, beat.statuses, isFirst: isFirst, &changes)
+        for short in beat.added {
+            var replica = volumes[short.id] ?? ReportedReplica(info: short)
+            replica.info = merged(short)
+            take(replica, isFirst: isFirst, &changes)
+        }
+        for info in beat.changed { take(listed(info), isFirst: isFirst, &changes) }
+        if case .last(let index?) = beat.part {
+            gone += endList(index, &changes)
+        } else if let list = beat.volumes {
+            let index = VolumeListIndex(list)
+            for info in index.distinct { take(listed(info), isFirst: isFirst, &changes) }
+            gone += endList(index, &changes)
         }
         let infersRemoval = !isFirst && !isLeaving && !(takesDirectives && isManaged)
         for id in gone {
+            if setAbsence(nil, of: id) != nil { changes.significant.insert(id) }
             guard let disk = volumes[id].map({ Int($0.info.diskID) }) else { continue }
             if infersRemoval, disk >= disks.count || !disks[disk].isEmpty { removed.insert(id) }
             drop(id)
             changes.significant.insert(id)
         }
         takeAbsences(beat, &changes)
-        if beat.volumes != nil { marked = [] }
-        marked.subtract(beat.changed.lazy.map(\.id))
-        marked.formUnion(beat.markedReadOnly)
         if let now = beat.held, now != held {
             changes.significant.formUnion(now.symmetricDifference(held))
             held = now
@@ -54,18 +73,22 @@ extension ServerNode {
     }
 
     private mutating func take(
-        _ info: VolumeInfo, _ status: ReplicaStatus?, isFirst: Bool, _ changes: inout ReplicaChanges
+        _ reported: ReportedReplica, isFirst: Bool, _ changes: inout ReplicaChanges
     ) {
+        var replica = reported
+        let info = reported.info
         guard let old = volumes[info.id] else {
-            let wasOpening = absences.removeValue(forKey: info.id) == .opening
+            let wasOpening = setAbsence(nil, of: info.id) == .opening
             removed.remove(info.id)
-            store(ReportedReplica(info: info, status: status, isNew: !isFirst && !wasOpening))
+            replica.isNew = !isFirst && !wasOpening
+            store(replica)
             changes.significant.insert(info.id)
             return
         }
-        guard old.info != info || old.status != status else { return }
-        store(ReportedReplica(info: info, status: status, isNew: old.isNew))
-        if old.status == status, LayoutKey(old.info) == LayoutKey(info),
+        replica.isNew = old.isNew
+        guard old != replica else { return }
+        store(replica)
+        if old.status == replica.status, LayoutKey(old.info) == LayoutKey(info),
             old.info.diskID == info.diskID, old.info.isReadOnly == info.isReadOnly
         {
             changes.resized.append(info.id)
@@ -74,49 +97,38 @@ extension ServerNode {
         }
     }
 
-    /// Takes a complete list; returns the volumes that it lacks.
-    private mutating func replace(
-        _ list: [VolumeInfo], _ statuses: [VolumeID: ReplicaStatus], isFirst: Bool,
-        _ changes: inout ReplicaChanges
-    ) -> [VolumeID] {
-        var reported = Set<VolumeID>(minimumCapacity: list.count)
-        var found: [VolumeID: [UInt32]] = [:]
-        for info in list {
-            guard reported.insert(info.id).inserted else {
-                let first = volumes[info.id]?.info.diskID ?? 0
-                found[info.id, default: [first]].append(info.diskID)
-                continue
-            }
-            take(info, statuses[info.id], isFirst: isFirst, &changes)
-        }
-        if found != doubles {
-            changes.significant.formUnion(found.keys)
+    /// Ends a complete list whose entries are stored; returns the volumes that it lacks.
+    private mutating func endList(_ list: VolumeListIndex, _ changes: inout ReplicaChanges)
+        -> [VolumeID]
+    {
+        if list.doubles != doubles {
+            changes.significant.formUnion(list.doubles.keys)
             changes.significant.formUnion(doubles.keys)
-            doubles = found
+            doubles = list.doubles
         }
-        return volumes.count == reported.count ? [] : volumes.keys.filter { !reported.contains($0) }
+        return volumes.count == list.ids.count ? [] : volumes.keys.filter { !list.ids.contains($0) }
     }
 
     private mutating func takeAbsences(_ beat: Heartbeat, _ changes: inout ReplicaChanges) {
         if beat.volumes != nil {
             for id in absences.keys.filter({ beat.absences[$0] == nil }) {
-                absences[id] = nil
+                setAbsence(nil, of: id)
                 changes.significant.insert(id)
             }
         }
-        for (id, absence) in beat.absences where volumes[id] == nil && absences[id] != absence {
+        for (id, absence) in beat.absences where !volumes.contains(id) && absences[id] != absence {
             guard absences[id] != nil || absences.count < Topology.serverVolumeLimit else {
                 continue
             }
-            absences[id] = absence
+            setAbsence(absence, of: id)
             changes.significant.insert(id)
         }
     }
 
     /// Whether a replica is read-only only because an operator or a tool marked it.
-    func isMarkedReadOnly(_ info: VolumeInfo) -> Bool {
-        guard let reason = info.readOnlyReason else { return false }
-        guard !takesDirectives else { return marked.contains(info.id) }
+    func isMarkedReadOnly(_ replica: ReportedReplica) -> Bool {
+        guard let reason = replica.info.readOnlyReason else { return false }
+        guard !takesDirectives else { return replica.isMarked }
         // The first release gives only a reason. SeaweedFS gives none, and marks volumes as a matter of course.
         return reason.hasPrefix("marked read") || reason.hasSuffix(" sets readOnly")
             || reason == "reported read only by its server"

@@ -25,8 +25,8 @@ struct ServerNode {
     var drained: [DrainPlace] = []
     /// Ids of the directories that it puts no new volumes into, as it said last.
     private(set) var closed: Set<String> = []
-    /// The volumes that it reports as marked read-only.
-    var marked: Set<VolumeID> = []
+    /// Its first list is being applied, so a volume that it lacks may yet come.
+    var isLoading = false
     /// It is about to stop, and names no volumes whatever it has.
     private(set) var isLeaving = false
     /// Whether it carries out directives.
@@ -42,7 +42,8 @@ struct ServerNode {
     /// The ids of ``disks`` in the catalog.
     private var diskIDs: [PlaceID?] = []
     /// Why it does not list volumes that it has or had, as it says.
-    var absences: [VolumeID: Absence] = [:]
+    private(set) var absences: [VolumeID: Absence] = [:]
+    private var absenceDigest: UInt64 = 0
     /// Volumes that it stopped listing without giving a reason; see ``Absence/removed``.
     var removed: Set<VolumeID> = []
     /// How many volumes it may hold, by disk type.
@@ -57,7 +58,7 @@ struct ServerNode {
     private(set) var used: [String: Int] = [:]
     /// Bytes of the volumes on it, by disk type.
     private(set) var usedBytes: [String: UInt64] = [:]
-    private(set) var volumes: [VolumeID: ReportedReplica] = [:]
+    private(set) var volumes = ReplicaTable()
     /// Its shards of erasure-coded volumes.
     var shards = HeldShards()
     /// Volumes that it has more than once, with the numbers of their directories.
@@ -181,7 +182,7 @@ struct ServerNode {
             return (name: name, path: String(decoding: bytes, as: UTF8.self))
         }
         facts = ServerFacts(
-            key: key, id: id, address: location.address,
+            key: key, id: id, address: location.address, publicURL: publicURL,
             location: Location(dataCenter: dataCenter, rack: rack), directories: usable,
             diskTypes: maxVolumes.keys.sorted(), takesDirectives: takesDirectives,
             isSilent: isSilent)
@@ -267,12 +268,31 @@ struct ServerNode {
         var replica = ObservedReplica(
             server: facts, directory: directory, info: reported.info, status: reported.status)
         (replica.isNew, replica.isHeld) = (reported.isNew, held.contains(id))
-        replica.isMarkedReadOnly = isMarkedReadOnly(reported.info)
+        replica.isMarkedReadOnly = isMarkedReadOnly(reported)
         return replica
     }
 
     func absence(of id: VolumeID) -> Absence? {
-        absences[id] ?? (removed.contains(id) ? .removed : nil)
+        absences[id] ?? (isLoading ? .opening : removed.contains(id) ? .removed : nil)
+    }
+
+    /// What its server's digest is if no heartbeat was missed or misread.
+    var digest: UInt64 { volumes.digest &+ absenceDigest }
+
+    /// Returns the absence that it replaces.
+    @discardableResult
+    mutating func setAbsence(_ absence: Absence?, of id: VolumeID) -> Absence? {
+        let old = absences[id]
+        guard old != absence else { return old }
+        absences[id] = absence
+        absenceDigest &+= (absence?.digest(of: id) ?? 0) &- (old?.digest(of: id) ?? 0)
+        return old
+    }
+
+    /// A list of so many volumes follows in parts.
+    mutating func beginList(of count: Int, isFirst: Bool) {
+        isLoading = isFirst
+        volumes.reserveCapacity(count)
     }
 
     mutating func withReplica(of id: VolumeID, _ body: (inout ReportedReplica) -> Void) {
@@ -282,14 +302,14 @@ struct ServerNode {
     }
 
     mutating func store(_ replica: ReportedReplica) {
-        if let old = volumes.updateValue(replica, forKey: replica.info.id) { uncount(old.info) }
+        if let old = volumes.update(replica) { uncount(old.info) }
         let type = LayoutKey.canonical(replica.info.diskType)
         used[type, default: 0] += 1
         usedBytes[type, default: 0] &+= replica.info.size
     }
 
     mutating func drop(_ id: VolumeID) {
-        if let old = volumes.removeValue(forKey: id) { uncount(old.info) }
+        if let old = volumes.remove(id) { uncount(old.info) }
     }
 
     private mutating func uncount(_ info: VolumeInfo) {
@@ -308,6 +328,8 @@ struct ServerNode {
         precondition(counted == used, "\(url) counts \(used) volumes, has \(counted)")
         let bytes = volumes.values.reduce(0) { $0 &+ $1.info.size }
         precondition(usedBytes.values.reduce(0, &+) == bytes, "\(url) counts other bytes")
+        let terms = volumes.values.map(\.listed.digest) + absences.map { $1.digest(of: $0) }
+        precondition(terms.reduce(0, &+) == digest, "\(url) has another digest")
         precondition(pending.values.allSatisfy { $0 > 0 }, "\(url) makes less than no volume")
         for type in Set(maxVolumes.keys).union(used.keys) {
             precondition(free(type) >= 0, "\(url) has less than no room")

@@ -10,7 +10,9 @@ extension Topology {
 
     /// What the servers report of a volume's replicas, by address.
     func infos(_ entry: VolumeEntry) -> [VolumeInfo] {
-        replicaServers[entry.id]?.compactMap { servers[$0]?.volumes[entry.id]?.info } ?? []
+        replicaServers[entry.id]?.compactMap { key in
+            servers.index(forKey: key).flatMap { servers.values[$0].volumes[entry.id]?.info }
+        } ?? []
     }
 
     /// The message for a volume that exists although no server serves it; `nil` for any other.
@@ -32,7 +34,11 @@ extension Topology {
     /// heard from while the catalog is off.
     private func isAwaitingAdoption(_ id: VolumeID) -> Bool {
         let closed: [Absence?] = [.opening, .unmounted, .failed]
-        if servers.values.contains(where: { closed.contains($0.absence(of: id)) }) { return true }
+        if servers.values.indices.contains(where: {
+            closed.contains(servers.values[$0].absence(of: id))
+        }) {
+            return true
+        }
         guard !catalog.isEnabled else { return false }
         let earlier = last.holders(of: id).map(\.url)
         return !earlier.isEmpty && earlier.allSatisfy { server(at: $0) == nil }
@@ -57,13 +63,27 @@ extension Topology {
 
     /// The servers that look-ups of a volume name.
     func places(_ entry: VolumeEntry) -> [ServerLocation] {
-        entry.lookup.compactMap { servers[$0]?.location }
+        entry.lookup.compactMap(location(of:))
+    }
+
+    func location(of key: ServerKey) -> ServerLocation? {
+        servers.index(forKey: key).map { servers.values[$0].location }
+    }
+
+    /// Those of these servers that are connected, and not about to stop.
+    func targets(_ keys: ServerList) -> [AssignTarget] {
+        keys.compactMap { key in
+            guard let index = servers.index(forKey: key), !servers.values[index].isLeaving else {
+                return nil
+            }
+            return servers.values[index].target
+        }
     }
 
     /// The server at an address.
     func server(at url: String) -> ServerNode? {
         if let key = serverKey(url), let server = servers[key], server.url == url { return server }
-        return servers.values.first { $0.url == url }
+        return servers.keys(at: url).first.flatMap { servers[$0] }
     }
 
     /// The server that an operator names, by its address, that for clients, or its id.
@@ -96,6 +116,10 @@ extension Topology {
                 || whereabouts.node == server.publicURL || whereabouts.node == server.id)
     }
 
+    func matches(_ key: ServerKey, _ whereabouts: PlacementConstraint) -> Bool {
+        servers.index(forKey: key).map { matches(servers.values[$0], whereabouts) } ?? false
+    }
+
     /// Slots of every server together.
     var slots: (max: Int, free: Int) {
         var total = (max: 0, free: 0)
@@ -121,16 +145,21 @@ extension Topology {
 
     /// The volumes of a collection, ascending.
     func volumes(ofCollection name: String) -> [VolumeEntry] {
-        volumes.values.filter { layouts[$0.layout].key.collection.isExactly(name) }.sorted {
-            $0.id < $1.id
-        }
+        layouts.filter { $0.key.collection.isExactly(name) }.flatMap(\.volumes).sorted()
+            .compactMap { volumes[$0] }
     }
 
     /// Checks that the parts agree; for tests.
     func checkInvariants() {
-        for (id, entry) in volumes {
+        precondition(outdated.isEmpty, "volumes have yet to be refreshed")
+        for entry in volumes.values {
+            let id = entry.id
             precondition(
-                entry.id == id && replicaServers[id] != nil, "volume \(id) has no replica")
+                entry.isHealthy
+                    == ReplicaSet(id, in: self).map { VolumeHealth.hasNoIssue($0, in: self) },
+                "the health of volume \(id) is out of date")
+            precondition(
+                replicaServers[id] != nil, "volume \(id) has no replica")
             precondition(layouts[entry.layout].volumes.contains(id), "volume \(id) left its layout")
             precondition(
                 layouts[entry.layout].isWritable(id) == (entry.reason == nil),

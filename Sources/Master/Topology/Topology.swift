@@ -17,11 +17,11 @@ struct Topology {
     /// The drains, and the replica sets that an earlier release committed.
     var marks = VolumeHolders()
 
-    private(set) var servers: [ServerKey: ServerNode] = [:]
+    private(set) var servers = ServerTable()
     /// The servers that are not about to stop, by key.
     private(set) var connectedServers: [ServerFacts] = []
     /// The servers that report each volume, by address.
-    private(set) var replicaServers: [VolumeID: [ServerKey]] = [:]
+    private(set) var replicaServers = VolumeTable<ServerList>()
     /// Reported volumes whose id is above ``acceptedVolumeID``.
     private var unacceptedVolumes: Set<VolumeID> = []
     /// Replicas on all servers.
@@ -36,17 +36,26 @@ struct Topology {
     private(set) var racks: [String: Set<String>] = [:]
 
     /// The live volumes that have an open replica; ``refresh(_:)`` derives them.
-    var volumes: [VolumeID: VolumeEntry] = [:]
+    var volumes = VolumeTable<VolumeEntry>()
     var layouts = Layouts()
     /// The jobs that keep new files off volumes.
     var restrictions: [VolumeID: Job.Kind] = [:]
 
     /// Where volumes were when a leader last told.
     var last = LastLocations()
+    /// Where they are by what this leader has told; it becomes ``last`` when the term ends.
+    var told = LastLocations()
     /// Where volumes came and went since the watchers were told.
     var changes = LocationChanges()
     /// Volumes that have changed since the scheduler was told.
     var dirty: [VolumeID] = []
+    /// See ``Scheduler/isAwaitingSweep``.
+    var isAwaitingSweep = false
+    /// Volumes that have yet to be refreshed after a change of a whole server.
+    private(set) var outdated: [VolumeID] = []
+
+    /// Volumes that are refreshed at a time.
+    static let refreshLimit = 128
 
     /// Racks remembered per data center, and data centers.
     static let rememberedRacks = 10_000
@@ -63,7 +72,8 @@ struct Topology {
         var empty = Topology(volumeSizeLimit: volumeSizeLimit, acceptedVolumeID: state.maxVolumeID)
         empty.nextServerKey = nextServerKey
         last.begin(now: .now)
-        for change in allLocations { last.take(change) }
+        for change in changes.take() { told.take(change) }
+        last.replace(servers.values.map(\.url), with: told)
         empty.last = last
         (empty.catalog, empty.marks) = (state.catalog, state.holders)
         self = empty
@@ -81,15 +91,31 @@ struct Topology {
     // MARK: Heartbeats
 
     /// Takes a server's heartbeat; nothing changes when it is refused.
+    ///
+    /// The parts of a long one must have been checked as a whole.
     mutating func take(_ beat: Heartbeat, from link: ServerLink) throws(HeartbeatRefusal) {
-        try checkBounds(beat)
+        let known = serverKey(beat.server.id).flatMap(servers.index(forKey:))
+        let isFirst = known.map { servers.values[$0].link.connection } != link.connection
+        switch beat.part {
+        case .whole:
+            try Topology.checkBounds(beat)
+            try checkCounts(beat)
+        case .first: break
+        case .middle, .last:
+            guard let known, !isFirst else { throw .replaced(server: beat.server.url) }
+            guard case .middle = beat.part else { break }
+            return takeReplicas(beat, at: known, isFirst: false, updatesAll: false)
+        }
         for key in try checkIdentity(beat.server, on: link.connection) { disconnect(key) }
-        let previous = serverKey(beat.server.id).flatMap { servers[$0]?.link.connection }
+        // Until their turn came, its replicas would seem to be in other directories.
+        if case .first = beat.part, let key = serverKey(beat.server.id),
+            servers[key]?.disks != beat.server.disks, isFirst
+        {
+            disconnect(key)
+        }
         let key = register(beat.server, link)
         guard let index = servers.index(forKey: key) else { return }
-        let (location, count) = (
-            servers.values[index].location, servers.values[index].volumes.count
-        )
+        let location = servers.values[index].location
         let shards = Set(servers.values[index].shards.volumes.keys)
 
         let hasMoved = servers.values[index].update(beat)
@@ -97,20 +123,31 @@ struct Topology {
         servers.values[index].drained = drained
         rememberRack(servers.values[index])
         if hasMoved { relocate(key, from: location) }
-
-        let changed = servers.values[index].take(
-            beat, isFirst: previous != link.connection, isManaged: catalog.isEnabled)
-        replicaCount += servers.values[index].volumes.count - count
+        let hasNewFacts = updateFacts(of: key)
+        takeReplicas(beat, at: index, isFirst: isFirst, updatesAll: hasNewFacts || hasMoved)
         setShards(
             of: key, from: (location, shards),
             to: (servers.values[index].location, Set(servers.values[index].shards.volumes.keys)))
-        for id in changed.significant { indexReplica(id, on: key) }
-        if updateFacts(of: key) || hasMoved {
-            update(Set(servers.values[index].volumes.keys).union(changed.significant).sorted())
-        } else {
-            update(changed.significant.sorted())
-            for id in changed.resized { refresh(id) }
+    }
+
+    private mutating func takeReplicas(
+        _ beat: Heartbeat, at position: Int, isFirst: Bool, updatesAll: Bool
+    ) {
+        let (key, count) = (servers.values[position].key, servers.values[position].volumes.count)
+        let changed = servers.values[position].take(
+            beat, isFirst: isFirst, isManaged: catalog.isEnabled)
+        replicaCount += servers.values[position].volumes.count - count
+        var ids = changed.significant.sorted()
+        for id in ids where servers.values[position].volumes.contains(id) {
+            indexReplicas(id, adding: key)
         }
+        if updatesAll {
+            ids += servers.values[position].volumes.keys.filter {
+                !changed.significant.contains($0)
+            }
+        }
+        updateSoon(ids)
+        for id in changed.resized { refresh(id) }
     }
 
     /// Counts a second without a heartbeat for every server; returns those that are silent from now on.
@@ -120,10 +157,11 @@ struct Topology {
         var urls: [String] = []
         for key in connectedServers.map(\.key) {
             withServer(key) { $0.silentSeconds += 1 }
-            guard servers[key]?.silentSeconds == ServerNode.silenceLimit, updateFacts(of: key)
+            guard let index = servers.index(forKey: key),
+                servers.values[index].silentSeconds == ServerNode.silenceLimit, updateFacts(of: key)
             else { continue }
             urls.append(servers[key]?.url ?? "")
-            update(volumes(on: key))
+            updateSoon(volumes(on: key))
         }
         return urls
     }
@@ -132,7 +170,7 @@ struct Topology {
     ///
     /// Returns the address of the server that is gone with it; `nil` when it had opened another.
     mutating func disconnect(connection: ConnectionID) -> String? {
-        guard let server = servers.values.first(where: { $0.link.connection == connection })
+        guard let server = servers.key(on: connection).flatMap({ servers[$0] })
         else { return nil }
         disconnect(server.key)
         return server.url
@@ -140,7 +178,7 @@ struct Topology {
 
     /// The server has gone, and its replicas with it.
     mutating func disconnect(_ key: ServerKey) {
-        guard let server = servers.removeValue(forKey: key) else { return }
+        guard let server = servers.remove(key) else { return }
         serverKeys[server.id] = nil
         replaceFacts(server.facts, with: nil)
         setShards(
@@ -149,8 +187,26 @@ struct Topology {
         replicaCount -= server.volumes.count
         let ids = server.volumes.keys.sorted()
         changes.removed(ids, at: server.location)
-        for id in ids { indexReplica(id, on: key) }
-        update(ids)
+        updateSoon(ids)
+    }
+
+    /// Updates the first of many volumes now, and leaves the others to ``updateOutdated()``.
+    mutating func updateSoon(_ ids: [VolumeID]) {
+        let first = Array(ids.prefix(Topology.refreshLimit))
+        for id in first { indexReplicas(id, adding: nil) }
+        update(first)
+        outdated += ids.dropFirst(first.count)
+    }
+
+    mutating func updateOutdated() {
+        let ids = Array(outdated.suffix(Topology.refreshLimit))
+        if ids.count == outdated.count { outdated = [] } else { outdated.removeLast(ids.count) }
+        updateSoon(ids)
+    }
+
+    /// The digest of what is known of a server's replicas.
+    func digest(of id: String) -> UInt64? {
+        serverKey(id).flatMap(servers.index(forKey:)).map { servers.values[$0].digest }
     }
 
     /// Changes a server in place; the caller refreshes the volumes that this concerns.
@@ -174,7 +230,7 @@ struct Topology {
         }
         nextServerKey += 1
         serverKeys[identity.id] = nextServerKey
-        servers[nextServerKey] = ServerNode(key: nextServerKey, identity: identity, link: link)
+        servers.add(ServerNode(key: nextServerKey, identity: identity, link: link))
         return nextServerKey
     }
 
@@ -184,7 +240,6 @@ struct Topology {
         let listed = volumes(on: key).filter { volumes[$0]?.lookup.contains(key) == true }
         changes.removed(listed, at: old)
         changes.added(listed, at: new)
-        for id in listed { volumes[id]?.locations = [] }
     }
 
     /// Returns whether a server's facts have changed.
@@ -218,36 +273,52 @@ struct Topology {
         racks[server.dataCenter, default: []].insert(server.rack)
     }
 
-    /// Brings ``replicaServers`` in line with what a server has.
-    private mutating func indexReplica(_ id: VolumeID, on key: ServerKey) {
-        var keys = replicaServers[id] ?? []
-        let isThere = servers[key]?.volumes[id] != nil
-        guard isThere != keys.contains(key) else { return }
-        if isThere {
-            keys.append(key)
-            keys.sort { (servers[$0]?.url ?? "") < (servers[$1]?.url ?? "") }
-        } else {
-            keys.removeAll { $0 == key }
+    /// Brings ``replicaServers`` in line with what the servers have; `key` is one that may be missing there.
+    private mutating func indexReplicas(_ id: VolumeID, adding key: ServerKey?) {
+        let old = replicaServers[id] ?? ServerList()
+        func hasReplica(_ key: ServerKey) -> Bool {
+            servers.index(forKey: key).map { servers.values[$0].volumes.contains(id) } ?? false
         }
-        replicaServers[id] = keys.isEmpty ? nil : keys
+        func url(_ key: ServerKey) -> String {
+            servers.index(forKey: key).map { servers.values[$0].url } ?? ""
+        }
+        let added = key.flatMap { old.contains($0) ? nil : $0 }
+        guard added != nil || !old.allSatisfy(hasReplica) else { return }
+        var keys = old.filter(hasReplica)
+        if let added {
+            keys.append(added)
+            keys.sort { url($0) < url($1) }
+        }
+        replicaServers[id] = keys.isEmpty ? nil : ServerList(keys)
         guard id > acceptedVolumeID else { return }
         if keys.isEmpty { unacceptedVolumes.remove(id) } else { unacceptedVolumes.insert(id) }
     }
 }
 
 extension Topology: ClusterMap {
-    func server(_ key: ServerKey) -> ServerFacts? { servers[key]?.facts }
+    func server(_ key: ServerKey) -> ServerFacts? {
+        servers.index(forKey: key).flatMap { servers.values[$0].facts }
+    }
 
     func server(holding directory: PlaceID) -> ServerFacts? {
         directoryOwners[directory].flatMap { server($0) }
     }
 
     func capacity(of server: ServerKey, diskType: String) -> Capacity {
-        servers[server]?.capacity(diskType) ?? Capacity()
+        servers.index(forKey: server).map { servers.values[$0].capacity(diskType) } ?? Capacity()
     }
 
     func replicas(of id: VolumeID) -> [ObservedReplica] {
-        replicaServers[id]?.compactMap { servers[$0]?.replica(of: id) } ?? []
+        guard let keys = replicaServers[id] else { return [] }
+        var replicas: [ObservedReplica] = []
+        replicas.reserveCapacity(keys.count)
+        for key in keys {
+            guard let index = servers.index(forKey: key),
+                let replica = servers.values[index].replica(of: id)
+            else { continue }
+            replicas.append(replica)
+        }
+        return replicas
     }
 
     func volumes(on server: ServerKey) -> [VolumeID] {
@@ -255,6 +326,12 @@ extension Topology: ClusterMap {
     }
 
     func absence(of id: VolumeID, on server: ServerKey) -> Absence? {
-        servers[server]?.absence(of: id)
+        servers.index(forKey: server).flatMap { servers.values[$0].absence(of: id) }
     }
+
+    func isKnownHealthy(_ id: VolumeID) -> Bool {
+        outdated.isEmpty && volumes[id]?.isHealthy == true
+    }
+
+    var uncataloguedVolumes: [VolumeID] { replicaServers.keys.filter { !catalog.contains($0) } }
 }

@@ -6,14 +6,15 @@ import Wire
 
 /// Why a volume takes no new files.
 enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
-    case readOnly(server: String, why: String)
+    // No case is larger than this one, which most volumes of a large cluster have.
     case full(size: UInt64, limit: UInt64)
+    indirect case readOnly(server: String, why: String)
     case missingReplicas(have: [String], want: Int)
     case staleReplicas(of: VolumeID, on: [String])
     case extraReplicas(have: [String], want: Int)
-    case twiceOnServer(server: String, directories: [UInt32])
+    indirect case twiceOnServer(server: String, directories: [UInt32])
     case vacuuming
-    case replicasDiffer(one: String, other: String)
+    indirect case replicasDiffer(one: String, other: String)
     case idNotAccepted
     case retiring
     case notResponding(server: String)
@@ -71,7 +72,9 @@ extension Topology {
                 one: "\(one) on \(first.server.url)", other: "\(other) on \(member.server.url)")
         }
         for member in members {
-            guard let directories = servers[member.server.key]?.doubles[set.id] else { continue }
+            guard let index = servers.index(forKey: member.server.key),
+                let directories = servers.values[index].doubles[set.id]
+            else { continue }
             return .twiceOnServer(server: member.server.url, directories: directories)
         }
         if set.isAssignable { return nil }

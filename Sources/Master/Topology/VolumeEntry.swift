@@ -2,37 +2,44 @@ import Allocation
 import Cluster
 import Model
 import ReplicaControl
-import Wire
 
 /// What clients and tools are told of a volume, kept ready so that no request has to judge its replicas.
 struct VolumeEntry {
     let id: VolumeID
-    /// Index of its layout.
-    var layout: Int
-    /// The servers that lookups name, in their order.
-    var lookup: [ServerKey] = []
-    /// The `locations` of a lookup's answer; empty when there are none.
-    var locations: [UInt8] = []
-    /// Why it takes no new files; `nil` when it does.
-    var reason: UnwritableReason?
-    /// The servers whose replicas listings for tools leave out.
-    var hidden: [ServerKey] = []
     /// It is listed with more replicas than it should have, and they may differ.
     var isDisputed = false
+    /// See ``VolumeHealth/hasNoIssue(_:in:)``.
+    var isHealthy = false
+    /// Index of its layout.
+    var layout: Int
+    /// The servers whose replicas listings for tools leave out.
+    var hidden: [ServerKey] = []
+    /// The servers that lookups name, in their order.
+    var lookup = ServerList()
+    /// Why it takes no new files; `nil` when it does.
+    var reason: UnwritableReason?
 }
 
 extension Topology {
     /// Refreshes volumes, and has the scheduler check them.
     mutating func update(_ ids: [VolumeID]) {
-        for id in ids { refresh(id) }
-        dirty += ids
+        for id in ids {
+            let set = refresh(id)
+            if !isAwaitingSweep || set?.isUndisturbed != true { dirty.append(id) }
+        }
     }
 
     /// Derives a volume's lookup, layout and writability from its replicas, and tells the watchers.
-    mutating func refresh(_ id: VolumeID) {
-        guard replicaServers[id] != nil || volumes[id] != nil else { return }
+    @discardableResult
+    mutating func refresh(_ id: VolumeID) -> ReplicaSet? {
+        guard replicaServers[id] != nil || volumes[id] != nil else { return nil }
         let set = ReplicaSet(id, in: self)
         if let set { settleNewReplicas(of: set) }
+        updateEntry(of: id, set)
+        return set
+    }
+
+    private mutating func updateEntry(of id: VolumeID, _ set: ReplicaSet?) {
         let old = volumes[id]
         guard let set, set.isLive,
             let first = set.members.first ?? set.replicas.first?.observed
@@ -42,7 +49,7 @@ extension Topology {
             if !isAway { layouts[old.layout].wantFewer() }
             layouts.remove(id, from: old.layout)
             volumes[id] = nil
-            return announce(id, from: old.lookup, to: [])
+            return announce(id, from: old.lookup, to: ServerList())
         }
         var key = LayoutKey(first.info)
         key.replication = set.row.replication
@@ -51,17 +58,14 @@ extension Topology {
             layouts.remove(id, from: entry.layout)
             entry.layout = layouts.add(id, to: key)
         }
-        let lookup = set.lookup.map(\.server.key)
-        if lookup != entry.lookup || entry.locations.isEmpty {
-            announce(id, from: entry.lookup, to: lookup)
-            entry.lookup = lookup
-            var json = JSONWriter()
-            if !lookup.isEmpty { json.locations(places(entry)) }
-            entry.locations = json.bytes
-        }
+        let lookup = ServerList(set.lookup.map(\.server.key))
+        announce(id, from: entry.lookup, to: lookup)
+        entry.lookup = lookup
         entry.reason = reason(set)
-        entry.hidden = set.leftovers.map(\.server.key)
+        let hasOthers = set.replicas.count > set.members.count
+        entry.hidden = hasOthers ? set.leftovers.map(\.server.key) : []
         entry.isDisputed = set.isDisputed
+        entry.isHealthy = VolumeHealth.hasNoIssue(set, in: self)
         volumes[id] = entry
         if entry.reason == nil {
             let slot = slot(set)
@@ -79,12 +83,12 @@ extension Topology {
         }
     }
 
-    private mutating func announce(_ id: VolumeID, from old: [ServerKey], to new: [ServerKey]) {
+    private mutating func announce(_ id: VolumeID, from old: ServerList, to new: ServerList) {
         for key in new where !old.contains(key) {
-            if let location = servers[key]?.location { changes.added([id], at: location) }
+            if let location = location(of: key) { changes.added([id], at: location) }
         }
         for key in old where !new.contains(key) {
-            if let location = servers[key]?.location { changes.removed([id], at: location) }
+            if let location = location(of: key) { changes.removed([id], at: location) }
         }
     }
 
@@ -94,20 +98,24 @@ extension Topology {
         let files = set.members.map(\.info.fileCount).max() ?? 0
         let limit = set.members.reduce(volumeSizeLimit) { limit, member in
             let type = LayoutKey.canonical(member.info.diskType)
-            return min(limit, servers[member.server.key]?.preferredVolumeSize(type) ?? .max)
+            let size = servers.index(forKey: member.server.key).flatMap {
+                servers.values[$0].preferredVolumeSize(type)
+            }
+            return min(limit, size ?? .max)
         }
         return WritableSlot(
             volume: set.id,
+            isCrowded: Double(size) >= Double(limit) * 0.9,
             remaining: Int64(clamping: limit) - Int64(clamping: min(size, volumeSizeLimit)),
             averageFile: files > 0 ? Int64(clamping: size / files) : 0,
-            isCrowded: Double(size) >= Double(limit) * 0.9,
-            targets: set.members.compactMap { servers[$0.server.key]?.target })
+            servers: ServerList(set.members.map(\.server.key)))
     }
 }
 
 extension ReplicaSet {
     /// Whether a tool that deletes surplus replicas might delete one with files that the others lack.
     fileprivate var isDisputed: Bool {
+        guard replicas.count > wanted else { return false }
         let unlisted = unlisted
         guard members.count + unlisted.count > wanted else { return false }
         guard unlisted.isEmpty, !row.hasDiverged, let first = members.first?.info else {

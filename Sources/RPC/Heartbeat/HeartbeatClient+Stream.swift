@@ -89,6 +89,9 @@ extension HeartbeatClient {
         private let flag = Atomic(false)
         /// A response has named a cluster.
         let namedCluster = Atomic(false)
+        /// The master checks digests, so it needs the whole list only when it asks for it.
+        let acceptsDeltas = Atomic(false)
+        let wantsFullList = Atomic(false)
 
         var isSet: Bool { flag.load(ordering: .relaxed) }
         func set() { flag.store(true, ordering: .relaxed) }
@@ -100,7 +103,8 @@ extension HeartbeatClient {
     ) async throws {
         let clock = ContinuousClock()
         let begun = clock.now
-        var lastFull = begun
+        var lastSummary = begun
+        let timeout = state.withLock { $0.firstAnswerTimeout }
         var composer = HeartbeatComposer(id: configuration.id, leader: leader)
         guard let first = state.withLock({ $0.report }) else { return }
         try await writer.write(composer.full(first, topologyID: cluster(leader)))
@@ -111,14 +115,25 @@ extension HeartbeatClient {
                 // the end of the requests ends the stream
                 return try await writer.write(composer.farewell(report))
             }
-            if !answered.isSet, clock.now - begun > HeartbeatClient.answerTime {
+            if !answered.isSet, clock.now - begun > timeout {
+                state.withLock {
+                    $0.firstAnswerTimeout = min(timeout * 3, HeartbeatClient.longestAnswerTime)
+                }
                 throw PeerError(
                     .unreachable, "\(leader.address) did not respond to the first heartbeat")
             }
             if answered.namedCluster.load(ordering: .acquiring) { composer.isOurs = true }
-            let isDue = clock.now - lastFull >= configuration.pulse * 0.9
-            if isDue || composer.needsFull(report) {
-                lastFull = clock.now
+            let isDue = clock.now - lastSummary >= configuration.pulse * 0.9
+            let isWanted = answered.wantsFullList.exchange(false, ordering: .acquiring)
+            if !isWanted, answered.acceptsDeltas.load(ordering: .acquiring) {
+                let id = cluster(leader)
+                guard let message = composer.changes(report, topologyID: id, isDue: isDue) else {
+                    continue
+                }
+                lastSummary = clock.now
+                try await writer.write(message)
+            } else if isWanted || isDue || composer.needsFull(report) {
+                lastSummary = clock.now
                 try await writer.write(composer.full(report, topologyID: cluster(leader)))
             } else if let delta = composer.delta(report) {
                 try await writer.write(delta)
@@ -153,6 +168,11 @@ extension HeartbeatClient {
                     wasMember: answered.isSet, redirection: leader)
             }
             answered.set()
+            if message.acceptsDeltas { answered.acceptsDeltas.store(true, ordering: .releasing) }
+            if message.resendFullVolumeList {
+                answered.wantsFullList.store(true, ordering: .releasing)
+                state.withLock { $0.wake }?.yield()
+            }
             if leader.topologyID.isEmpty, !message.topologyID.isEmpty,
                 !answered.namedCluster.exchange(true, ordering: .acquiringAndReleasing)
             {

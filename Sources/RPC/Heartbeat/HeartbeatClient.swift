@@ -11,7 +11,7 @@ public struct HeartbeatConfiguration: Sendable {
     public var memory: ClusterMemory
     /// The id it was given; empty for the report's id, and for `ip:port` to masters of the original.
     public var id = ""
-    /// Time between two full reports.
+    /// Time between two heartbeats while nothing changes.
     public var pulse = Duration.seconds(5)
     /// Is called when the masters it was told of are all of another cluster than the one it remembers; then
     /// it reports to nobody.
@@ -35,7 +35,8 @@ public struct HeartbeatConfiguration: Sendable {
 /// Reports a volume server's state to whichever master leads, for as long as the server runs.
 ///
 /// It finds the leader through any master it knows, sends the whole list first, a delta as soon as
-/// a volume came or went, and the whole list with every pulse. When the stream breaks, or the leader
+/// a volume changes, and with every pulse a digest of the list, or the whole list if the master checks no
+/// digests. When the stream breaks, or the leader
 /// names another, or another leads in place of one that no longer answers, it goes on elsewhere at once.
 /// While masters answer and have no leader it looks again and again, else with growing pauses.
 public final class HeartbeatClient: Sendable {
@@ -61,6 +62,8 @@ public final class HeartbeatClient: Sendable {
     static let duplicatePause = Duration.seconds(2)
     /// Time a master may take to answer a question or the first report.
     static let answerTime = Duration.seconds(2)
+    /// The first report's time grows to this: a new leader that is busy with many lists is not helped by more.
+    static let longestAnswerTime = Duration.seconds(18)
     /// Masters that are asked.
     static let masterLimit = 32
     /// Bytes of an address or id that a master sends; longer ones are not kept.
@@ -97,6 +100,7 @@ public final class HeartbeatClient: Sendable {
         var waiters: [UInt64: CheckedContinuation<Void, Never>] = [:]
         var nextWaiter: UInt64 = 0
         var isStopping = false
+        var firstAnswerTimeout = HeartbeatClient.answerTime
         var disconnections: [String: Int] = [:]
         var task: Task<Void, Never>?
     }
@@ -245,6 +249,7 @@ public final class HeartbeatClient: Sendable {
         state.withLock { $0.authorityObserver }?(catalogAuthority)
         let (isNew, waiters) = state.withLock { state in
             let isNew = state.membership?.master != master
+            state.firstAnswerTimeout = HeartbeatClient.answerTime
             // only the first answer tells it
             if isNew || volumeSizeLimit > 0 {
                 state.membership = Membership(

@@ -20,6 +20,9 @@ struct HeartbeatComposer {
     private var toldStatuses: [VolumeID: ReplicaStatus] = [:]
     private var toldAbsences: [VolumeID: Absence] = [:]
     private var toldMarks: Set<VolumeID> = []
+    private var toldClosed: Set<String> = []
+    /// What a master that checks digests has; `nil` if the next message to it must be the whole list.
+    private var list: ReplicaList?
 
     init(id: String, leader: FoundLeader) {
         self.id = id
@@ -60,14 +63,14 @@ struct HeartbeatComposer {
         toldMarks = report.markedReadOnly
     }
 
-    /// The whole list.
-    mutating func full(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat {
-        told = Dictionary(report.volumes.map { ($0.id, $0) }) { first, _ in first }
+    /// Everything but the volumes.
+    private mutating func summary(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat
+    {
         toldSlots = report.directorySlots
         toldProblems = report.directoryProblems
         toldHeld = report.heldVolumes
         toldState = report.stateVersion
-        noteReplicas(report)
+        toldClosed = report.closedDirectories
         var message = head(report)
         message.publicURL = report.publicURL
         message.grpcPort = UInt32(clamping: report.grpcPort)
@@ -85,14 +88,10 @@ struct HeartbeatComposer {
             ?? 0
         message.diskTotalBytes = report.diskSpace.mapValues(\.total)
         message.diskFreeBytes = report.diskSpace.mapValues(\.free)
-        message.volumes = report.volumes.map { entry($0, of: report) }
-        message.absences = toldAbsences.mapValues { UInt32($0.rawValue) }
-        message.hasNoVolumes_p = report.volumes.isEmpty
         message.hasNoEcShards_p = true
         let directories = report.directoryIDs.isEmpty ? [report.id] : report.directoryIDs
         // the original would take two empty ones for one directory
         message.locationUuids = isOriginal ? directories.filter { !$0.isEmpty } : directories
-        message.openingVolumes = report.openingVolumes
         message.heldVolumes = report.heldVolumes
         message.closedDirectories = report.closedDirectories.sorted()
         message.directoryPaths = report.directoryPaths
@@ -105,13 +104,47 @@ struct HeartbeatComposer {
         return message
     }
 
-    /// Whether something changed that only the whole list tells.
-    func needsFull(_ report: ServerReport) -> Bool {
-        if report.directorySlots != toldSlots || report.directoryProblems != toldProblems
+    private func hasNewSummary(_ report: ServerReport) -> Bool {
+        report.directorySlots != toldSlots || report.directoryProblems != toldProblems
             || report.stateVersion != toldState || report.heldVolumes != toldHeld
-        {
-            return true
+            || report.closedDirectories != toldClosed
+    }
+
+    /// The whole list.
+    mutating func full(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat {
+        told = Dictionary(report.volumes.map { ($0.id, $0) }) { first, _ in first }
+        noteReplicas(report)
+        var message = summary(report, topologyID: topologyID)
+        message.volumes = report.volumes.map { entry($0, of: report) }
+        message.absences = toldAbsences.mapValues { UInt32($0.rawValue) }
+        message.hasNoVolumes_p = report.volumes.isEmpty
+        message.openingVolumes = report.openingVolumes
+        list = reportsReplicas(report) ? ReplicaList() : nil
+        if let delta = list?.update(to: report.listedReplicas, absences: report.absences) {
+            message.replicaDigest = delta.digest
         }
+        return message
+    }
+
+    /// Every change and the digest, for a master that accepts deltas; `nil` if there is none, and nothing is due.
+    mutating func changes(_ report: ServerReport, topologyID: String, isDue: Bool)
+        -> MasterPb_Heartbeat?
+    {
+        guard let delta = list?.update(to: report.listedReplicas, absences: report.absences),
+            delta.count <= max(HeartbeatComposer.deltaLimit, report.volumes.count)
+        else { return full(report, topologyID: topologyID) }
+        guard isDue || delta.count > 0 || hasNewSummary(report) else { return nil }
+        var message = summary(report, topologyID: topologyID)
+        message.changedVolumes = delta.changed.map { entry($0.info, of: report) }
+        message.deletedVolumes = delta.removed.map { id in .with { $0.id = id } }
+        message.absences = delta.absences.mapValues { UInt32($0.rawValue) }
+        message.replicaDigest = delta.digest
+        return message
+    }
+
+    /// Whether something changed that other masters learn only from the whole list.
+    func needsFull(_ report: ServerReport) -> Bool {
+        if hasNewSummary(report) { return true }
         // A delta ends an absence only by listing the volume.
         let hasEnded = { (id: VolumeID) in report.absences[id] == nil && report.statuses[id] == nil
         }
@@ -136,7 +169,7 @@ struct HeartbeatComposer {
         return new > HeartbeatComposer.deltaLimit
     }
 
-    /// Volumes that came, went, or changed their status; `nil` when none did.
+    /// For other masters: volumes that came, went, or changed their status; `nil` when none did.
     mutating func delta(_ report: ServerReport) -> MasterPb_Heartbeat? {
         let now = Dictionary(report.volumes.map { ($0.id, $0) }) { first, _ in first }
         let hasStatuses = reportsReplicas(report)
@@ -150,7 +183,7 @@ struct HeartbeatComposer {
         let absences = hasStatuses ? report.absences.filter { toldAbsences[$0] != $1 } : [:]
         let gone = told.values.filter { now[$0.id] == nil }
         guard !changed.isEmpty || !gone.isEmpty || !absences.isEmpty else { return nil }
-        told = now
+        (told, list) = (now, nil)
         var message = head(report)
         if hasStatuses {
             noteReplicas(report)
@@ -169,5 +202,16 @@ struct HeartbeatComposer {
         message.hasNoVolumes_p = true
         message.isStopping = true
         return message
+    }
+}
+
+extension ServerReport {
+    /// The replicas as a master reads them from a message.
+    fileprivate var listedReplicas: [ListedReplica] {
+        volumes.map {
+            ListedReplica(
+                info: VolumeInfo($0.message), status: statuses[$0.id],
+                isMarked: markedReadOnly.contains($0.id))
+        }
     }
 }

@@ -21,7 +21,7 @@ public enum RPCServerError: Error, Sendable, Equatable, CustomStringConvertible 
 ///
 /// A method that none of its services has is answered `UNIMPLEMENTED`.
 public final class RPCServer: Sendable {
-    /// Connections at once; further ones are closed at once.
+    /// Connections at once, unless a server is given another limit; further ones are closed at once.
     public static let connectionLimit = 4096
 
     /// The port it listens on.
@@ -41,7 +41,7 @@ public final class RPCServer: Sendable {
     public static func start(
         host: String, port: Int, services: [any RPCService], loops: Loops, tls: TLSEndpoint? = nil,
         maxRequestBytes: Int = RPCSettings.messageBytes, fast: FastPath = FastPath(),
-        logger: Logger
+        connectionLimit: Int = RPCServer.connectionLimit, logger: Logger
     ) async throws(RPCServerError) -> RPCServer {
         var routes = RPCRoutes()
         for service in services { service.register(in: &routes) }
@@ -51,14 +51,16 @@ public final class RPCServer: Sendable {
                 host: host.isEmpty ? "0.0.0.0" : host, port: port, on: loops,
                 tls: tls.map { TLSAcceptor($0) },
                 refused: { logger.warning("cannot accept a gRPC connection: \($0)") },
-                accept: { accept($0, rules, logger) })
+                accept: { accept($0, rules, connectionLimit, logger) })
             return RPCServer(listener, rules.register)
         } catch {
             throw .cannotListen(host: host, port: port, reason: "\(error)")
         }
     }
 
-    private static func accept(_ socket: Connection, _ rules: ServerRules, _ logger: Logger) {
+    private static func accept(
+        _ socket: Connection, _ rules: ServerRules, _ connectionLimit: Int, _ logger: Logger
+    ) {
         let connection = ServerConnection(socket, rules: rules)
         let box = OnLoop(connection, on: socket.loop)
         guard let count = rules.register.add(box, ObjectIdentifier(connection)) else {

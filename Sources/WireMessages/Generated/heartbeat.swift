@@ -51,6 +51,13 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var takesDirectives = false
     public var absences: [UInt32: UInt32] = [:]
     public var isStopping = false
+    public var replicaDigest: UInt64 {
+        get { _replicaDigest ?? 0 }
+        set { _replicaDigest = newValue }
+    }
+    public var hasReplicaDigest: Bool { _replicaDigest != nil }
+    public mutating func clearReplicaDigest() { _replicaDigest = nil }
+    private var _replicaDigest: UInt64?
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -90,6 +97,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1008: try reader.read(&takesDirectives)
         case 1009: try reader.read(&absences)
         case 1010: try reader.read(&isStopping)
+        case 1011: try reader.read(&_replicaDigest)
         default: reader.keep()
         }
     }
@@ -129,6 +137,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1008, takesDirectives)
         writer.write(1009, absences)
         writer.write(1010, isStopping)
+        writer.write(1011, _replicaDigest)
     }
 }
 
@@ -148,6 +157,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
     public var topologyEpoch: UInt64 = 0
     public var closedDirectories: [String] = []
     public var catalogAuthority: UInt64 = 0
+    public var acceptsDeltas = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -166,6 +176,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
         case 1003: try reader.read(&topologyEpoch)
         case 1004: try reader.read(&closedDirectories)
         case 1005: try reader.read(&catalogAuthority)
+        case 1006: try reader.read(&acceptsDeltas)
         default: reader.keep()
         }
     }
@@ -184,6 +195,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
         writer.write(1003, topologyEpoch)
         writer.write(1004, closedDirectories)
         writer.write(1005, catalogAuthority)
+        writer.write(1006, acceptsDeltas)
     }
 }
 

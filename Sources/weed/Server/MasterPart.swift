@@ -51,7 +51,7 @@ struct MasterPart: Sendable {
                 context.logger.warning(
                     "\(settings.directory) is on \(kind): \(NetworkFileSystem.danger)")
             }
-            context.metrics.add("master") { service.write(to: &$0) }
+            context.metrics.add("master") { await service.write(to: &$0) }
             let own = HostPort(host: service.advertisedHost, port: service.port)
             let push = settings.metricsGateway.map { gateway in
                 MetricsPush(part: "master", instance: "\(own)", context).start { gateway }

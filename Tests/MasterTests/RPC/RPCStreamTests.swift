@@ -1,4 +1,5 @@
 import Access
+import Cluster
 import Model
 import RPC
 import Synchronization
@@ -50,6 +51,28 @@ import WireMessages
             #expect(heard.map(\.masters.count) == [1, 2])
             // Nothing in it sends anybody elsewhere or changes a limit.
             #expect(heard.last?.leader == "" && heard.last?.volumeSizeLimit == 1 << 20)
+        }
+    }
+
+    @Test func aDigestThatDiffersIsAnsweredWithARequestForTheList() async throws {
+        let server = FakeServer("127.0.0.1:8081")
+        try await rpc.withMaster([server]) { _, channels, address in
+            var delta = rpc.full(server)
+            (delta.hasNoVolumes_p, delta.replicaDigest) = (false, 0)
+            var wrong = delta
+            wrong.replicaDigest = 1
+            let messages = [rpc.full(server), delta, wrong, wrong, rpc.full(server), delta, wrong]
+            let answers = try await channels.stream(address) { client in
+                try await client.bidirectional(
+                    MasterPb_Seaweed.sendHeartbeat,
+                    requests: { for message in messages { try await $0.write(message) } },
+                    answers: {
+                        try await $0.reduce(into: [MasterPb_HeartbeatResponse]()) { $0.append($1) }
+                    })
+            }
+            #expect(answers.map(\.resendFullVolumeList) == [false, true, true])
+            // SeaweedFS servers would send their own digest, which is not checked.
+            #expect(answers.allSatisfy { $0.acceptsDeltas && !$0.volumeDigestSupported })
         }
     }
 

@@ -1,0 +1,76 @@
+/// A dictionary by volume id that has no slow step, however large it is.
+///
+/// It lies in pages of 64 ids. So it never rehashes its values, and a write after a copy copies one page and the
+/// list of pages. The order of iteration differs between processes.
+@usableFromInline
+package struct VolumeTable<Value: Sendable>: Sendable {
+    @usableFromInline
+    struct Page: Sendable {
+        /// A bit for each id that has a value.
+        @usableFromInline var present: UInt64 = 0
+        /// By id.
+        @usableFromInline var values: [Value] = []
+
+        @inlinable init() {}
+
+        @inlinable func position(_ bit: UInt64) -> Int { (present & (bit - 1)).nonzeroBitCount }
+
+        /// Returns how many values it has gained.
+        @inlinable mutating func set(_ value: Value?, at bit: UInt64) -> Int {
+            let position = position(bit)
+            let before = values.count
+            if present & bit == 0 {
+                if let value { values.insert(value, at: position) }
+            } else if let value {
+                values[position] = value
+            } else {
+                values.remove(at: position)
+            }
+            if values.count != before { present ^= bit }
+            return values.count - before
+        }
+    }
+
+    @usableFromInline var pages: [UInt32: Page] = [:]
+    @usableFromInline var total = 0
+
+    @inlinable package init() {}
+
+    @inlinable package var count: Int { total }
+    @inlinable package var isEmpty: Bool { total == 0 }
+
+    @inlinable package subscript(id: UInt32) -> Value? {
+        get {
+            let bit: UInt64 = 1 << UInt64(id & 63)
+            guard let page = pages[id >> 6], page.present & bit != 0 else { return nil }
+            return page.values[page.position(bit)]
+        }
+        set {
+            guard newValue != nil || pages[id >> 6] != nil else { return }
+            total += pages[id >> 6, default: Page()].set(newValue, at: 1 << UInt64(id & 63))
+            if newValue == nil, pages[id >> 6]?.present == 0 { pages[id >> 6] = nil }
+        }
+    }
+
+    @inlinable package subscript(id: UInt32, default fallback: @autoclosure () -> Value) -> Value {
+        get { self[id] ?? fallback() }
+        set { self[id] = newValue }
+    }
+
+    @inlinable package var keys: [UInt32] {
+        var keys: [UInt32] = []
+        keys.reserveCapacity(total)
+        for (number, page) in pages {
+            var rest = page.present
+            while rest != 0 {
+                keys.append(number << 6 | UInt32(rest.trailingZeroBitCount))
+                rest &= rest - 1
+            }
+        }
+        return keys
+    }
+
+    @inlinable package var values: FlattenSequence<[[Value]]> {
+        pages.values.map(\.values).joined()
+    }
+}

@@ -1,0 +1,119 @@
+import Model
+import ReplicaControl
+
+/// The replicas of one server, in some 120 bytes each.
+struct ReplicaTable {
+    /// What a replica has in common with many others: all but its numbers and its collection.
+    private final class Profile: Sendable {
+        let replica: ReportedReplica
+
+        init(_ replica: ReportedReplica) { self.replica = replica }
+    }
+
+    private struct Row {
+        let profile: Profile
+        let collection: String
+        let size, fileCount, deleteCount, deletedByteCount: UInt64
+        let modifiedAtSecond: Int64
+        let openID, epoch, scrubbedAt: UInt64
+        let id: VolumeID
+        let diskID: UInt32
+        let compactRevision: UInt16
+
+        init(_ replica: ReportedReplica, _ profile: Profile) {
+            let (info, status) = (replica.info, replica.status)
+            self.profile = profile
+            (id, collection, diskID) = (info.id, info.collection, info.diskID)
+            (size, fileCount, deleteCount) = (info.size, info.fileCount, info.deleteCount)
+            (deletedByteCount, modifiedAtSecond) = (info.deletedByteCount, info.modifiedAtSecond)
+            compactRevision = info.compactRevision
+            (openID, epoch) = (status?.openID ?? 0, status?.epoch ?? 0)
+            scrubbedAt = status?.scrubbedAt ?? 0
+        }
+
+        var replica: ReportedReplica {
+            var replica = profile.replica
+            (replica.info.id, replica.info.collection, replica.info.diskID) = (
+                id, collection, diskID
+            )
+            (replica.info.size, replica.info.fileCount) = (size, fileCount)
+            (replica.info.deleteCount, replica.info.deletedByteCount) = (
+                deleteCount, deletedByteCount
+            )
+            replica.info.modifiedAtSecond = modifiedAtSecond
+            replica.info.compactRevision = compactRevision
+            replica.status?.openID = openID
+            replica.status?.epoch = epoch
+            replica.status?.scrubbedAt = scrubbedAt
+            return replica
+        }
+    }
+
+    /// Profiles that are offered to new rows; a miss only costs memory.
+    private static let profileLimit = 16
+
+    private var rows: [Row] = []
+    private var positions: [VolumeID: UInt32] = [:]
+    /// The most recently used last.
+    private var profiles: [Profile] = []
+    /// The wrapping sum of the replicas' ``ListedReplica/digest``.
+    private(set) var digest: UInt64 = 0
+
+    var count: Int { rows.count }
+    var keys: [VolumeID] { rows.map(\.id) }
+    var values: [ReportedReplica] { rows.map(\.replica) }
+
+    func contains(_ id: VolumeID) -> Bool { positions[id] != nil }
+
+    subscript(id: VolumeID) -> ReportedReplica? { positions[id].map { rows[Int($0)].replica } }
+
+    mutating func reserveCapacity(_ count: Int) {
+        guard count > rows.capacity else { return }
+        rows.reserveCapacity(count)
+        positions.reserveCapacity(count)
+    }
+
+    /// Returns the replica that it replaces.
+    mutating func update(_ replica: ReportedReplica) -> ReportedReplica? {
+        let row = Row(replica, profile(of: replica))
+        digest &+= replica.listed.digest
+        guard let position = positions[row.id] else {
+            // Doubling would waste more than a table that grows slowly ever fills.
+            if rows.count == rows.capacity { rows.reserveCapacity(rows.count * 9 / 8 + 8) }
+            positions[row.id] = UInt32(rows.count)
+            rows.append(row)
+            return nil
+        }
+        let old = rows[Int(position)].replica
+        rows[Int(position)] = row
+        digest &-= old.listed.digest
+        return old
+    }
+
+    mutating func remove(_ id: VolumeID) -> ReportedReplica? {
+        guard let position = positions.removeValue(forKey: id) else { return nil }
+        rows.swapAt(Int(position), rows.count - 1)
+        let old = rows.removeLast().replica
+        if position < rows.count { positions[rows[Int(position)].id] = position }
+        digest &-= old.listed.digest
+        return old
+    }
+
+    private mutating func profile(of replica: ReportedReplica) -> Profile {
+        var common = replica
+        common.info = VolumeInfo(
+            id: 0, replication: replica.info.replication, ttl: replica.info.ttl,
+            diskType: replica.info.diskType, version: replica.info.version,
+            readOnlyReason: replica.info.readOnlyReason,
+            readOnlyCanDelete: replica.info.readOnlyCanDelete)
+        common.status?.openID = 0
+        common.status?.epoch = 0
+        common.status?.scrubbedAt = 0
+        if let last = profiles.last, last.replica == common { return last }
+        let known = profiles.lastIndex { $0.replica == common }
+        let profile = known.map { profiles.remove(at: $0) } ?? Profile(common)
+        if profiles.count == ReplicaTable.profileLimit { profiles.removeFirst() }
+        profiles.append(profile)
+        return profile
+    }
+}

@@ -1,0 +1,78 @@
+import Cluster
+
+/// The connected servers.
+///
+/// A ``ServerNode`` has some thirty references to count when it is copied. So what runs for every replica or
+/// request reads ``values`` in place, at ``index(forKey:)``.
+struct ServerTable {
+    /// In no order.
+    var values: [ServerNode] = []
+    private var indexes: [ServerKey: Int] = [:]
+
+    var count: Int { values.count }
+    var isEmpty: Bool { values.isEmpty }
+
+    func index(forKey key: ServerKey) -> Int? { indexes[key] }
+
+    subscript(key: ServerKey) -> ServerNode? { indexes[key].map { values[$0] } }
+
+    /// The keys of the servers at an address.
+    func keys(at url: String) -> [ServerKey] {
+        values.indices.filter { values[$0].url == url }.map { values[$0].key }
+    }
+
+    func key(on connection: ConnectionID) -> ServerKey? {
+        values.indices.first { values[$0].link.connection == connection }.map { values[$0].key }
+    }
+
+    mutating func add(_ server: ServerNode) {
+        indexes[server.key] = values.count
+        values.append(server)
+    }
+
+    mutating func remove(_ key: ServerKey) -> ServerNode? {
+        guard let index = indexes.removeValue(forKey: key) else { return nil }
+        values.swapAt(index, values.count - 1)
+        let server = values.removeLast()
+        if index < values.count { indexes[values[index].key] = index }
+        return server
+    }
+}
+
+/// The servers of one volume; up to three take no memory of their own.
+struct ServerList: RandomAccessCollection, Equatable, Sendable {
+    private enum Storage: Equatable {
+        /// Each key plus one, then zeros.
+        case few(UInt32, UInt32, UInt32)
+        case many([ServerKey])
+    }
+
+    private let storage: Storage
+
+    init(_ keys: [ServerKey] = []) {
+        guard keys.count <= 3, keys.allSatisfy({ (0..<Int(UInt32.max)).contains($0) }) else {
+            storage = .many(keys)
+            return
+        }
+        func field(_ index: Int) -> UInt32 { index < keys.count ? UInt32(keys[index] + 1) : 0 }
+        storage = .few(field(0), field(1), field(2))
+    }
+
+    var startIndex: Int { 0 }
+
+    var endIndex: Int {
+        switch storage {
+        case .few(let first, let second, let third):
+            third > 0 ? 3 : second > 0 ? 2 : first > 0 ? 1 : 0
+        case .many(let keys): keys.count
+        }
+    }
+
+    subscript(index: Int) -> ServerKey {
+        switch storage {
+        case .few(let first, let second, let third):
+            Int(index == 0 ? first : index == 1 ? second : third) - 1
+        case .many(let keys): keys[index]
+        }
+    }
+}
