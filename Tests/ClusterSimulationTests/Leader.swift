@@ -28,6 +28,7 @@ final class Connection: @unchecked Sendable {
     private let directories: [Machine.Directory]
     private(set) var facts: ServerFacts
     var report = Report()
+    var lists: HeartbeatLists
     /// Replicas that appeared after the first heartbeat.
     var new: Set<VolumeID> = []
     var lastHeard: Ticks?
@@ -38,6 +39,7 @@ final class Connection: @unchecked Sendable {
         self.leader = leader
         self.machine = machine
         self.key = key
+        lists = HeartbeatLists(seed: machine.world.seed &* 1000 &+ UInt64(key))
         directories = machine.directories
         facts = Connection.facts(machine, key, directories, isSilent: false)
     }
@@ -95,7 +97,6 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         began = world.now
         scheduler = Scheduler(world.settings)
         (catalog, marks) = (world.register.catalog, world.register.holders)
-        scheduler.markDirty(catalog.rows().map(\.id))
         task = world.timeline.spawn { await Executor(self).run() }
         tick()
     }
@@ -134,8 +135,13 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     }
 
     /// Returns whether the connection is open.
-    func receive(_ report: Report, over connection: Connection) -> Bool {
+    func receive(_ message: Heartbeat, over connection: Connection) -> Bool {
         guard connection.isUsable else { return false }
+        let report = connection.report.applying(message)
+        if !world.isInSync(report, after: message) {
+            connection.lists.told = nil
+            connection.machine.server?.statusChanged()
+        }
         let (before, isFirst) = (connection.report, connection.lastHeard == nil)
         if isFirst {
             let earlier = connections.first { $0.machine === connection.machine }
@@ -157,7 +163,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
             connection.new.insert(id)
         }
         guard !changed.isEmpty else { return true }
-        scheduler.markDirty(changed)
+        markDirty(changed)
         wake()
         return true
     }
@@ -171,8 +177,14 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
 
     private func markDirty(_ connection: Connection) {
         let report = connection.report
-        scheduler.markDirty(Set(report.replicas.keys).union(report.absences.keys).sorted())
+        markDirty(Set(report.replicas.keys).union(report.absences.keys).sorted())
         wake()
+    }
+
+    private func markDirty(_ ids: [VolumeID]) {
+        let isDeferring = scheduler.isAwaitingSweep
+        scheduler.markDirty(
+            ids.filter { !isDeferring || ReplicaSet($0, in: self)?.isUndisturbed != true })
     }
 
     // MARK: ClusterMap

@@ -64,6 +64,10 @@ enum Plant: String, CaseIterable, Sendable {
     case partialChanges
     /// An undelete does not check that the file is still deleted.
     case undelete
+    /// The leader overlooks that a heartbeat's digest differs.
+    case digest
+    /// A lookup from the catalog names excluded replicas.
+    case lookup
 
     /// What brings the rule into play.
     var disturbances: [Disturbance] {
@@ -84,6 +88,7 @@ enum Plant: String, CaseIterable, Sendable {
         case .gap: [.damageWithoutIndex]
         case .health: [.changeWithoutEpoch]
         case .convergence: [.wipe]
+        case .digest, .lookup: [.move, .restart]
         case .scrub, .repair: [.damage]
         case .audit: [.slowDisk, .delay]
         case .partialChanges: [.loss, .move]
@@ -102,12 +107,13 @@ enum Plant: String, CaseIterable, Sendable {
     var invariants: [Int] {
         switch self {
         case .durability: [1]
-        case .membership: [2]
+        case .membership, .lookup: [2]
         case .verification: [3]
         case .damage, .gap: [4]
         case .health, .audit, .overwrite, .partialChanges: [5]
         case .convergence, .scrub: [6]
         case .repair: [4]
+        case .digest: [5]
         default: [1, 2]
         }
     }

@@ -206,9 +206,12 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             return
         }
         (isHeartbeatDue, lastHeartbeat) = (false, world.now)
-        let (report, leader) = (report, connection.leader)
+        let isLossy =
+            world.isFaulty && (world.plant == .digest || world.plant == nil && world.seed % 4 == 3)
+        let leader = connection.leader
+        let messages = connection.lists.messages(for: report, isLossy: isLossy)
         connection.deliver { [self] in
-            guard leader.receive(report, over: connection),
+            guard messages.allSatisfy({ leader.receive($0, over: connection) }),
                 world.isOpen(from: leader.node, to: machine.number)
             else { return }
             let authority = leader.catalog.authority

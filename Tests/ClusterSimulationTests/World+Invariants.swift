@@ -229,7 +229,10 @@ extension World {
 
     func checkRepeatedly() {
         guard !isOver else { return }
-        for id in oracle.ids { checkHealth(of: id) }
+        for id in oracle.ids {
+            checkHealth(of: id)
+            checkCatalogLookup(of: id)
+        }
         timeline.after(pick(200...1500) * millisecond) { self.checkRepeatedly() }
     }
 

@@ -142,6 +142,7 @@ final class World: @unchecked Sendable {
         settings.repairDelay = chance(15) ? nil : .seconds(pick(2...20))
         settings.balanceInterval = chance(15) ? .seconds(15) : nil
         settings.vacuumInterval = chance(25) ? .seconds(12) : nil
+        if seed % 4 == 2 { settings.eagerSweepLimit = 0 }
         beginUpkeep()
         let hasSecondCenter = plant == nil && chance(35)
         addMachines(
