@@ -20,6 +20,12 @@ public enum SystemThread {
         return Handle(thread: thread)
     }
 
+    /// Like ``start(name:_:)``; `nil` if the system has none to spare.
+    static func startIfPossible(name: String, _ body: @escaping @Sendable () -> Void) -> Handle? {
+        let (thread, result) = create(name: name, body)
+        return result == 0 ? Handle(thread: thread) : nil
+    }
+
     /// Starts a thread that nobody waits for; false if the system has none to spare.
     package static func detachIfPossible(
         name: String, _ body: @escaping @Sendable () -> Void

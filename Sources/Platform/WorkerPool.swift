@@ -1,5 +1,4 @@
 import Glibc
-import Synchronization
 
 /// A pool of threads has been shut down and takes no more jobs.
 public struct PoolStopped: Error, Sendable, CustomStringConvertible {
@@ -9,6 +8,12 @@ public struct PoolStopped: Error, Sendable, CustomStringConvertible {
     public var description: String { "the server is stopping" }
 }
 
+/// A pool did not run a job, because too many wait or its disk has stalled; it may be tried again.
+package struct PoolBusy: Error, Sendable, CustomStringConvertible {
+    /// The reason.
+    package let description: String
+}
+
 /// A few threads that run jobs in the order they came.
 ///
 /// For work that blocks.
@@ -16,7 +21,6 @@ public struct PoolStopped: Error, Sendable, CustomStringConvertible {
 /// The caller bounds the number of jobs: the engine queues at most one per volume.
 public final class WorkerPool: Sendable {
     private let shared: SharedQueue
-    private let threads: Mutex<[SystemThread.Handle]>
     private let isInline: Bool
 
     /// Starts `count` threads named `name`.
@@ -24,22 +28,22 @@ public final class WorkerPool: Sendable {
     /// With none, jobs run at once on the caller's thread: a simulation is repeatable that way.
     public init(name: String, count: Int) {
         isInline = count == 0
-        shared = SharedQueue()
-        var started: [SystemThread.Handle] = []
-        for index in 0..<count {
-            started.append(
-                SystemThread.start(name: "\(name)-\(index)") { [shared] in
-                    while let job = shared.pop() { job() }
-                })
-        }
-        threads = Mutex(started)
+        shared = SharedQueue(name: name, threads: count...count, waitingLimit: .max)
+    }
+
+    /// Starts one thread, and more while jobs wait, up to `count`.
+    ///
+    /// ``schedule(_:)`` and ``run(_:)`` refuse a job when `waitingLimit` are waiting.
+    package init(name: String, upTo count: Int, waitingLimit: Int = .max) {
+        isInline = false
+        shared = SharedQueue(name: name, threads: 1...max(1, count), waitingLimit: waitingLimit)
     }
 
     /// Queues a job.
     ///
     /// After ``shutdown()`` it runs on the caller's thread, so that nothing is forgotten.
     public func submit(_ job: @escaping @Sendable () -> Void) {
-        if isInline || !shared.push(job) { job() }
+        if !offer(job) { job() }
     }
 
     /// Queues a job, unless the pool has been shut down: then it is let go of and `false` returned.
@@ -48,16 +52,35 @@ public final class WorkerPool: Sendable {
             job()
             return true
         }
-        return shared.push(job)
+        return shared.push(.certain(job)) == nil
     }
+
+    /// Queues a job that may be refused.
+    ///
+    /// It is called once: with `nil` on a thread of the pool, or on any thread with ``PoolStopped`` or
+    /// ``PoolBusy``, and then must not block.
+    package func schedule(_ job: @escaping @Sendable ((any Error)?) -> Void) {
+        guard !isInline else { return job(nil) }
+        if let refusal = shared.push(.refusable(job)) { job(refusal) }
+    }
+
+    /// Refuses the waiting jobs of ``schedule(_:)`` and all later ones for this reason; `nil` ends that.
+    package func refuseJobs(_ reason: String?) {
+        for job in shared.refuse(reason) { job(PoolBusy(description: reason ?? "")) }
+    }
+
+    /// The jobs that wait for a thread, and how many were refused so far.
+    package var load: (waiting: Int, refused: Int) { shared.load }
 
     /// Runs a job on a thread of the pool and waits for what it gives.
     ///
     /// Throws ``PoolStopped`` after ``shutdown()``.
     public func run<R: Sendable>(_ job: @escaping @Sendable () throws -> R) async throws -> R {
         try await withCheckedThrowingContinuation { continuation in
-            let isTaken = offer { continuation.resume(with: Result { try job() }) }
-            if !isTaken { continuation.resume(throwing: PoolStopped()) }
+            schedule { refusal in
+                if let refusal { return continuation.resume(throwing: refusal) }
+                continuation.resume(with: Result { try job() })
+            }
         }
     }
 
@@ -65,31 +88,46 @@ public final class WorkerPool: Sendable {
     ///
     /// Blocks until they are gone.
     public func shutdown() {
-        shared.stop()
-        let ending = threads.withLock { threads in
-            defer { threads = [] }
-            return threads
-        }
-        for thread in ending { thread.join() }
+        for thread in shared.stop() { thread.join() }
     }
 
-    deinit { shared.stop() }
+    deinit { _ = shared.stop() }
 }
 
 /// The queue of a pool: a list under a POSIX mutex, with a condition to wait on.
 @safe private final class SharedQueue: @unchecked Sendable {
-    // `@unchecked`: every stored property below is touched only with `mutex` held.
+    // `@unchecked`: every variable below is touched only with `mutex` held.
+    enum Job {
+        case certain(@Sendable () -> Void)
+        case refusable(@Sendable ((any Error)?) -> Void)
+    }
+
     private let mutex: UnsafeMutablePointer<pthread_mutex_t>
     private let condition: UnsafeMutablePointer<pthread_cond_t>
-    private var jobs: [@Sendable () -> Void] = []
+    private let name: String
+    private let threadLimit: Int
+    private let waitingLimit: Int
+    private var threads: [SystemThread.Handle] = []
+    /// Threads that are not running a job.
+    private var idle = 0
+    private var jobs: [Job?] = []
     private var next = 0
     private var stopped = false
+    private var refusal: String?
+    private var refused = 0
 
-    init() {
+    init(name: String, threads count: ClosedRange<Int>, waitingLimit: Int) {
         unsafe mutex = .allocate(capacity: 1)
         unsafe condition = .allocate(capacity: 1)
+        self.name = name
+        threadLimit = count.upperBound
+        self.waitingLimit = waitingLimit
         unsafe pthread_mutex_init(mutex, nil)
         unsafe pthread_cond_init(condition, nil)
+        locked {
+            idle = count.lowerBound
+            threads = (0..<idle).map { SystemThread.start(name: "\(name)-\($0)") { self.work() } }
+        }
     }
 
     deinit {
@@ -99,29 +137,64 @@ public final class WorkerPool: Sendable {
         unsafe mutex.deallocate()
     }
 
-    func push(_ job: @escaping @Sendable () -> Void) -> Bool {
-        unsafe pthread_mutex_lock(mutex)
-        let isTaken = !stopped
-        if isTaken { jobs.append(job) }
-        unsafe pthread_mutex_unlock(mutex)
-        // without the lock, or whoever wakes would sleep again for it
-        unsafe pthread_cond_signal(condition)
-        return isTaken
-    }
-
-    func pop() -> (@Sendable () -> Void)? {
+    private func locked<R>(_ body: () -> R) -> R {
         unsafe pthread_mutex_lock(mutex)
         defer { unsafe pthread_mutex_unlock(mutex) }
+        return body()
+    }
+
+    var load: (waiting: Int, refused: Int) { locked { (jobs.count - next, refused) } }
+
+    /// Queues a job, or returns why not.
+    func push(_ job: Job) -> (any Error)? {
+        let error = locked { () -> (any Error)? in
+            guard !stopped else { return PoolStopped() }
+            if case .refusable = job, refusal != nil || jobs.count - next >= waitingLimit {
+                refused += 1
+                return PoolBusy(
+                    description: refusal
+                        ?? "\(waitingLimit) requests are waiting for the same disk, try again")
+            }
+            jobs.append(job)
+            if jobs.count - next > idle, threads.count < threadLimit,
+                let thread = SystemThread.startIfPossible(
+                    name: "\(name)-\(threads.count)", { self.work() })
+            {
+                threads.append(thread)
+                idle += 1
+            }
+            return nil
+        }
+        // without the lock, or whoever wakes would sleep again for it
+        unsafe pthread_cond_signal(condition)
+        return error
+    }
+
+    private func work() {
+        var hasWorked = false
+        while let job = pop(hasWorked: hasWorked) {
+            switch job {
+            case .certain(let run): run()
+            case .refusable(let run): run(nil)
+            }
+            hasWorked = true
+        }
+    }
+
+    private func pop(hasWorked: Bool) -> Job? {
+        unsafe pthread_mutex_lock(mutex)
+        defer { unsafe pthread_mutex_unlock(mutex) }
+        if hasWorked { idle += 1 }
         while next == jobs.count {
             if stopped { return nil }
             jobs.removeAll(keepingCapacity: true)
             next = 0
             unsafe pthread_cond_wait(condition, mutex)
         }
-        let job = jobs[next]
         // what a job holds goes when it is done, not when the queue runs empty
-        jobs[next] = {}
+        let job = jobs[next].take()
         next += 1
+        idle -= 1
         // a queue that never runs empty must not keep what it has done
         if next > 1024, next * 2 > jobs.count {
             jobs.removeFirst(next)
@@ -130,10 +203,29 @@ public final class WorkerPool: Sendable {
         return job
     }
 
-    func stop() {
-        unsafe pthread_mutex_lock(mutex)
-        stopped = true
-        unsafe pthread_cond_broadcast(condition)
-        unsafe pthread_mutex_unlock(mutex)
+    /// Sets why jobs are refused, and takes those out that wait.
+    func refuse(_ reason: String?) -> [@Sendable ((any Error)?) -> Void] {
+        locked {
+            refusal = reason
+            guard reason != nil else { return [] }
+            var taken: [@Sendable ((any Error)?) -> Void] = []
+            var kept: [Job?] = []
+            for job in jobs[next...] {
+                if case .refusable(let run)? = job { taken.append(run) } else { kept.append(job) }
+            }
+            (jobs, next) = (kept, 0)
+            refused += taken.count
+            return taken
+        }
+    }
+
+    /// Lets the threads end when the queue is empty, and hands them over.
+    func stop() -> [SystemThread.Handle] {
+        locked {
+            stopped = true
+            unsafe pthread_cond_broadcast(condition)
+            defer { threads = [] }
+            return threads
+        }
     }
 }

@@ -32,14 +32,13 @@ extension Loop {
 
     /// Does `work` on a thread that may block and gives what it made to `then`, on this loop.
     ///
-    /// `then` gets ``PoolStopped`` when the pool takes no more work. On the loop only.
+    /// `then` gets an error when the pool refuses the work. On the loop only.
     public func run<R: Sendable>(
         _ work: @escaping @Sendable () throws -> R, on pool: WorkerPool,
         then: @escaping (Result<R, any Error>) -> Void
     ) {
         let finish = returning(then)
-        let isTaken = pool.offer { finish(Result { try work() }) }
-        if !isTaken { later { then(.failure(PoolStopped())) } }
+        pool.schedule { refusal in finish(refusal.map { .failure($0) } ?? Result { try work() }) }
     }
 
     /// A way back to this loop for what other threads find out.

@@ -4,6 +4,34 @@ import Synchronization
 import Testing
 
 @Suite struct WorkerPoolTests {
+    @Test(.timeLimit(.minutes(1))) func growsToItsLimitAndRefusesBeyondItsQueue() async throws {
+        let pool = WorkerPool(name: "test", upTo: 2, waitingLimit: 3)
+        let running = Atomic(0)
+        let isOpen = Atomic(false)
+        let outcomes = Mutex<[String]>([])
+        for _ in 0..<2 {
+            pool.submit {
+                running.add(1, ordering: .relaxed)
+                while !isOpen.load(ordering: .relaxed) { usleep(1000) }
+            }
+        }
+        while running.load(ordering: .relaxed) < 2 { try await Task.sleep(for: .milliseconds(1)) }
+        let job: @Sendable ((any Error)?) -> Void = { refusal in
+            outcomes.withLock { $0.append(refusal.map { "\($0)" } ?? "ran") }
+        }
+        pool.submit { job(nil) }
+        for _ in 0..<3 { pool.schedule(job) }
+        pool.refuseJobs("stalled")
+        pool.schedule(job)
+        pool.refuseJobs(nil)
+        pool.schedule(job)
+        #expect(pool.load == (waiting: 2, refused: 4))
+        isOpen.store(true, ordering: .relaxed)
+        pool.shutdown()
+        let full = "3 requests are waiting for the same disk, try again"
+        #expect(outcomes.withLock { $0 } == [full, "stalled", "stalled", "stalled", "ran", "ran"])
+    }
+
     @Test func runsEverythingInOrderOnOneThread() {
         let pool = WorkerPool(name: "test", count: 1)
         let seen = Mutex<[Int]>([])
