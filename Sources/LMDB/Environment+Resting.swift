@@ -73,7 +73,8 @@ extension Environment {
             throw .badDbi(.init(call: "mdb_dbi_open", path: path))
         }
         mapBytes.store(try opened.mapBytes(), ordering: .releasing)
-        let idle = opening.withLock { $0.replace(with: opened.release()) }
+        let next = opened.release()
+        let idle = opening.withLock { $0.replace(with: next) }
         for reader in idle { unsafe mdb_txn_abort(reader.raw) }
         try closeFormer()
     }

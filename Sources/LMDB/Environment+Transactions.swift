@@ -225,5 +225,7 @@ extension Environment {
             throw .poisoned(path: path, reason: cause.description)
         }
         mapBytes.store(unsafe info.me_mapsize, ordering: .releasing)
+        let trees = MappedTrees(handle, options)
+        opening.withLock { $0.trees = trees }
     }
 }

@@ -58,6 +58,13 @@ import Synchronization
         try enterSlowly(old)
     }
 
+    /// Enters unless that would wait or be refused.
+    func enterAtOnce() -> Bool {
+        if state.add(1, ordering: .acquiringAndReleasing).oldValue <= Self.countMask { return true }
+        leave()
+        return false
+    }
+
     @inline(never)
     private func enterSlowly(_ first: UInt64) throws(Refusal) {
         var old = first

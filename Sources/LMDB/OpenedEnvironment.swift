@@ -82,7 +82,9 @@ import Glibc
         isReleased = true
         lockFile?.adopt(handle)
         lockFile = nil
-        return Opening(handle: handle, isWritable: isWritable, witness: witness)
+        var opening = Opening(handle: handle, isWritable: isWritable, witness: witness)
+        opening.trees = MappedTrees(handle, options)
+        return opening
     }
 
     private func reserveLockFile() throws(LMDBError) {

@@ -7,6 +7,8 @@ struct Opening: Sendable {
     let isWritable: Bool
     /// Knows whether a sync failed; only where the file is open for writing.
     let witness: SyncWitness?
+    /// `nil` where the map's address is not needed or not known.
+    var trees: MappedTrees?
     /// Tells readers of this opening from those of the one before.
     private(set) var number: UInt32 = 0
     /// Read transactions that are reset and wait for their next use.

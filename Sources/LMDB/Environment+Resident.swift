@@ -1,0 +1,52 @@
+import CLMDB
+import Synchronization
+
+/// Look-ups for threads that must not wait for the disk, in environments with named tables.
+extension Environment {
+    /// Like ``value16(for:in:)``, but `.none` in place of waiting for a page or for a change of the map.
+    package func residentValue16(
+        for key: UInt64, in table: Table
+    ) throws(LMDBError) -> (UInt64, UInt64)?? {
+        guard gate.enterAtOnce() else { return .none }
+        let (entered, trees) = opening.withLock { ($0.enter(), $0.trees) }
+        let isResident = isResident(key, prefix: nil, in: table, trees)
+        if isResident, let reader = entered.idle, options.role != .guest,
+            unsafe mdb_txn_renew(reader.raw) == 0
+        {
+            defer { endReading(reader) }
+            return .some(try unsafe ReadTransaction.value16(reader.raw, key, table, self))
+        }
+        leave(entered.number, returning: entered.idle)
+        guard isResident else { return .none }
+        return .some(try value16(for: key, in: table))
+    }
+
+    /// Whether the pages on the way to a key, behind a byte `prefix` if given, are in memory.
+    package func isResident(_ key: UInt64, prefix: UInt8? = nil, in table: Table) -> Bool {
+        guard gate.enterAtOnce() else { return false }
+        let (entered, trees) = opening.withLock { ($0.enter(), $0.trees) }
+        defer { leave(entered.number, returning: entered.idle) }
+        return isResident(key, prefix: prefix, in: table, trees)
+    }
+
+    private func isResident(
+        _ key: UInt64, prefix: UInt8?, in table: Table, _ trees: MappedTrees?
+    ) -> Bool {
+        guard let trees, let index = dbis.firstIndex(of: table.dbi) else { return true }
+        let words = (UInt64(prefix ?? 0).bigEndian, key.bigEndian)
+        return unsafe withUnsafeBytes(of: words) { bytes in
+            let key = unsafe UnsafeRawBufferPointer(rebasing: bytes[(prefix == nil ? 8 : 7)...])
+            return unsafe trees.isResident(key, table: options.tables[index])
+        }
+    }
+
+    /// Leaves without having begun a transaction.
+    private func leave(_ number: UInt32, returning idle: ReaderHandle?) {
+        defer { gate.leave() }
+        if let idle {
+            if opening.withLock({ $0.keep(idle) }) { return }
+            unsafe mdb_txn_abort(idle.raw)
+        }
+        opening.withLock { $0.leave(number) }
+    }
+}
