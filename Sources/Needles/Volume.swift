@@ -37,6 +37,10 @@ struct VolumeEnvironment: Sendable {
     var syncTimes = SharedDurations()
     /// Whether the disk has room for writes.
     var space = SpaceGate()
+    /// Notices when the disk stalls; only in a server.
+    var monitor: DiskMonitor?
+    /// Whether a write that no sync follows may run on its caller's thread, which the disk can then block.
+    var writesOnCaller = true
     /// Which build of the original there is.
     var offsets = KnownOffsets()
     /// Tells the store that something a master should know has changed.
@@ -230,6 +234,7 @@ public final class Volume: Sendable {
     /// so the latter takes them.
     func refusesWrites(_ state: borrowing State) -> WriteRestrictions.Restriction? {
         if let restriction = state.restrictions.effective { return restriction }
+        if let stall = environment.monitor?.stall { return .init(reason: stall) }
         return environment.space.reason.map { .init(reason: $0, canDelete: true) }
     }
 }

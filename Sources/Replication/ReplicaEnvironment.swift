@@ -17,9 +17,9 @@ package protocol ReplicaEnvironment: Sendable {
     /// The status of a replica has changed, so a heartbeat is due. Does not block.
     func statusChanged()
 
-    /// Runs `work` on a thread that may block; long work must not delay short work.
+    /// Runs `work` on a thread that may wait for the disk of a volume; long work must not delay short work.
     func run<R: Sendable>(
-        isLong: Bool, _ work: @escaping @Sendable () throws -> R
+        for id: VolumeID, isLong: Bool, _ work: @escaping @Sendable () throws -> R
     ) async throws(StepError) -> R
     /// Calls `work` after `delay`, on any thread, and never before this call has returned.
     func after(_ delay: Duration, _ work: @escaping @Sendable () -> Void)

@@ -27,7 +27,9 @@ extension ReplicaHost {
             (reply.files, reply.displaced) = try await reconciler(replica, fencedBy: directive)
                 .run(reconciliation)
         case .prepare:
-            try await environment.run(isLong: true) { try replica.volume.prepareFingerprints() }
+            try await environment.run(for: replica.volume.id, isLong: true) {
+                try replica.volume.prepareFingerprints()
+            }
         case .heal(let peers, let readsAll):
             (reply.files, reply.unresolved) = try await reconciler(replica, fencedBy: nil)
                 .heal(from: peers, readsAll: readsAll)
@@ -61,7 +63,7 @@ extension ReplicaHost {
             return reply
         }
         let volume = try source()
-        let reply = try await environment.run(isLong: false) {
+        let reply = try await environment.run(for: volume.id, isLong: false) {
             try ReplicaSource(volume: volume).answer(read.query)
         }
         _ = try source()
@@ -96,7 +98,7 @@ extension ReplicaHost {
         }
         await replica.drain()
         let volume = replica.volume
-        try await environment.run(isLong: false) {
+        try await environment.run(for: volume.id, isLong: false) {
             // Without the mark it would take changes by itself after a restart.
             if volume.replication.copies == 1 { try volume.mark() }
             // A disk that has failed can still be the source of a move.
@@ -186,14 +188,16 @@ extension ReplicaHost {
             state.admitted += 1
         }
         defer { replica.leave() }
-        try await environment.run(isLong: false, work)
+        try await environment.run(for: replica.volume.id, isLong: false, work)
     }
 
     /// Healing needs no fence: it replaces a record only by an equal one, and only if the key has not changed.
     private func reconciler(_ replica: Replica, fencedBy directive: Directive?) -> Reconciler {
         Reconciler(volume: replica.volume, environment: environment) {
             [self] work throws(StepError) in
-            guard let directive else { return try await environment.run(isLong: false, work) }
+            guard let directive else {
+                return try await environment.run(for: replica.volume.id, isLong: false, work)
+            }
             try await whileFenced(replica, directive, work)
         }
     }

@@ -51,25 +51,33 @@ extension VolumeService {
 
     /// Deletes the volumes whose time to live was over long enough ago.
     func deleteExpiredVolumes(now: UInt64 = Expiry.now()) async {
-        for volume in store.volumes.map(\.info) where Expiry.isDeletable(volume, now: now) {
-            logger.info(
-                """
-                volume \(volume.id): last written at \(volume.modifiedAtSecond), TTL \
-                \(volume.ttl) has expired: deleting it
-                """)
-            do {
-                let store = store
-                try await adminPool.run {
-                    // a file that came meanwhile was answered, and begins the time anew
-                    let isStopped = try store.volume(volume.id)?.stop(unlessWrittenSince: volume)
-                    guard isStopped == true else { return }
-                    // first, so that no report shows it as lost
-                    self.state.withLock { $0.expired[volume.id] = now }
-                    try store.delete(volume.id)
-                }
-            } catch {
-                logger.error("volume \(volume.id): cannot delete the expired volume: \(error)")
+        for open in store.volumes {
+            let (volume, queues) = (open.info, directories[open])
+            guard Expiry.isDeletable(volume, now: now), queues.stall == nil else { continue }
+            await unlessStalled([queues]) {
+                await self.deleteExpired(volume, on: queues.admin, now: now)
             }
+        }
+    }
+
+    private func deleteExpired(_ volume: VolumeInfo, on pool: WorkerPool, now: UInt64) async {
+        logger.info(
+            """
+            volume \(volume.id): last written at \(volume.modifiedAtSecond), TTL \
+            \(volume.ttl) has expired: deleting it
+            """)
+        do {
+            let store = store
+            try await pool.run {
+                // a file that came meanwhile was answered, and begins the time anew
+                let isStopped = try store.volume(volume.id)?.stop(unlessWrittenSince: volume)
+                guard isStopped == true else { return }
+                // first, so that no report shows it as lost
+                self.state.withLock { $0.expired[volume.id] = now }
+                try store.delete(volume.id)
+            }
+        } catch {
+            logger.error("volume \(volume.id): cannot delete the expired volume: \(error)")
         }
     }
 }

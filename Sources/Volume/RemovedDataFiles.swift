@@ -8,24 +8,34 @@ import Wire
 extension VolumeService {
     /// Reports open volumes whose data file has been removed: they work until they are closed, and are gone then.
     func checkDataFiles() async {
-        let found = try? await adminPool.run { [store, settings = configuration.store] in
-            var lines: [String: [String]] = [:]
-            for volume in store.volumes.sorted(by: { $0.id < $1.id }) {
-                let directory = settings.directories[Int(volume.info.diskID)].path
-                let name = VolumeName(collection: volume.collection, id: volume.id)
-                // The second look rules out a volume that was deleted meanwhile.
-                guard !settings.disk.exists("\(directory)/\(name).dat"),
-                    store.volume(volume.id) === volume
-                else { continue }
-                lines[ProblemPlace.volumes(in: directory), default: []].append(
-                    "\(name).dat is open but no longer in its directory: drain this server "
-                        + "before it stops")
+        for (number, queues) in directories.all.enumerated() where queues.stall == nil {
+            await unlessStalled([queues]) { [self] in
+                guard
+                    let lines = try? await queues.admin.run({ self.removedDataFiles(in: number) }),
+                    let reporter = state.withLock({ $0.reporter })
+                else { return }
+                let place = ProblemPlace.volumes(in: queues.path)
+                let found = lines.isEmpty ? nil : lines.listed(5)
+                if reporter.findings.withLock({ exchange(&$0[place], with: found) }) != found {
+                    reporter.changed()
+                }
             }
-            return lines.mapValues { $0.listed(5) }
         }
-        guard let found, let reporter = state.withLock({ $0.reporter }) else { return }
-        if reporter.findings.withLock({ exchange(&$0, with: found) }) != found {
-            reporter.changed()
+    }
+
+    /// A line for each such volume of a directory.
+    ///
+    /// Blocks.
+    private func removedDataFiles(in number: Int) -> [String] {
+        let settings = configuration.store
+        return store.volumes(inDirectory: number).compactMap { volume in
+            let name = VolumeName(collection: volume.collection, id: volume.id)
+            // The second look rules out a volume that was deleted meanwhile.
+            guard !settings.disk.exists("\(settings.directories[number].path)/\(name).dat"),
+                store.volume(volume.id) === volume
+            else { return nil }
+            return
+                "\(name).dat is open but no longer in its directory: drain this server before it stops"
         }
     }
 }

@@ -182,7 +182,7 @@ extension VolumeService {
     /// Reports the volumes as missing that, as masters remember, earlier directories here held.
     package func recall(_ records: [DirectoryRecord]) async {
         guard !records.isEmpty, !isStopping else { return }
-        try? await adminPool.run { [store] in store.recall(records) }
+        try? await directories.shared.run { [store] in store.recall(records) }
     }
 
     /// With the largest key that a master can have given out, where a client chose a larger one.
@@ -192,6 +192,8 @@ extension VolumeService {
         }
         var info = info
         // an index that cannot be read says nothing; the volume is reported all the same
+        info.maxKey = 0
+        guard volume.monitor?.isSlow != true else { return info }
         info.maxKey = (try? volume.largestKey(below: ServerReport.masterKeyLimit)) ?? 0
         return info
     }

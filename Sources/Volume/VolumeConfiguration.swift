@@ -46,12 +46,14 @@ public struct VolumeConfiguration: Sendable {
     public var scrubPeriodSeconds = 14 * 86_400
     /// The version that headers and pages tell.
     public var version = "0.1"
-    /// Threads that may wait for the disk on behalf of reads and uploads.
+    /// Threads that may wait for the disk on behalf of reads and uploads, in each directory.
     public var diskThreads = 8
     /// Processes that resize images; with 0, image parameters are ignored.
     package var imageWorkers = 0
     /// Whether uploaded JPEG files are turned as their EXIF orientation says.
     package var fixesOrientation = false
+    /// How long a call may wait for a disk before its directory refuses requests.
+    public var stallTimeout = Duration.seconds(10)
     /// Bounds on what clients can make the server do.
     public var limits = Limits()
     /// Whether requests are counted for ``VolumeService/write(to:)``.

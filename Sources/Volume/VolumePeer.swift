@@ -25,7 +25,7 @@ public struct VolumePeer: VolumeServerPeer {
         // before it is gone: what waits for it is passed on at once
         let isMoving = service.store.volume(id)?.hold == .sealed
         service.copies.holders.forget(id, hasLeft: isMoving)
-        try await run { store in try store.delete(id) }
+        try await run(for: id) { store in try store.delete(id) }
     }
 
     /// Has the changes of a volume wait, or go on.
@@ -35,7 +35,7 @@ public struct VolumePeer: VolumeServerPeer {
 
     /// Deletes a volume that holds no files; refused when it does.
     public func deleteEmptyVolume(_ id: VolumeID) async throws(PeerError) {
-        try await run { store in try store.delete(id, onlyEmpty: true) }
+        try await run(for: id) { store in try store.delete(id, onlyEmpty: true) }
     }
 
     /// Deletes every volume of a collection.
@@ -45,12 +45,12 @@ public struct VolumePeer: VolumeServerPeer {
 
     /// The share of garbage in a volume, 0 to 1.
     public func vacuumCheck(_ id: VolumeID) async throws(PeerError) -> Double {
-        try await run { store in try volume(id, store).info.garbageRatio }
+        try await run(for: id) { store in try volume(id, store).info.garbageRatio }
     }
 
     /// Copies the live needles of a volume aside; the volume keeps serving.
     public func vacuumCompact(_ id: VolumeID) async throws(PeerError) {
-        try await run { store in
+        try await run(for: id) { store in
             let volume = try volume(id, store)
             try service.instruments.compactions.measure { try volume.compact() }
         }
@@ -60,7 +60,7 @@ public struct VolumePeer: VolumeServerPeer {
     public func vacuumCommit(
         _ id: VolumeID
     ) async throws(PeerError) -> (isReadOnly: Bool, size: UInt64) {
-        try await run { store in
+        try await run(for: id) { store in
             let volume = try volume(id, store)
             let before = volume.info.size
             try service.instruments.commits.measure { try volume.commitCompaction() }
@@ -74,7 +74,7 @@ public struct VolumePeer: VolumeServerPeer {
 
     /// Discards the copy.
     public func vacuumCleanup(_ id: VolumeID) async throws(PeerError) {
-        try await run { store in try volume(id, store).discardCompaction() }
+        try await run(for: id) { store in try volume(id, store).discardCompaction() }
     }
 
     private func volume(_ id: VolumeID, _ store: VolumeStore) throws(NeedleError) -> Volume {
@@ -83,15 +83,16 @@ public struct VolumePeer: VolumeServerPeer {
     }
 
     private func run<T: Sendable>(
-        _ work: @escaping @Sendable (VolumeStore) throws -> T
+        for id: VolumeID? = nil, _ work: @escaping @Sendable (VolumeStore) throws -> T
     ) async throws(PeerError) -> T {
-        let store = service.store
+        let (store, directories) = (service.store, service.directories)
+        let pool = id.map { directories.pool(\.admin, of: $0) } ?? directories.shared
         do {
-            return try await service.adminPool.run { try work(store) }
+            return try await pool.run { try work(store) }
         } catch let error as NeedleError {
             throw PeerError(VolumePeer.kind(of: error), "\(service.url): \(error)")
         } catch {
-            throw PeerError(.unreachable, "\(service.url): \(error)")
+            throw PeerError(error is PoolBusy ? .failed : .unreachable, "\(service.url): \(error)")
         }
     }
 

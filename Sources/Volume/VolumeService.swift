@@ -21,10 +21,8 @@ public final class VolumeService: Sendable {
     public let configuration: VolumeConfiguration
     /// The volumes.
     public let store: VolumeStore
-    /// Threads that may wait for the disk for reads and uploads.
-    let diskPool: WorkerPool
-    /// Threads for creating, deleting and compacting volumes, which may take minutes.
-    let adminPool: WorkerPool
+    /// The threads that may wait for each disk.
+    let directories: Directories
     /// The event loops that requests run on.
     let loops: Loops
     /// The master, when there is one.
@@ -41,8 +39,6 @@ public final class VolumeService: Sendable {
     let events: EventLog
     /// Callers whose token was missing or invalid.
     let invalidTokenCallers = RecentCallers()
-    let budget: MemoryBudget
-    let memberBudget = MemoryBudget(bytes: MemoryBudget.memberBytes)
     let counters = Counters()
     /// The value of the `Server` header.
     let serverHeader: String
@@ -85,11 +81,12 @@ public final class VolumeService: Sendable {
     ) async throws -> VolumeService {
         let events = EventLog()
         let logger = logger.heard { events.add($0) }
-        let diskPool = WorkerPool(name: "disk", count: max(1, configuration.diskThreads))
-        let adminPool = WorkerPool(name: "admin", count: VolumeService.adminThreads)
+        let adminPool = WorkerPool(name: "shared", upTo: VolumeService.sharedThreads)
         do {
             let store = try await adminPool.run {
-                try VolumeStore(configuration.store, logger: logger)
+                var settings = configuration.store
+                settings.stallTimeout = configuration.stallTimeout
+                return try VolumeStore(settings, logger: logger)
             }
             let copies: Copies
             let serverState: ServerState
@@ -105,15 +102,17 @@ public final class VolumeService: Sendable {
                 try? await adminPool.run { store.close() }
                 throw error
             }
+            let directories = Directories(
+                all: DirectoryQueues.all(of: store, configuration), shared: adminPool, store: store)
             let service = VolumeService(
-                configuration, store: store, diskPool: diskPool, adminPool: adminPool,
+                configuration, store: store, directories: directories,
                 loops: loops, master: master, copies: copies, serverState: serverState,
                 events: events, logger: logger)
             do {
                 try await service.bind()
             } catch {
                 try? await adminPool.run { store.close() }
-                await service.replicaEnvironment.scanPool.end()
+                for pool in directories.all.flatMap(\.pools) { await pool.end() }
                 throw error
             }
             service.replicaEnvironment.observe { service.reportSoon() }
@@ -123,25 +122,23 @@ public final class VolumeService: Sendable {
             service.beginScrub()
             return service
         } catch {
-            await diskPool.end()
             await adminPool.end()
             throw error
         }
     }
 
-    /// Threads for creating, deleting and compacting volumes.
-    static let adminThreads = 4
+    /// The most threads of ``Directories/shared``.
+    private static let sharedThreads = 64
 
     private init(
-        _ configuration: VolumeConfiguration, store: VolumeStore, diskPool: WorkerPool,
-        adminPool: WorkerPool, loops: Loops, master: (any MasterPeer)?,
+        _ configuration: VolumeConfiguration, store: VolumeStore, directories: Directories,
+        loops: Loops, master: (any MasterPeer)?,
         copies: Copies, serverState: ServerState, events: EventLog,
         logger: Logger
     ) {
         self.configuration = configuration
         self.store = store
-        self.diskPool = diskPool
-        self.adminPool = adminPool
+        self.directories = directories
         self.loops = loops
         self.master = master
         self.copies = copies
@@ -149,7 +146,6 @@ public final class VolumeService: Sendable {
         self.serverState = serverState
         self.logger = logger
         self.events = events
-        budget = MemoryBudget()
         serverHeader = "SeaweedFS Volume \(configuration.version)"
         directLines = Array(
             """
@@ -157,18 +153,18 @@ public final class VolumeService: Sendable {
             X-Content-Type-Options: nosniff\r\n
             """.utf8)
         replicaEnvironment = ServerEnvironment(
-            store: store, copies: copies, diskPool: diskPool, loops: loops)
+            store: store, copies: copies, directories: directories, loops: loops)
         replicas = ReplicaHost(
             replicaEnvironment, masters: master == nil ? .withoutCatalog : .unknown)
         let elsewhere = ElsewhereReader(
-            copies: copies, access: configuration.access, pool: diskPool)
+            copies: copies, access: configuration.access)
         reads = ReadContext(
-            store: store, replicas: replicas, pool: diskPool,
+            store: store, replicas: replicas, directories: directories,
             readMode: ReadMode(rawValue: configuration.readMode.rawValue) ?? .local,
             serverHeader: serverHeader, holders: master == nil ? nil : copies.holders,
             logger: logger,
             chunks: LocalChunkFetcher(
-                store: store, replicas: replicas, pool: diskPool,
+                store: store, replicas: replicas, directories: directories,
                 remote: master == nil ? nil : elsewhere),
             forwarder: elsewhere, imageWorkers: configuration.imageWorkers)
     }
@@ -218,22 +214,22 @@ public final class VolumeService: Sendable {
         await parts.server?.shutdown(grace: grace)
         copies.client.shutdown()
         await replicaEnvironment.channels.close()
-        await parts.replayer?.finish()
+        let (store, all) = (store, directories.all)
+        await unlessStalled(all) { [replayer = parts.replayer] in await replayer?.finish() }
         state.withLock { $0.replayer = nil }
-        await parts.scrub?.stop()
-        await parts.scrub?.pool.end()
-        let store = store
-        await diskPool.end()
-        try? await adminPool.run { store.close() }
-        await replicaEnvironment.scanPool.end()
-        await adminPool.end()
+        await unlessStalled(all) { [scrub = parts.scrub] in
+            await scrub?.stop()
+            await scrub?.pool.end()
+        }
+        for queues in all { await unlessStalled([queues]) { await queues.disk.end() } }
+        try? await directories.shared.run { store.close() }
+        await unlessStalled(all) { [shared = directories.shared] in
+            for pool in all.flatMap(\.pools) + [shared] { await pool.end() }
+        }
     }
 
     /// Connections to the gRPC ports of other volume servers.
     var peerChannels: PeerChannels { replicaEnvironment.channels }
-
-    /// Threads for work that reads a whole volume.
-    var scanPool: WorkerPool { replicaEnvironment.scanPool }
 
     /// The port requests are answered on.
     public var port: Int { state.withLock { $0.server?.port } ?? configuration.port }
@@ -254,11 +250,14 @@ public final class VolumeService: Sendable {
 
     /// Serves volumes that were put into its directories while it ran; one line for each.
     public func loadNewVolumes() async throws -> [String] {
-        try await adminPool.run { [store] in try store.mountNew() }
+        try await directories.shared.run { [store] in try store.mountNew() }
     }
 
     /// Whether health checks are answered with success.
-    var isHealthy: Bool { state.withLock { !$0.isDraining && !$0.isStopping } }
+    var isHealthy: Bool {
+        state.withLock { !$0.isDraining && !$0.isStopping }
+            && zip(directories.all, store.directoryIDs).contains { $0.stall == nil && !$1.isEmpty }
+    }
 
     /// Whether the server is going down.
     var isStopping: Bool { state.withLock { $0.isStopping } }

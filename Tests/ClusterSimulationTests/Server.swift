@@ -249,7 +249,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     func dropHints(of id: VolumeID) {}
 
     func run<R: Sendable>(
-        isLong: Bool, _ work: @escaping @Sendable () throws -> R
+        for id: VolumeID, isLong: Bool, _ work: @escaping @Sendable () throws -> R
     ) async throws(StepError) -> R {
         try await world.timeline.suspend(isCancellable: false) { (answer: @escaping Answer<R>) in
             let delay =

@@ -219,7 +219,7 @@ final class HostEnvironment: ReplicaEnvironment {
     func statusChanged() {}
 
     func run<R: Sendable>(
-        isLong: Bool, _ work: @escaping @Sendable () throws -> R
+        for id: VolumeID, isLong: Bool, _ work: @escaping @Sendable () throws -> R
     ) async throws(StepError) -> R {
         do {
             return try await onThread(work)

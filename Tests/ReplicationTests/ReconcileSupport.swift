@@ -155,12 +155,12 @@ final class PeerGroup: ReplicaEnvironment {
 
     func reconciler(_ number: Int) -> Reconciler {
         Reconciler(volume: self[number], environment: self) { work throws(StepError) in
-            try await self.run(isLong: false, work)
+            try await self.run(for: self[number].id, isLong: false, work)
         }
     }
 
     func run<R: Sendable>(
-        isLong: Bool, _ work: @escaping @Sendable () throws -> R
+        for id: VolumeID, isLong: Bool, _ work: @escaping @Sendable () throws -> R
     ) async throws(StepError) -> R {
         do {
             return try await workers.run(work)
@@ -171,7 +171,7 @@ final class PeerGroup: ReplicaEnvironment {
 
     func read(_ read: PeerRead, from address: PeerAddress) async throws(StepError) -> PeerReadReply
     {
-        try await run(isLong: false) { [self] in
+        try await run(for: read.volume, isLong: false) { [self] in
             var reply = try ReplicaSource(volume: self[address.port - 1]).answer(read.query)
             try interference.withLock { $0 }?(address.port - 1, read.query, &reply)
             let (keys, bytes) = (reply.keys.count, reply.pieces.reduce(0) { $0 + $1.bytes.count })

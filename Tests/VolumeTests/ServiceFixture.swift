@@ -86,6 +86,12 @@ struct ServiceFixture {
     }
 }
 
+extension VolumeService {
+    /// The budgets of a server with one directory.
+    var budget: MemoryBudget { directories.all[0].budget }
+    var memberBudget: MemoryBudget { directories.all[0].memberBudget }
+}
+
 /// A master that remembers what it was told.
 final class RecordingMaster: MasterPeer {
     private let state = Mutex<(reports: [ServerReport], gone: [String])>(([], []))

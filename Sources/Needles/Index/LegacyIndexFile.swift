@@ -90,7 +90,7 @@ extension VolumeStore {
             .sorted { $0.files < $1.files }
         let jobs = ordered.map { volume, _ in
             let done = Completion<Bool>()
-            committers.submit { [logger] in
+            volume.environment.committers.submit { [logger] in
                 do throws(NeedleError) {
                     var isEnough = try volume.leaveLegacyIndex(until: deadline)
                     if !isEnough { isEnough = try !volume.hasEmptyFiles(until: deadline) }

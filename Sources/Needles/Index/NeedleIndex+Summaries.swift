@@ -53,6 +53,11 @@ extension NeedleIndex {
         try summarizedPage(key...key, limit: 1).first?.entry
     }
 
+    /// Whether the summary of a key can be looked up without waiting for the disk.
+    func isSummaryResident(_ key: NeedleKey) -> Bool {
+        environment.isResident(key, prefix: NeedleIndex.summaryPrefix, in: meta)
+    }
+
     /// Stores the summaries of entries that have not changed, durably.
     func storeSummaries(_ summarized: [KeyedEntry]) throws(NeedleError) {
         defer { stamp() }

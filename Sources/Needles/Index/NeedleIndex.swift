@@ -71,11 +71,13 @@ final class NeedleIndex: Sendable {
 
     /// The entry of a key; `nil` when there is none.
     ///
-    /// An entry whose checksum is wrong is an error.
-    func lookup(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
-        let words = try attempt { () throws(LMDBError) in
-            try environment.value16(for: key, in: entries)
+    /// An entry whose checksum is wrong is an error. Without `mayBlock`, so is one that is not in memory.
+    func lookup(_ key: NeedleKey, mayBlock: Bool = true) throws(NeedleError) -> IndexEntry? {
+        let found = try attempt { () throws(LMDBError) -> (UInt64, UInt64)?? in
+            guard mayBlock else { return try environment.residentValue16(for: key, in: entries) }
+            return .some(try environment.value16(for: key, in: entries))
         }
+        guard let words = found else { throw .index(volume, "not in memory") }
         guard let words else { return nil }
         guard let entry = IndexEntry(words, for: key) else {
             throw .index(volume, "the entry of needle \(hex(key)) in \(path) has a wrong checksum")
@@ -83,7 +85,10 @@ final class NeedleIndex: Sendable {
         return entry
     }
 
-    /// Like ``lookup(_:)``, for a key that is about to be written.
+    /// Whether the entry of a key can be looked up without waiting for the disk.
+    func isResident(_ key: NeedleKey) -> Bool { environment.isResident(key, in: entries) }
+
+    /// Like ``lookup(_:mayBlock:)``, for a key that is about to be written.
     ///
     /// Ids that were taken ahead, and copies that catch up, bring runs of new keys below the largest:
     /// one search answers for a whole run.

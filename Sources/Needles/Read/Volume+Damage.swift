@@ -166,8 +166,10 @@ extension Volume {
     }
 
     /// Whether the newest record of a key lies behind an offset: the file was stored again.
+    ///
+    /// False if only the disk could tell.
     package func hasRecord(of key: NeedleKey, behind offset: UInt64) -> Bool {
-        (try? locate(key)).map { $0.1.offset > offset } ?? false
+        (try? locate(key, mayBlock: false)).map { $0.1.offset > offset } ?? false
     }
 }
 

@@ -13,6 +13,12 @@ extension Volume {
         return (try? locate(key)).map { $0.1.offset < end } ?? true
     }
 
+    /// Like ``mayBeOutdated(_:)``; `nil` in place of waiting for the disk.
+    package func mayBeOutdatedCached(_ key: NeedleKey) -> Bool? {
+        guard state.withLock({ $0.counts.doubtfulEnd > 0 }) else { return false }
+        return isInMemory(key) ? mayBeOutdated(key) : nil
+    }
+
     /// Why a file that ``mayBeOutdated(_:)`` is not served.
     package var gapRefusal: String {
         "volume \(id) lost part of its data, which may have held a change of this file: restore the "

@@ -35,17 +35,29 @@ extension Volume {
     public func readRanges(
         _ key: NeedleKey, cookie: UInt32, into buffer: inout ByteBuffer, headroom: Int
     ) -> NeedleRanges? {
-        guard let (generation, entry) = try? locate(key), !entry.isDeleted, entry.size > 4,
+        var isOnItsWay = false
+        return readRanges(
+            key, cookie: cookie, into: &buffer, headroom: headroom, isOnItsWay: &isOnItsWay)
+    }
+
+    /// Like ``readRanges(_:cookie:into:headroom:)``; sets `isOnItsWay` if only the record was missing from
+    /// memory, which the kernel has then begun to read.
+    package func readRanges(
+        _ key: NeedleKey, cookie: UInt32, into buffer: inout ByteBuffer, headroom: Int,
+        isOnItsWay: inout Bool
+    ) -> NeedleRanges? {
+        guard let (generation, entry) = try? locate(key, mayBlock: false), !entry.isDeleted,
+            entry.size > 4,
             entry.size <= UInt32(Volume.largeBodyBytes), generation.data.version > 1
         else { return nil }
         let count = Int(generation.data.length(size: entry.size))
         buffer.clear(minimumCapacity: headroom + count)
         buffer.moveWriterIndex(to: headroom)
         buffer.moveReaderIndex(forwardBy: headroom)
-        guard
-            (try? readAppendingCached(&buffer, generation.data.file, at: entry.offset, count: count))
-                == true,
-            let header = RecordHeader(buffer, at: headroom), header.id == key,
+        let isRead = try? readAppendingCached(
+            &buffer, generation.data.file, at: entry.offset, count: count)
+        isOnItsWay = isRead == false
+        guard isRead == true, let header = RecordHeader(buffer, at: headroom), header.id == key,
             header.cookie == cookie, header.size == entry.size,
             let ranges = NeedleRanges(buffer, size: Int(entry.size))
         else { return nil }
@@ -56,6 +68,7 @@ extension Volume {
         case .confirmed: return ranges
         case .broken: return nil
         case .unknown:
+            guard isSummaryInMemory(key) else { return nil }
             let summary = { [buffer] in
                 (try? data.decode(buffer, key, entry)).map { data.summary(of: $0) }
             }

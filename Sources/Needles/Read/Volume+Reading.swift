@@ -12,7 +12,7 @@ extension Volume {
     ) throws(NeedleError) -> ReadOutcome {
         let located: (Generation, IndexEntry)?
         do {
-            located = try locate(key)
+            located = try locate(key, mayBlock: false)
         } catch .index {
             return .wouldBlock
         }
@@ -20,9 +20,9 @@ extension Volume {
             return .notFound
         }
         do throws(NeedleError) {
-            guard let needle = try generation.data.readCached(key, entry) else {
-                return .wouldBlock
-            }
+            guard let needle = try generation.data.readCached(key, entry),
+                needle.isSealed || isSummaryInMemory(key)
+            else { return .wouldBlock }
             return try isReadable(needle, cookie, entry, in: generation.data)
                 ? .found(needle) : .notFound
         } catch {
@@ -85,10 +85,12 @@ extension Volume {
     /// The newest visible entry of a key, with the generation that it belongs to.
     ///
     /// Recent needles are looked up before the index: a checkpoint stores them there before it
-    /// forgets them here.
-    func locate(_ key: NeedleKey, forWriting: Bool = false) throws(NeedleError) -> (
-        Generation, IndexEntry
-    )? {
+    /// forgets them here. Without `mayBlock`, a server's store throws `.index` in place of waiting for the disk.
+    func locate(_ key: NeedleKey, forWriting: Bool = false, mayBlock: Bool = true)
+        throws(NeedleError) -> (
+            Generation, IndexEntry
+        )?
+    {
         let (generation, entry, isClosed, mayBeIndexed) = state.withLock { state in
             (
                 state.generation, state.recent[key] ?? state.sealed?[key], state.isClosed,
@@ -98,12 +100,34 @@ extension Volume {
         if isClosed { throw .closed(id) }
         if let entry { return (generation, entry) }
         guard mayBeIndexed else { return nil }
-        let found =
-            try forWriting ? generation.index.lookup(new: key) : generation.index.lookup(key)
+        let index = generation.index
+        func lookup() throws(NeedleError) -> IndexEntry? {
+            try forWriting ? index.lookup(new: key) : index.lookup(key)
+        }
+        let found: IndexEntry?
+        if let monitor = environment.monitor {
+            found = try mayBlock ? monitor.measure(lookup) : index.lookup(key, mayBlock: false)
+        } else {
+            found = try lookup()
+        }
         return found.map { (generation, $0) }
     }
 
-    /// Like ``locate(_:forWriting:)``; when the index is damaged it is rebuilt from the data file and asked
+    /// Whether a key can be located without waiting for the disk; only a server's store finds out.
+    func isInMemory(_ key: NeedleKey) -> Bool {
+        guard environment.monitor != nil else { return true }
+        let index = state.withLock { key <= $0.largestIndexedKey ? $0.generation.index : nil }
+        return index?.isResident(key) ?? true
+    }
+
+    /// The same for the fingerprint that a record without a seal is compared with.
+    func isSummaryInMemory(_ key: NeedleKey) -> Bool {
+        guard environment.monitor != nil else { return true }
+        let index = state.withLock { $0.tally == nil ? nil : $0.generation.index }
+        return index?.isSummaryResident(key) ?? true
+    }
+
+    /// Like ``locate(_:forWriting:mayBlock:)``; when the index is damaged it is rebuilt from the data file and asked
     /// again.
     func locateRepairing(_ key: NeedleKey, forWriting: Bool = false) throws(NeedleError) -> (
         Generation, IndexEntry

@@ -205,6 +205,6 @@ package final class Scrubber: Sendable {
 extension VolumeStore {
     /// The open volumes of one of its directories.
     package func volumes(inDirectory number: Int) -> [Volume] {
-        volumes.filter { $0.diskID == number }
+        table.volumes(in: number).sorted { $0.id < $1.id }
     }
 }

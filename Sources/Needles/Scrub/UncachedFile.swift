@@ -118,7 +118,10 @@ final class UncachedFile: DiskFile {
         into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
     ) throws(DiskError) -> Int {
         while descriptor >= 0 {
-            let count = unsafe pread(descriptor, buffer.baseAddress, buffer.count, off_t(offset))
+            let read = {
+                unsafe pread(self.descriptor, buffer.baseAddress, buffer.count, off_t(offset))
+            }
+            let count = (source as? MonitoredFile)?.monitor.measure(read) ?? read()
             if count >= 0 { return count }
             if errno == EINTR { continue }
             guard errno == EINVAL else { throw DiskError(call: "pread", path: path, code: errno) }

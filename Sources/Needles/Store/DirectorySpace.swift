@@ -101,11 +101,31 @@ struct DirectorySpace: Sendable {
         }
     }
 
+    /// What the last measurement of a directory found.
+    private struct Facts {
+        var total: UInt64 = 0
+        var available: UInt64 = 0
+        var isReadOnly = false
+        /// Bytes that the compaction of its largest volume needs, and that running ones have reserved.
+        var vacuum: (largest: UInt64, reserved: UInt64) = (0, 0)
+        /// Bytes that its reserve file lacks.
+        var missingReserve: UInt64 = 0
+    }
+
+    private final class Known: Sendable {
+        /// By directory; facts are `nil` for one that could not be measured.
+        let state: Mutex<(facts: [Facts?], readings: [Reading])>
+
+        init(_ readings: [Reading]) { state = Mutex((readings.map { _ in nil }, readings)) }
+    }
+
     /// The least that may be written between two measurements.
     private static let leastAllowance: UInt64 = 64 << 10
 
     private let configuration: StoreConfiguration
     private let table: VolumeStore.Table
+    private let workers: [DirectoryWorkers]
+    private let known: Known
     /// One for each directory, in their order.
     let gates: [SpaceGate]
     /// Why a directory could not be used when the server started; `nil` for those that are.
@@ -120,8 +140,10 @@ struct DirectorySpace: Sendable {
 
     init(
         _ configuration: StoreConfiguration, table: VolumeStore.Table, failures: [String?],
-        readOnly: Set<Int>
+        readOnly: Set<Int>, workers: [DirectoryWorkers]
     ) {
+        self.workers = workers
+        known = Known(zip(configuration.directories, failures).map { .unusable($0.path, $1 ?? "") })
         self.configuration = configuration
         self.table = table
         self.failures = failures
@@ -130,10 +152,10 @@ struct DirectorySpace: Sendable {
             failure.map { "it may be in \(directory.path), which is \($0)" }
         }
         outOfReach = places.isEmpty ? nil : places.joined(separator: "; ")
-        gates = configuration.directories.map { directory in
+        gates = zip(configuration.directories, workers).map { directory, workers in
             SpaceGate(
                 reserve: configuration.keepsReserveFile
-                    ? ReserveFile(in: directory.path, on: configuration.disk) : nil)
+                    ? ReserveFile(in: directory.path, on: workers.disk) : nil)
         }
         var groups: [(id: UInt64?, members: [Int])] = []
         for number in failures.indices where failures[number] == nil {
@@ -145,86 +167,107 @@ struct DirectorySpace: Sendable {
             }
         }
         fileSystems = groups.map(\.members)
-        for members in fileSystems {
-            for number in members {
-                gates[number].onExhaustion { [self] in
-                    if look(members, table.volumes).isChanged { table.changed() }
+        for number in fileSystems.joined() {
+            gates[number].onExhaustion { [self] in measure(number) }
+        }
+    }
+
+    /// What the last measurements found, one reading for each directory; never blocks.
+    var readings: [Reading] {
+        zip(known.state.withLock { $0.readings }, workers).map { reading, workers in
+            guard let stall = workers.monitor?.stall else { return reading }
+            let old = reading.status
+            var stalled = reading
+            stalled.status = DirectoryStatus(
+                path: old.path, all: old.all, used: old.used, free: old.free, problem: stall)
+            return stalled
+        }
+    }
+
+    /// Measures every directory.
+    ///
+    /// Blocks.
+    func measureAll() {
+        for number in fileSystems.joined() { measure(number) }
+    }
+
+    /// Measures one directory, and opens or closes the gates of its file system.
+    ///
+    /// Blocks, but touches no other directory.
+    func measure(_ number: Int) {
+        guard let members = fileSystems.first(where: { $0.contains(number) }) else { return }
+        let found = Result { () throws(DiskError) in try facts(number, of: members) }
+        let isChanged = known.state.withLock { state in
+            switch found {
+            case .success(let facts):
+                state.facts[number] = facts
+                for other in members {
+                    state.facts[other]?.total = facts.total
+                    state.facts[other]?.available = facts.available
+                }
+            case .failure(let error):
+                state.facts[number] = nil
+                state.readings[number] = .unusable(
+                    configuration.directories[number].path, error.description)
+            }
+            let vacuums = members.compactMap { state.facts[$0]?.vacuum }
+            let largest = vacuums.map(\.largest).max() ?? 0
+            let vacuumBytes = largest - min(largest, vacuums.reduce(0) { $0 + $1.reserved })
+            var isChanged = false
+            for other in members {
+                guard let facts = state.facts[other] else { continue }
+                let (reading, flips) = judge(other, facts, vacuumBytes: vacuumBytes)
+                // a written byte lowers the free space and may raise the floor
+                gates[other].allow(
+                    max(reading.usable / 2 / UInt64(members.count), Self.leastAllowance))
+                state.readings[other] = reading
+                isChanged = isChanged || flips
+            }
+            return isChanged
+        }
+        if isChanged { table.changed() }
+    }
+
+    private func facts(_ number: Int, of members: [Int]) throws(DiskError) -> Facts {
+        let (directory, disk) = (configuration.directories[number], workers[number].disk)
+        var facts = Facts()
+        if members.contains(where: { configuration.directories[$0].keepsRoomToVacuum }) {
+            for volume in table.volumes(in: number) {
+                let bytes = volume.compactedBytes
+                facts.vacuum.largest = max(facts.vacuum.largest, bytes)
+                if volume.state.withLock({ $0.isCompacting }), disk.exists(volume.paths.compaction)
+                {
+                    facts.vacuum.reserved += bytes
                 }
             }
         }
+        let space = try disk.space(at: directory.path)
+        (facts.total, facts.available) = (space.total, space.available)
+        facts.isReadOnly = readOnly.contains(number) || disk.isReadOnly(at: directory.path)
+        if directory.keepsRoomToVacuum {
+            facts.missingReserve = gates[number].reserve?.missingBytes(of: space.total) ?? 0
+        }
+        return facts
     }
 
-    /// Measures every disk; one reading for each directory, and whether a gate opened or closed.
-    func look() -> (readings: [Reading], isChanged: Bool) {
-        var readings = zip(configuration.directories, failures).map {
-            Reading.unusable($0.path, $1 ?? "")
-        }
-        var isChanged = false
-        let volumes = table.volumes
-        for members in fileSystems {
-            let found = look(members, volumes)
-            for (number, reading) in zip(members, found.readings) { readings[number] = reading }
-            isChanged = isChanged || found.isChanged
-        }
-        return (readings, isChanged)
-    }
-
-    /// Measures the directories of one file system.
-    private func look(
-        _ members: [Int], _ volumes: [Volume]
-    ) -> (readings: [Reading], isChanged: Bool) {
-        let isNeeded = members.contains { configuration.directories[$0].keepsRoomToVacuum }
-        let vacuumBytes =
-            isNeeded ? roomToVacuum(volumes.filter { members.contains(Int($0.diskID)) }) : 0
-        var isChanged = false
-        let readings = members.map { number -> Reading in
-            let directory = configuration.directories[number]
-            let (path, gate) = (directory.path, gates[number])
-            let space: (total: UInt64, available: UInt64)
-            do throws(DiskError) {
-                space = try configuration.disk.space(at: path)
-            } catch {
-                return .unusable(path, error.description)
-            }
-            let floor = directory.freeSpaceFloor ?? configuration.freeSpaceFloor
-            let extra =
-                directory.keepsRoomToVacuum
-                ? vacuumBytes + (gate.reserve?.missingBytes(of: space.total) ?? 0) : nil
-            let flips =
-                readOnly.contains(number) || configuration.disk.isReadOnly(at: path)
-                ? gate.close(
-                    "\(path) is on a read-only file system: its volumes serve reads only; make it "
-                        + "writable and restart")
-                : gate.look(
-                    at: path, total: space.total, free: space.available, floor: floor,
-                    vacuumBytes: extra, names: configuration.settingNames)
-            isChanged = isChanged || flips
-            let reading = Reading(
-                status: DirectoryStatus(
-                    path: path, all: space.total,
-                    used: space.total - min(space.available, space.total),
-                    free: space.available, problem: gate.reason),
-                floor: floor.bytes(of: space.total) + (extra ?? 0))
-            // a written byte lowers the free space and may raise the floor
-            gate.allow(max(reading.usable / 2 / UInt64(members.count), Self.leastAllowance))
-            return reading
-        }
-        return (readings, isChanged)
-    }
-
-    /// Bytes that the compaction of the largest volume needs, less what running ones have reserved.
-    private func roomToVacuum(_ volumes: [Volume]) -> UInt64 {
-        var (largest, reserved): (UInt64, UInt64) = (0, 0)
-        for volume in volumes {
-            let bytes = volume.compactedBytes
-            largest = max(largest, bytes)
-            if volume.state.withLock({ $0.isCompacting }),
-                configuration.disk.exists(volume.paths.compaction)
-            {
-                reserved += bytes
-            }
-        }
-        return largest - min(reserved, largest)
+    /// Sets the gate of a directory; returns its reading, and whether the gate opened or closed.
+    private func judge(_ number: Int, _ facts: Facts, vacuumBytes: UInt64) -> (Reading, Bool) {
+        let directory = configuration.directories[number]
+        let (path, gate) = (directory.path, gates[number])
+        let floor = directory.freeSpaceFloor ?? configuration.freeSpaceFloor
+        let extra = directory.keepsRoomToVacuum ? vacuumBytes + facts.missingReserve : nil
+        let flips =
+            facts.isReadOnly
+            ? gate.close(
+                "\(path) is on a read-only file system: its volumes serve reads only; make it "
+                    + "writable and restart")
+            : gate.look(
+                at: path, total: facts.total, free: facts.available, floor: floor,
+                vacuumBytes: extra, names: configuration.settingNames)
+        let status = DirectoryStatus(
+            path: path, all: facts.total, used: facts.total - min(facts.available, facts.total),
+            free: facts.available, problem: gate.reason)
+        return (Reading(status: status, floor: floor.bytes(of: facts.total) + (extra ?? 0)), flips)
     }
 
     /// Whether periodic checkpoints may write to a directory: a released reserve is for freeing the disk.
@@ -233,13 +276,13 @@ struct DirectorySpace: Sendable {
             && (gates[number].reason == nil || gates[number].reserve?.isReleased != true)
     }
 
-    /// Allocates the reserve files that are missing, where there is room.
+    /// Allocates the reserve file of a directory if it is missing and there is room.
     ///
     /// Blocks.
-    func restoreReserves(_ readings: [Reading]) {
-        for (gate, reading) in zip(gates, readings) where reading.status.problem == nil {
-            gate.reserve?.allocate(total: reading.status.all, free: reading.status.free)
-        }
+    func restoreReserve(_ number: Int) {
+        let status = known.state.withLock { $0.readings[number].status }
+        guard status.problem == nil else { return }
+        gates[number].reserve?.allocate(total: status.all, free: status.free)
     }
 }
 

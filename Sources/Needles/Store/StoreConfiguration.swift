@@ -47,7 +47,7 @@ public struct StoreConfiguration: Sendable {
     public var cachedBytesPerSecond = 200 << 20
     /// Threads that write and sync.
     ///
-    /// Volumes share them.
+    /// Each directory has up to so many, which its volumes share.
     public var commitThreads = 8
     /// How long opening waits for indexes to be rebuilt; the rest goes on while other volumes
     /// serve.
@@ -71,6 +71,10 @@ public struct StoreConfiguration: Sendable {
     package var keepsReserveFile = false
     /// Whether the directories record each other's volumes, so that a lost one is noticed.
     package var keepsInventory = false
+    /// How long a call may wait for a disk before its directory counts as stalled.
+    ///
+    /// With it the store serves event loops: statuses, capacities and cached reads never wait for a disk.
+    package var stallTimeout: Duration?
     /// What messages call the settings.
     package var settingNames = SettingNames.properties
     /// What the masters remember of the directories of this server.

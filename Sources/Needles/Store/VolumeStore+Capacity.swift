@@ -57,9 +57,9 @@ extension VolumeStore {
     package var fileSystems: [[Int]] { space.fileSystems }
 
     private func readings() -> [DirectorySpace.Reading] {
-        let (readings, isChanged) = space.look()
-        if isChanged { changed() }
-        return readings
+        // A server does not wait for a disk here: each directory is measured every second.
+        if configuration.stallTimeout == nil { space.measureAll() }
+        return space.readings
     }
 
     private func capacities() -> [Capacity] {
@@ -126,13 +126,15 @@ extension VolumeStore {
     /// proportion to their usable bytes.
     func chooseDirectory(_ diskType: String, _ bytes: UInt64) throws(NeedleError) -> Int {
         let wanted = diskType == "hdd" ? "" : diskType
-        var best: (number: Int, load: (Double, Double, Int))?
+        var best: (number: Int, load: (Int, Double, Double, Int))?
         var problems: [String] = []
         let names = configuration.settingNames
         for (number, capacity) in capacities().enumerated() {
             let directory = configuration.directories[number]
             guard directory.diskType == wanted else { continue }
             let reading = capacity.reading
+            let isSlow = workers[number].monitor?.isSlow == true
+            let load = (isSlow ? 1 : 0, capacity.load.0, capacity.load.1, capacity.load.2)
             if let problem = reading.status.problem {
                 problems.append("\(directory.path): \(problem)")
             } else if closedDirectories.contains(directoryIDs[number]) {
@@ -144,8 +146,8 @@ extension VolumeStore {
                 problems.append(
                     "\(directory.path): \(reading.usable) of \(bytes) bytes are free above "
                         + names.freeSpaceFloor)
-            } else if best.map({ capacity.load < $0.load }) ?? true {
-                best = (number, capacity.load)
+            } else if best.map({ load < $0.load }) ?? true {
+                best = (number, load)
             }
         }
         guard let best else {

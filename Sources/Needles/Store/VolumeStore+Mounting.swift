@@ -76,6 +76,10 @@ extension VolumeStore {
     public func mountNew() throws(NeedleError) -> [String] {
         var lines: [String] = []
         for directory in usableDirectories {
+            if let stall = monitors.first(where: { $0?.path == directory })??.stall {
+                lines.append(stall)
+                continue
+            }
             let files = try disk { () throws(DiskError) in try configuration.disk.list(directory) }
             for file in files.sorted() where file.hasSuffix(".dat") {
                 guard let name = VolumeName(baseName: String(file.dropLast(4))) else { continue }
@@ -106,7 +110,7 @@ extension VolumeStore {
         var names: Set<String> = []
         var found: VolumeName?
         for (number, directory) in configuration.directories.enumerated()
-        where space.failures[number] == nil {
+        where space.failures[number] == nil && !workers[number].isStalled {
             let files = try disk { () throws(DiskError) in
                 try configuration.disk.list(directory.path)
             }

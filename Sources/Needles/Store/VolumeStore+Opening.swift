@@ -22,7 +22,7 @@ extension VolumeStore {
                 found.append((number, name))
             }
         }
-        _ = space.look()
+        space.measureAll()
         noteUnserved(files, served: Set(found.map(\.1.id)))
         var twins: [VolumeID: [Int]] = [:]
         for (number, name) in found {
@@ -128,6 +128,7 @@ extension VolumeStore {
         let isClosed = table.state.withLock { state in
             state.slots[name.id] = slot
             state.unopened.remove(name.id)
+            if places.count > 1 { state.duplicates.insert(name.id) }
             state.report.append(contentsOf: lines)
             return state.isClosed
         }

@@ -31,6 +31,11 @@ extension VolumeStore {
             + "the disk is mounted"
     }
 
+    /// The index of the directory that a volume is in, in whatever state.
+    package func directory(of id: VolumeID) -> Int? {
+        table.state.withLock { $0.slots[id]?.directory }
+    }
+
     /// The volumes that serve, by number.
     public var volumes: [Volume] { table.volumes }
 
@@ -100,8 +105,11 @@ extension VolumeStore {
         if case .open(let volume) = slot { volume.close() }
         do throws(NeedleError) {
             // older copies first: they would serve at the next start if the newest alone was gone
+            let isDuplicate = table.state.withLock { $0.duplicates.contains(id) }
             for number in configuration.directories.indices
-            where number != slot.directory && space.failures[number] == nil {
+            where number != slot.directory && space.failures[number] == nil
+                && (isDuplicate || workers[number].monitor?.isSlow != true)
+            {
                 let paths = configuration.paths(number, slot.name)
                 if configuration.disk.exists(paths.data) {
                     try paths.removeFiles(configuration.disk)

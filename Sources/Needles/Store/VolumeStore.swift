@@ -29,9 +29,13 @@ public final class VolumeStore: Sendable {
         var unserved: [VolumeID: UnservedVolume] = [:]
         /// Volumes of directories that were replaced by empty ones.
         var missing: [VolumeID: MissingVolume] = [:]
+        /// Volumes that were found in several directories.
+        var duplicates: Set<VolumeID> = []
         var closedDirectories: Set<String> = []
         var report: [String] = []
         var isClosed = false
+        /// Directories that had stalled when the store was closed.
+        var abandoned: [String] = []
     }
 
     /// What the store's own threads hold of it.
@@ -40,6 +44,8 @@ public final class VolumeStore: Sendable {
     /// path.
     final class Table: Sendable {
         let state = Mutex(State())
+        /// Set when closing is over; disks are monitored until then.
+        let hasEnded = Atomic(false)
         let changeHandlers = Mutex<[@Sendable () -> Void]>([])
 
         /// The volumes that serve, in the order of their numbers.
@@ -51,6 +57,19 @@ public final class VolumeStore: Sendable {
             }.sorted { $0.id < $1.id }
         }
 
+        /// The volumes that serve in one directory, in no order.
+        func volumes(in directory: Int) -> [Volume] {
+            state.withLock { state in
+                state.slots.values.compactMap {
+                    if case .open(let volume) = $0, volume.directory == directory {
+                        volume
+                    } else {
+                        nil
+                    }
+                }
+            }
+        }
+
         func changed() {
             for handler in changeHandlers.withLock({ $0 }) { handler() }
         }
@@ -58,8 +77,6 @@ public final class VolumeStore: Sendable {
 
     /// Threads that open volumes at start.
     static let openers = 2
-    /// Milliseconds between two looks at the space of the disks.
-    static let spaceMilliseconds = 1000
 
     let configuration: StoreConfiguration
     private let sizeLimit: Atomic<UInt64>
@@ -71,11 +88,12 @@ public final class VolumeStore: Sendable {
     public let maintenance: MaintenanceBudget
     let logger: Logger
     let table: Table
-    let committers: WorkerPool
+    /// One for each directory, in their order.
+    let workers: [DirectoryWorkers]
     private let syncs = SharedDurations()
-    let maintainers: WorkerPool
-    private let bypass: CacheBypass?
-    private let ticker: WorkerPool
+    let bypass: CacheBypass?
+    /// Writes the inventory.
+    let recorder: WorkerPool
     private let opener: WorkerPool
     private let locks: Mutex<[DirectoryLock]>
     /// The server's identity, made on the first start and kept in the first directory that can be used.
@@ -125,18 +143,18 @@ public final class VolumeStore: Sendable {
         self.table = table
         let found = try VolumeStore.open(configuration, inventory)
         let usable = found.compactMap { try? $0.get() }
+        let workers = configuration.directories.map { DirectoryWorkers($0.path, configuration) }
+        self.workers = workers
         space = DirectorySpace(
             configuration, table: table, failures: found.map(VolumeStore.failure),
-            readOnly: overlay.directories)
+            readOnly: overlay.directories, workers: workers)
         locks = Mutex(usable.map(\.lock))
         serverID = usable[0].id
         directoryIDs = found.map { (try? $0.get().id) ?? "" }
         usableDirectories = usable.map(\.path)
-        committers = WorkerPool(name: "commit", count: max(1, configuration.commitThreads))
-        maintainers = WorkerPool(name: "maintain", count: 2)
         bypass = CacheBypass(bytesPerSecond: configuration.cachedBytesPerSecond)
         opener = WorkerPool(name: "open", count: VolumeStore.openers)
-        ticker = WorkerPool(name: "tick", count: 1)
+        recorder = WorkerPool(name: "inventory", count: 1)
         for (directory, failure) in zip(configuration.directories, space.failures) {
             guard let failure else { continue }
             let line = "\(directory.path): \(failure)"
@@ -145,16 +163,10 @@ public final class VolumeStore: Sendable {
         }
         warnOfNetworks()
         openAll(found.map { try? $0.get().files })
-        space.restoreReserves(space.look().readings)
+        space.measureAll()
+        for number in workers.indices { space.restoreReserve(number) }
         beginInventory()
-        ticker.submit { [space, bypass, directoryIDs] in
-            VolumeStore.tick(table, space, bypass, configuration) { isDue in
-                guard let inventory, isDue || inventory.isStale.load(ordering: .relaxed) else {
-                    return
-                }
-                inventory.update(table, ids: directoryIDs)
-            }
-        }
+        beginTicking()
     }
 
     /// Opens each directory; throws unless at least one can be used.
@@ -198,7 +210,10 @@ public final class VolumeStore: Sendable {
             .map { $0 ?? usableDirectories[0] }
     }
 
-    deinit { table.state.withLock { $0.isClosed = true } }
+    deinit {
+        table.state.withLock { $0.isClosed = true }
+        table.hasEnded.store(true, ordering: .relaxed)
+    }
 
     /// Names the directories that lie on another machine's disk.
     private func warnOfNetworks() {
@@ -229,56 +244,20 @@ public final class VolumeStore: Sendable {
     }
 
     func environment(_ directory: Int) -> VolumeEnvironment {
-        VolumeEnvironment(
-            disk: space.readOnly.contains(directory)
-                ? ReadOnlyDisk(base: configuration.disk) : configuration.disk,
-            sync: configuration.sync, committers: committers,
-            maintainers: maintainers, logger: logger,
+        let own = workers[directory]
+        return VolumeEnvironment(
+            disk: space.readOnly.contains(directory) ? ReadOnlyDisk(base: own.disk) : own.disk,
+            sync: configuration.sync, committers: own.committers,
+            maintainers: own.maintainers, logger: logger,
             compactionBytesPerSecond: configuration.compactionBytesPerSecond,
             maintenance: maintenance, bypass: bypass, syncTimes: syncs,
-            space: space.gates[directory], offsets: offsets,
+            space: space.gates[directory], monitor: own.monitor,
+            writesOnCaller: own.monitor == nil || workers.count == 1, offsets: offsets,
             onChange: { [table] in table.changed() },
             now: { WallClock.nanoseconds })
     }
 
     func run(opening job: @escaping @Sendable () -> Void) { opener.submit(job) }
-
-    /// As often as syncing at intervals asks, syncs; every second, looks at the space of the disks;
-    /// now and then, brings idle indexes up to date.
-    private static func tick(
-        _ table: Table, _ space: DirectorySpace, _ bypass: CacheBypass?,
-        _ configuration: StoreConfiguration, updateInventory: (_ isDue: Bool) -> Void
-    ) {
-        var elapsed = 0
-        var sinceLook = 0
-        while true {
-            var pause = 200
-            if case .interval(let milliseconds) = configuration.sync {
-                pause = max(1, min(200, milliseconds))
-            }
-            usleep(UInt32(pause) * 1000)
-            guard !table.state.withLock({ $0.isClosed }) else { return }
-            elapsed += pause
-            if case .interval = configuration.sync {
-                for volume in table.volumes { try? volume.syncIfDirty() }
-            }
-            sinceLook += pause
-            updateInventory(sinceLook >= VolumeStore.spaceMilliseconds)
-            if sinceLook >= VolumeStore.spaceMilliseconds {
-                sinceLook = 0
-                bypass?.rest()
-                let (readings, isChanged) = space.look()
-                if isChanged { table.changed() }
-                space.restoreReserves(readings)
-            }
-            if elapsed >= configuration.checkpointSeconds * 1000 {
-                elapsed = 0
-                for volume in table.volumes where space.takesCheckpoints(Int(volume.diskID)) {
-                    volume.checkpointIfStale()
-                }
-            }
-        }
-    }
 
     /// Finishes queued writes, brings every index up to date, leaves those of the original, unlocks.
     ///
@@ -295,20 +274,41 @@ public final class VolumeStore: Sendable {
             return !state.isClosed
         }
         guard first else { return [] }
-        opener.shutdown()
-        ticker.shutdown()
-        inventory?.update(table, ids: directoryIDs)
-        let volumes = volumes
-        let writable = volumes.filter { !space.readOnly.contains(Int($0.diskID)) }
-        for volume in writable { volume.finish() }
-        let missing = leaveLegacyIndexes(of: writable)
-        for volume in volumes { volume.release() }
-        maintainers.shutdown()
-        committers.shutdown()
+        defer { table.hasEnded.store(true, ordering: .relaxed) }
+        _ = unlessStalled(workers) { [self] in
+            opener.shutdown()
+            recorder.shutdown()
+            inventory?.update(table, ids: directoryIDs)
+        }
+        let finished = workers.indices.filter { number in
+            finishes(in: number) { [self] in
+                workers[number].ticker.shutdown()
+                guard !space.readOnly.contains(number) else { return }
+                for volume in volumes(inDirectory: number) { volume.finish() }
+            }
+        }
+        let writable = finished.filter { !space.readOnly.contains($0) }.flatMap(
+            volumes(inDirectory:))
+        let missing = unlessStalled(finished.map { workers[$0] }) {
+            self.leaveLegacyIndexes(of: writable)
+        }
+        let released = finished.filter { number in
+            finishes(in: number) { [self] in
+                for volume in volumes(inDirectory: number) { volume.release() }
+                workers[number].maintainers.shutdown()
+                workers[number].committers.shutdown()
+            }
+        }
+        let abandoned = workers.indices.filter { !released.contains($0) }
+        table.state.withLock { $0.abandoned = abandoned.map { configuration.directories[$0].path } }
         overlay.remove()
-        locks.withLock { $0 = [] }
-        return missing
+        // Threads that wait for a stalled disk may still write there.
+        if abandoned.isEmpty { locks.withLock { $0 = [] } }
+        return missing ?? []
     }
+
+    /// The directories whose volumes ``close()`` left open, because they had stalled.
+    package var abandonedDirectories: [String] { table.state.withLock { $0.abandoned } }
 
     /// Adds a handler that is called after anything a master should hear of at once: a volume
     /// created, deleted, or turned read-only.

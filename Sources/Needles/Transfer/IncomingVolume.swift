@@ -10,7 +10,8 @@ internal import Synchronization
 /// next start.
 public final class IncomingVolume: Sendable {
     private let store: VolumeStore
-    private let directory: Int
+    /// The index of the directory that it goes to.
+    package let directory: Int
     private let paths: VolumePaths
     /// The older copy whose place it takes.
     private let older: Volume?

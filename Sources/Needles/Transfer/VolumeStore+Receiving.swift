@@ -59,7 +59,7 @@ extension VolumeStore {
             let name = VolumeName(collection: collection, id: id)
             // some came before the last start
             for number in configuration.directories.indices
-            where isReceiving(configuration.paths(number, name)) {
+            where !workers[number].isStalled && isReceiving(configuration.paths(number, name)) {
                 expectFiles(of: name, in: number)
                 return (number, name)
             }

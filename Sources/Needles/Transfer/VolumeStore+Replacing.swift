@@ -12,7 +12,8 @@ extension VolumeStore {
         guard older.collection.isExactly(collection), older.diskType == wanted else {
             throw .exists(older.id)
         }
-        let status = directoryStatuses[number]
+        space.measure(number)
+        let status = space.readings[number].status
         guard status.free > length else {
             throw .diskFull(
                 "\(status.path): \(status.free) of \(length) bytes are free, and the existing volume "

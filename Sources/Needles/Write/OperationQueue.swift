@@ -37,6 +37,14 @@ struct OperationQueue {
         return true
     }
 
+    /// Takes the writes and deletes that wait.
+    mutating func takeChanges() -> [Operation] {
+        let all = takeAll()
+        operations = all.filter(\.isExclusive)
+        heavyCount = operations.count
+        return all.filter { !$0.isExclusive }
+    }
+
     /// Takes everything that waits.
     mutating func takeAll() -> [Operation] {
         bytes = 0
@@ -101,6 +109,8 @@ enum Operation: Sendable {
     var bytesInMemory: Int {
         if case .write(let write) = self { write.bytesInMemory } else { 64 }
     }
+
+    var isExclusive: Bool { if case .exclusive = self { true } else { false } }
 
     /// Answers with an error.
     func fail(_ error: NeedleError) {

@@ -89,6 +89,9 @@ extension Volume {
     func enqueue(_ operation: Operation) { enqueue(operation, isLight: isLight(operation)) }
 
     private func enqueue(_ operation: Operation, isLight: Bool) {
+        if let stall = environment.monitor?.stall, !operation.isExclusive {
+            return operation.fail(.io(stall))
+        }
         let (accepted, schedule, isClosed) = queue.withLock { queue in
             guard queue.append(operation, isLight: isLight) else {
                 return (false, false, queue.isClosed)
@@ -105,6 +108,11 @@ extension Volume {
         }
     }
 
+    /// Fails the writes and deletes that no commit thread has taken yet.
+    func failWaiting(_ error: NeedleError) {
+        for operation in queue.withLock({ $0.takeChanges() }) { operation.fail(error) }
+    }
+
     /// Whether an operation is no more than a copy into the system's memory: a new needle that no sync
     /// has to follow.
     ///
@@ -113,7 +121,8 @@ extension Volume {
     ///
     /// The caller's thread does that sooner than it wakes another.
     private func isLight(_ operation: Operation) -> Bool {
-        guard environment.sync != .always, case .write(let write) = operation, !write.forceSync,
+        guard environment.sync != .always, environment.writesOnCaller,
+            case .write(let write) = operation, !write.forceSync,
             !write.isUncached, case .bytes(let bytes) = write.content.body,
             bytes.readableBytes <= Volume.lightBytes
         else { return false }
@@ -121,6 +130,7 @@ extension Volume {
             (state.preparation == nil, write.key > state.counts.maxKey)
         }
         guard isReady, !isLargest else { return isReady }
+        guard isInMemory(write.key) else { return false }
         do {
             return try locate(write.key, forWriting: true) == nil
         } catch {
@@ -180,7 +190,7 @@ extension Volume {
             guard !operations.isEmpty else { return }
             var rest = operations[...]
             while !rest.isEmpty {
-                let batch = rest.prefix { if case .exclusive = $0 { false } else { true } }
+                let batch = rest.prefix { !$0.isExclusive }
                 if batch.isEmpty, case .exclusive(let body)? = rest.popFirst() {
                     body()
                 } else {

@@ -121,7 +121,9 @@ struct ReplicaAccess: Sendable {
         isLong: Bool = false, _ work: @escaping @Sendable (Volume) throws -> R
     ) async throws(StepError) -> R {
         try checkCancellation()
-        return try await environment.run(isLong: isLong) { [volume] in try work(volume) }
+        return try await environment.run(for: volume.id, isLong: isLong) { [volume] in
+            try work(volume)
+        }
     }
 
     /// Returns at once if they are ready: a fenced replica must not queue behind other volumes' long work.

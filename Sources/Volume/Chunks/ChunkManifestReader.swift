@@ -40,14 +40,17 @@ protocol ChunkFetcher: Sendable {
 struct LocalChunkFetcher: ChunkFetcher {
     private let store: VolumeStore
     private let replicas: ReplicaHost
-    private let pool: WorkerPool
+    private let directories: Directories
     private let remote: ElsewhereReader?
 
     /// A fetcher; without `remote`, chunks of volumes that are not here are not found.
-    init(store: VolumeStore, replicas: ReplicaHost, pool: WorkerPool, remote: ElsewhereReader?) {
+    init(
+        store: VolumeStore, replicas: ReplicaHost, directories: Directories,
+        remote: ElsewhereReader?
+    ) {
         self.store = store
         self.replicas = replicas
-        self.pool = pool
+        self.directories = directories
         self.remote = remote
     }
 
@@ -82,6 +85,7 @@ struct LocalChunkFetcher: ChunkFetcher {
         _ chunk: FileID, in volume: Volume, isConfirmed: Bool, _ loop: Loop,
         _ then: @escaping (Result<any ContentReader, any Error>) -> Void
     ) {
+        let pool = directories[volume].disk
         loop.run({ try Self.find(chunk, in: volume) }, on: pool) { result in
             switch result {
             case .success((let body, isGzip: true)):
@@ -109,44 +113,67 @@ struct LocalChunkFetcher: ChunkFetcher {
     /// Bytes after which no further chunk is verified before an answer; each delays its first byte.
     static let verifiedBytes: UInt64 = 16 << 20
 
+    /// What the look at the chunks of a file has found so far.
+    private struct Findings {
+        var missing: ChunkError?
+        var damaged: ChunkError?
+        var elsewhere: [FileID] = []
+        var verifiedBytes: UInt64 = 0
+    }
+
     func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (ChunkError?) -> Void) {
-        let chunks = chunks.prefix(LocalChunkFetcher.checkLimit)
-        let look = { @Sendable [self] () -> (missing: ChunkError?, elsewhere: [FileID]) in
-            var elsewhere: [FileID] = []
-            for chunk in chunks {
-                switch isHere(chunk) {
-                case true?: continue
-                case false?: return (ChunkError(status: 404, fileID: chunk), elsewhere)
-                case nil: elsewhere.append(chunk)
-                }
-            }
-            return (firstDamaged(of: chunks), elsewhere)
-        }
-        loop.run(look, on: pool) { [remote] result in
-            // a look-up that fails says nothing; the read itself will
-            guard case .success((let missing, let elsewhere)) = result else { return then(nil) }
-            if let missing { return then(missing) }
-            guard let first = elsewhere.first else { return then(nil) }
+        look(
+            at: chunks.prefix(LocalChunkFetcher.checkLimit), after: Findings(), on: loop, then: then
+        )
+    }
+
+    /// Looks at the next chunks that lie in one directory, on a thread of that directory.
+    private func look(
+        at chunks: ArraySlice<FileID>, after found: Findings, on loop: Loop,
+        then: @escaping (ChunkError?) -> Void
+    ) {
+        guard found.missing == nil, !chunks.isEmpty else {
+            if let error = found.missing ?? found.damaged { return then(error) }
+            guard let first = found.elsewhere.first else { return then(nil) }
             guard let remote else { return then(ChunkError(status: 404, fileID: first)) }
-            remote.firstMissing(of: elsewhere, on: loop, then: then)
+            return remote.firstMissing(of: found.elsewhere, on: loop, then: then)
+        }
+        let directory = chunks.lazy.compactMap { store.directory(of: $0.volume) }.first
+        let run = chunks.prefix { (store.directory(of: $0.volume) ?? directory) == directory }
+        let pool = directory.map { directories.all[$0].disk } ?? directories.shared
+        loop.run({ check(run, after: found) }, on: pool) { result in
+            // a look-up that fails says nothing; the read itself will
+            look(
+                at: chunks.dropFirst(run.count), after: (try? result.get()) ?? found, on: loop,
+                then: then)
         }
     }
 
-    /// Verifies the first chunks that only this server can serve.
-    private func firstDamaged(of chunks: ArraySlice<FileID>) -> ChunkError? {
-        var bytes: UInt64 = 0
-        for chunk in chunks where bytes < LocalChunkFetcher.verifiedBytes {
+    /// Looks chunks up, and verifies the first ones that only this server can serve.
+    private func check(_ chunks: ArraySlice<FileID>, after before: Findings) -> Findings {
+        var found = before
+        for chunk in chunks where found.missing == nil {
+            switch isHere(chunk) {
+            case true?: continue
+            case false?: found.missing = ChunkError(status: 404, fileID: chunk)
+            case nil: found.elsewhere.append(chunk)
+            }
+        }
+        for chunk in chunks
+        where found.missing == nil && found.damaged == nil
+            && found.verifiedBytes < LocalChunkFetcher.verifiedBytes
+        {
             guard let volume = store.volume(chunk.volume),
                 remote == nil || volume.replication.copies == 1,
                 replicas.readRule(of: volume) == .local
             else { continue }
             do throws(ChunkError) {
-                bytes += try Self.find(chunk, in: volume).body.length
+                found.verifiedBytes += try Self.find(chunk, in: volume).body.length
             } catch {
-                return error
+                found.damaged = error
             }
         }
-        return nil
+        return found
     }
 
     /// Whether a chunk is here; `nil` when another server may have it.

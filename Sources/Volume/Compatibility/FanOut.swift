@@ -64,7 +64,8 @@ struct FanOut: Sendable {
     private func send(to known: [String], _ slot: Int, _ turn: Turn) {
         // It may have waited for an earlier change of the file.
         let replicas = copies.holders.newest(id.volume, since: known)
-        let (mutation, loop, pool) = (change.mutation, change.loop, change.service.diskPool)
+        let (mutation, loop) = (change.mutation, change.loop)
+        let pool = change.service.directories[change.volume].disk
         let distribution = Distribution<Mutation.Receipt>(
             id, copies, holders: replicas.count, turn
         ) { outcome in

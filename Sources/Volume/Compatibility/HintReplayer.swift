@@ -229,7 +229,9 @@ final class HintReplayer: Sendable {
         let id = hint.fileID
         let needle: StoredNeedle?
         do {
-            needle = try await service.diskPool.run { try volume.read(id.key, cookie: id.cookie) }
+            needle = try await service.directories[volume].disk.run {
+                try volume.read(id.key, cookie: id.cookie)
+            }
         } catch {
             return Problem(text: "\(id) cannot be read here: \(error)")
         }
@@ -254,7 +256,8 @@ final class HintReplayer: Sendable {
     private func replay(
         _ message: ReplicaRequest, isDelete: Bool, to holder: String
     ) async -> Problem? {
-        let (token, pool) = (service.changeToken(message.id), service.diskPool)
+        let token = service.changeToken(message.id)
+        let pool = service.directories.pool(\.disk, of: message.id.volume)
         switch await service.call({ message.request(to: holder, token, pool, on: $0) }) {
         case .failure(let error): return Problem(text: error.description, isWaiting: true)
         // A file with another cookie is another file.

@@ -114,7 +114,7 @@ extension VolumeService {
         _ volume: Volume, _ body: @escaping @Sendable (Volume) throws -> Void
     ) async throws(PeerError) {
         do {
-            try await adminPool.run { try body(volume) }
+            try await directories[volume].admin.run { try body(volume) }
         } catch {
             throw PeerError(.failed, "\(url): \(error)")
         }

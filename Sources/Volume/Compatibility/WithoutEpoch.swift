@@ -52,7 +52,7 @@ extension VolumeService {
         else { return apply(mutation, to: volume, completion) }
         let id = mutation.id
         Task {
-            let checksum = try? await diskPool.run { () -> UInt32? in
+            let checksum = try? await directories[volume].disk.run { () -> UInt32? in
                 guard try volume.cookie(of: id.key)?.cookie ?? id.cookie == id.cookie else {
                     return nil
                 }
@@ -111,7 +111,7 @@ extension VolumeService {
         let outcome = await forward(mutation, through: first)
         // SeaweedFS does not replicate the delete of a file that it lacks.
         guard case .success(let receipt) = outcome, receipt.deletedSize == nil,
-            (try? await diskPool.run({ try volume.isLive(id.key) })) != false
+            (try? await directories[volume].disk.run({ try volume.isLive(id.key) })) != false
         else { return outcome }
         return await submit(mutation)
     }

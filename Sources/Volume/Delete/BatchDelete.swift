@@ -44,10 +44,14 @@ extension VolumeService {
             case let error?: return (text, 0, error.description)
             }
             // what cannot be read can still be deleted
-            let isManifest = try? await diskPool.run {
-                VolumeService.manifest(id, volume) != nil
+            do {
+                let look = { @Sendable in VolumeService.manifest(id, volume) != nil }
+                if try await directories[volume].disk.run(look) {
+                    return (text, 0, VolumeService.manifestInBatch)
+                }
+            } catch {
+                return (text, 0, "\(error)")
             }
-            if isManifest == true { return (text, 0, VolumeService.manifestInBatch) }
         }
         switch await submit(Mutation(.delete, id)) {
         case .success(let receipt):

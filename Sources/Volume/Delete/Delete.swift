@@ -48,8 +48,13 @@ extension VolumeService {
         case .found?, .notFound?, nil: deleteFile()
         case .wouldBlock?:
             let look = { @Sendable in try volume.isChunkManifest(id.key, cookie: id.cookie) }
-            exchange.loop.run(look, on: diskPool) { result in
-                if case .success(true) = result { deleteWithChunks() } else { deleteFile() }
+            exchange.loop.run(look, on: directories[volume].disk) { result in
+                switch result {
+                case .success(true): deleteWithChunks()
+                case .failure(let busy as PoolBusy):
+                    self.deleted(request, exchange, .failure(.busy("\(busy)")))
+                case .success(false), .failure: deleteFile()
+                }
             }
         }
     }
@@ -79,15 +84,20 @@ extension VolumeService {
         guard store.volume(id.volume) === volume else {
             return .success(.failure(.busy("volume \(id.volume) was reopened, try again")))
         }
-        guard let needle = try? await diskPool.run({ VolumeService.manifest(id, volume) }) else {
-            return .success(await submit(mutation))
+        let pool = directories[volume].disk
+        let manifest: StoredNeedle?
+        do {
+            manifest = try await pool.run { VolumeService.manifest(id, volume) }
+        } catch {
+            return .success(.failure(.busy("\(error)")))
         }
+        guard let needle = manifest else { return .success(await submit(mutation)) }
         // Its chunks go first, so afterwards it is too late to refuse.
         guard mutation.conditions?.allowChange(of: needle) != false else {
             return .success(.failure(.local(.conditionFailed(id.volume, id.key))))
         }
         let chunks = ChunksAnywhere(service: self)
-        switch await ManifestDeletion.run(needle, pool: diskPool, chunks: chunks) {
+        switch await ManifestDeletion.run(needle, pool: pool, chunks: chunks) {
         case .failure(let error): return .failure(error)
         case .success(nil): return .success(await submit(mutation))
         case .success(let size?):
@@ -118,6 +128,8 @@ extension VolumeService {
         case .local(.conditionFailed): respond(exchange, to: request, 412, error: error.description)
         case .outrun(let newest): refuseOutrun(exchange, to: request, newest)
         case .local(.overloaded), .local(.moving), .busy, .notMember:
+            respond(exchange, to: request, 503, error: error.description, retryAfter: 1)
+        case .local(let local) where local.isStall:
             respond(exchange, to: request, 503, error: error.description, retryAfter: 1)
         case .forwarded(_, let answer): pass(answer, exchange, request)
         case .local, .replicas, .wrongEpoch:

@@ -28,7 +28,7 @@ extension ReadJob {
             try ReadPlan.Source(needle, id: fileID, ask, isPacked: false, mayBlock: mayBlock)
         }
         if let source = try? find(false) { return checkChunks(needle, source, resize) }
-        exchange.loop.run({ try find(true) }, on: context.pool) { result in
+        exchange.loop.run({ try find(true) }, on: pool) { result in
             switch result {
             case .success(let source?): checkChunks(needle, source, resize)
             case .success(nil): send(.failure(500))
@@ -64,7 +64,7 @@ extension ReadJob {
     ) {
         let loop = exchange.loop
         let bytes = ImageSource(fileID, length: source.content.length, on: loop) {
-            source.content.makeReader(context, on: loop)
+            source.content.makeReader(context, pool: pool, on: loop)
         }
         let version = ImageVersion(
             file: fileID, checksum: needle.checksum, writtenAt: needle.appendedAtNanoseconds,

@@ -22,7 +22,9 @@ extension UploadContext {
     /// Called on the event loop.
     func writeUpright(_ upload: PreparedUpload) {
         guard let images = service.reads.images else { return write(upload) }
-        let (loop, pool, body) = (exchange.loop, service.diskPool, upload.content.body)
+        let (loop, pool, body) = (
+            exchange.loop, service.directories[volume].disk, upload.content.body
+        )
         let source = ImageSource(head.fileID, length: body.length, on: loop) {
             switch body {
             case .bytes(let bytes): StoredReader(.bytes(bytes), pool: pool, on: loop)

@@ -25,6 +25,7 @@ extension VolumeService {
         }
         writeVolumes(to: &text)
         writeDirectories(to: &text)
+        writeQueues(to: &text)
         writeCopies(to: &text)
         ScrubSummary(self).write(to: &text, instruments)
         reads.images?.write(to: &text)
@@ -95,6 +96,25 @@ extension VolumeService {
             for directory in directories {
                 let isBad = directory.problem != nil
                 $0.add(["name": directory.path, "type": "error"], isBad ? 1 : 0)
+            }
+        }
+    }
+
+    private func writeQueues(to text: inout MetricsText) {
+        let all = directories.all
+        text.gauge("weed_directory_stalled", "1 if the disk of a directory does not respond.") {
+            for queues in all { $0.add(["name": queues.path], queues.stall == nil ? 0 : 1) }
+        }
+        text.gauge("weed_directory_waiting_jobs", "Reads and other jobs that wait for a thread.") {
+            for queues in all {
+                $0.add(["name": queues.path], queues.pools.reduce(0) { $0 + $1.load.waiting })
+            }
+        }
+        text.counter(
+            "weed_directory_refused_jobs_total", "Jobs refused by a full queue or a stalled disk."
+        ) {
+            for queues in all {
+                $0.add(["name": queues.path], queues.pools.reduce(0) { $0 + $1.load.refused })
             }
         }
     }

@@ -18,14 +18,15 @@ extension VolumeService {
         publicTraffic?.write(prefix: "weed_public_port_", stages: [], to: &text)
         let ports = [mainTraffic, publicTraffic].compactMap(\.self)
         writeFailures(of: ports, to: &text)
+        let budgets = directories.all.flatMap { [$0.budget, $0.memberBudget] }
         let sizes = [
             (
                 "in_flight_upload_size", "Bytes of uploads held in memory.",
-                UInt64(budget.used + memberBudget.used)
+                UInt64(budgets.reduce(0) { $0 + $1.used })
             ),
             (
                 "concurrent_upload_limit", "Bytes that uploads may hold in memory.",
-                UInt64(budget.capacity + memberBudget.capacity)
+                UInt64(budgets.reduce(0) { $0 + $1.capacity })
             ),
             (
                 "in_flight_download_size", "Bytes of responses that remain to be sent.",

@@ -132,8 +132,8 @@ extension VolumeService {
 
     private func memory(_ json: inout JSONWriter) {
         json.object {
-            $0.field("UploadBytes", budget.used)
-            $0.field("UploadLimit", MemoryBudget.defaultBytes)
+            $0.field("UploadBytes", directories.all.reduce(0) { $0 + $1.budget.used })
+            $0.field("UploadLimit", directories.all.reduce(0) { $0 + $1.budget.capacity })
         }
     }
 

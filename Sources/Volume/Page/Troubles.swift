@@ -56,6 +56,13 @@ extension VolumeService {
     private func diskTroubles(_ directories: [DirectoryRow]) -> [Trouble] {
         directories.compactMap { row in
             let path = row.status.path
+            if let problem = row.status.problem, NeedleError.io(problem).isStall {
+                return Trouble(
+                    .unreadable, "The disk of \(path) does not respond", reasons: [problem],
+                    remedy:
+                        "Check the disk and the kernel log. The directory recovers without a restart."
+                )
+            }
             if let problem = row.status.problem, row.status.all == 0 {
                 return Trouble(
                     .unreadable, "\(path) is unavailable", reasons: [problem],

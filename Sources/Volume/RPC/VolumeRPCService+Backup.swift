@@ -16,7 +16,7 @@ extension VolumeRPCService {
         request: VolumeServerPb_VolumeSyncStatusRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeSyncStatusResponse {
         let volume = try found(request.volumeID)
-        let index = try await run(on: service.diskPool) { _ in try volume.legacyIndex().length }
+        let index = try await run(on: disk(volume.id)) { _ in try volume.legacyIndex().length }
         let info = volume.info
         return .with {
             $0.volumeID = info.id
@@ -37,10 +37,10 @@ extension VolumeRPCService {
     ) async throws {
         let volume = try found(request.volumeID)
         // may read all of it
-        let (data, range) = try await run { _ in
+        let (data, range) = try await run(on: admin(volume.id)) { _ in
             try volume.missing(since: request.sinceNs)
         }
-        try await send(data, range) { bytes in
+        try await send(data, range, of: volume) { bytes in
             try await response.write(.with { $0.fileContent = bytes })
         }
     }
@@ -54,7 +54,7 @@ extension VolumeRPCService {
             var files = LiveNeedles(try found(id))
             while true {
                 let before = files
-                let (needles, after) = try await run(on: service.diskPool) { _ in
+                let (needles, after) = try await run(on: disk(id)) { _ in
                     var files = before
                     return (try files.next(), files)
                 }

@@ -56,8 +56,8 @@ extension VolumeRPCService {
             // no budget for what was appended meanwhile: a slow copy would never catch up
             var pacer = Pacer(start == 0 ? service.store.maintenance : nil)
             try await response.write(head)
-            try await send(data, start..<max(start, min(request.stopOffset, data.length))) {
-                bytes in
+            let range = start..<max(start, min(request.stopOffset, data.length))
+            try await send(data, range, of: volume) { bytes in
                 try await response.write(
                     .with {
                         $0.fileContent = bytes
@@ -71,7 +71,7 @@ extension VolumeRPCService {
             guard !request.ignoreSourceFileNotFound else { return }
             try await sendIndex(of: volume, upTo: request.stopOffset, head, response)
         case ".vif":
-            let bytes = try await run(on: service.diskPool) { _ in try volume.infoFile() } ?? []
+            let bytes = try await run(on: disk(volume.id)) { _ in try volume.infoFile() } ?? []
             let content = Array(bytes.prefix(Int(clamping: request.stopOffset)))
             guard !content.isEmpty else { return }
             try await response.write(head)
@@ -87,10 +87,10 @@ extension VolumeRPCService {
         _ response: RPCWriter<VolumeServerPb_CopyFileResponse>
     ) async throws {
         let ext = request.ext
-        let file = try await run(on: service.diskPool) { _ in try volume.companion(ext) }
+        let file = try await run(on: disk(volume.id)) { _ in try volume.companion(ext) }
         if let file {
             try await response.write(head)
-            try await send(file, 0..<min(request.stopOffset, file.length)) { bytes in
+            try await send(file, 0..<min(request.stopOffset, file.length), of: volume) { bytes in
                 try await response.write(.with { $0.fileContent = bytes })
             }
         } else if !request.ignoreSourceFileNotFound, request.stopOffset > 0 {
@@ -101,13 +101,14 @@ extension VolumeRPCService {
 
     /// Hands a range of a data file to `write`, piece by piece.
     func send(
-        _ data: DataSnapshot, _ range: Range<UInt64>, _ write: ([UInt8]) async throws -> Void
+        _ data: DataSnapshot, _ range: Range<UInt64>, of volume: Volume,
+        _ write: ([UInt8]) async throws -> Void
     ) async throws {
         var offset = range.lowerBound
         while offset < range.upperBound {
             let start = offset
             let count = Int(min(UInt64(VolumeRPCService.pieceBytes), range.upperBound - start))
-            let bytes = try await run(on: service.diskPool) { _ in
+            let bytes = try await run(on: disk(volume.id)) { _ in
                 try data.read(at: start, count: count)
             }
             try await write(bytes)
@@ -124,7 +125,7 @@ extension VolumeRPCService {
         _ response: RPCWriter<VolumeServerPb_CopyFileResponse>
     ) async throws {
         await service.learnOffsetWidth()
-        var rows = try await run(on: service.diskPool) { _ in try volume.legacyIndex() }
+        var rows = try await run(on: disk(volume.id)) { _ in try volume.legacyIndex() }
         let isCopied = end <= rows.length
         let changed = RPCError(
             code: .failedPrecondition,
@@ -134,7 +135,7 @@ extension VolumeRPCService {
         try await response.write(head)
         while true {
             let before = rows
-            let (piece, after) = try await run(on: service.diskPool) { _ in
+            let (piece, after) = try await run(on: disk(volume.id)) { _ in
                 var rows = before
                 return (try rows.next(), rows)
             }
@@ -243,8 +244,9 @@ extension VolumeRPCService {
         _ order: CopyOrder
     ) async throws -> (volume: Volume, length: UInt64) {
         guard let channels else { throw CancellationError() }
+        let queues = service.directories.all[incoming.directory]
         var transfer = VolumeTransfer(from: source, channels, to: incoming) { work in
-            try await run(on: service.diskPool) { _ in try work() }
+            try await run(on: queues.disk) { _ in try work() }
         }
         transfer.budget = service.store.maintenance
         order.configure(&transfer, to: service.url)
@@ -252,7 +254,7 @@ extension VolumeRPCService {
         let info = try await channels.stream(source, timeout: VolumeTransfer.timeout) {
             try await fetchInfo(status, from: source, $0)
         }.get()
-        let damaged = try await run { _ in try incoming.check(copied.origin) }
+        let damaged = try await run(on: queues.admin) { _ in try incoming.check(copied.origin) }
         if !damaged.isEmpty {
             let places = (try? await service.master?.places(of: status.volumeID)) ?? []
             try await transfer.heal(
@@ -263,7 +265,7 @@ extension VolumeRPCService {
         if order.asksToJoin, let replaced = service.store.volume(status.volumeID) {
             try await awaitRole(of: replaced)
         }
-        let volume = try await run { _ in
+        let volume = try await run(on: queues.admin) { _ in
             try incoming.finish(info: info.isEmpty ? nil : info, hold: order.hold) {
                 replica, copy throws(NeedleError) in
                 if order.asksToJoin { try approveReplacement(of: replica, by: copy) }

@@ -48,7 +48,7 @@ extension VolumeRPCService {
         }.get()
         if request.startOffset > 0 {
             // the source is about to be deleted
-            try await run(on: service.diskPool) { _ in try volume.makeDurable() }
+            try await run(on: disk(volume.id)) { _ in try volume.makeDurable() }
         }
         if count > 0 || request.startOffset == 0 {
             service.logger.info("volume \(id): \(count) later changes fetched from \(source)")
@@ -121,7 +121,7 @@ private struct Follower {
             let (after, record) =
                 isSmall
                 ? try parse()
-                : try await service.run(on: service.service.diskPool) { _ in try parse() }
+                : try await service.run(on: service.disk(volume.id)) { _ in try parse() }
             receiver = record == nil ? after : nil
             guard let record else { return nil }
             waiting.append(try await settled(record))

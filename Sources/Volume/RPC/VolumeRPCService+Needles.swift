@@ -93,7 +93,7 @@ extension VolumeRPCService {
 
     /// Looks a file up; unless the cookie is skipped, throws for a wrong one and for a manifest.
     private func find(_ id: FileID, _ volume: Volume, skipsCookie: Bool) async throws -> LocalFile {
-        let file = try await service.diskPool.run {
+        let file = try await service.directories[volume].disk.run {
             guard let cookie = try volume.cookie(of: id.key)?.cookie else {
                 return LocalFile(isKnown: try volume.isKnown(id.key))
             }

@@ -24,13 +24,13 @@ extension VolumeRPCService {
                     guard let file else {
                         return .with { $0.error = "file info must be sent first" }
                     }
-                    try await run(on: service.diskPool) { _ in try file.append(piece.fileContent) }
+                    try await run(on: disk(id)) { _ in try file.append(piece.fileContent) }
                 } else {
                     throw RPCError(code: .invalidArgument, message: "unknown message type")
                 }
             }
             guard let file else { return .init() }
-            let length = try await run(on: service.diskPool) { _ in try file.finish() }
+            let length = try await run(on: disk(id)) { _ in try file.finish() }
             return .with { $0.bytesWritten = length }
         } catch {
             if let file { await giveUp(file, of: id) }
@@ -68,7 +68,7 @@ extension VolumeRPCService {
                 message:
                     "invalid disk_id \(info.diskID): this server has \(directories) directories")
         }
-        return try await run(on: service.diskPool) { store in
+        return try await run(on: disk(info.volumeID)) { store in
             guard !VolumeRPCService.ownEndings.contains(info.ext) else {
                 return try store.receive(
                     info.ext, of: id, collection: info.collection, diskType: info.diskType,

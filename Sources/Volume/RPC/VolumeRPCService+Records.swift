@@ -141,7 +141,7 @@ extension VolumeRPCService {
     private func read<R: Sendable>(
         _ id: VolumeID, absent: String? = nil, _ body: @escaping @Sendable (Volume) throws -> R
     ) async throws -> R {
-        try await run(on: service.diskPool) { store in
+        try await run(on: disk(id)) { store in
             try body(
                 try VolumeRPCService.volume(
                     id, store,

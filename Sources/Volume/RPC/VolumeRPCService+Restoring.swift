@@ -14,14 +14,14 @@ extension VolumeRPCService {
         var receiver: RecordReceiver?
         for try await piece in pieces {
             first = first ?? piece
-            receiver = try await run(on: service.diskPool) { [receiver] store in
+            receiver = try await run(on: disk((first ?? piece).volumeID)) { [receiver] store in
                 try VolumeRPCService.add(piece, to: receiver, store)
             }
         }
         guard let first, let receiver else {
             throw RPCError(code: .invalidArgument, message: "expected a record, found no message")
         }
-        let record = try await run(on: service.diskPool) { _ in try receiver.finish() }
+        let record = try await run(on: disk(first.volumeID)) { _ in try receiver.finish() }
         guard case .write(let content) = record.change else {
             throw RPCError(code: .invalidArgument, message: "expected a file, found a delete")
         }

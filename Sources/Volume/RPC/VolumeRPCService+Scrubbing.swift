@@ -53,7 +53,9 @@ extension VolumeRPCService {
         for volume in volumes {
             // a caller that went away needs no more
             try Task.checkCancellation()
-            let result = try await run { _ in try volume.scrub(isReading: mode != .index) }
+            let result = try await run(on: admin(volume.id)) { _ in
+                try volume.scrub(isReading: mode != .index)
+            }
             answer.totalVolumes += 1
             answer.totalFiles += result.files
             guard result.problemCount > 0 else { continue }

@@ -27,13 +27,13 @@ extension VolumeRPCService {
         let volume = try marked(request.volumeID)
         try await announce?(VolumeMark(volume: volume.info, isReadOnly: true))
         if request.persist {
-            try await run { _ in
+            try await run(on: admin(volume.id)) { _ in
                 try volume.rememberReadOnly(true, canDelete: request.canDelete)
             }
         }
         volume.setReadOnly("marked read only by an operator", canDelete: request.canDelete)
         // who copies the volume now gets every change that was answered
-        try await run { _ in try volume.settle() }
+        try await run(on: admin(volume.id)) { _ in try volume.settle() }
         try await announce?(VolumeMark(volume: volume.info, isReadOnly: true))
         return .init()
     }
@@ -44,7 +44,9 @@ extension VolumeRPCService {
     ) async throws -> VolumeServerPb_VolumeMarkWritableResponse {
         let volume = try marked(request.volumeID)
         try checkMaintenance()
-        try await run { _ in try volume.rememberReadOnly(false, canDelete: false) }
+        try await run(on: admin(volume.id)) { _ in
+            try volume.rememberReadOnly(false, canDelete: false)
+        }
         volume.setReadOnly(nil)
         if let reason = volume.info.readOnlyReason {
             throw RPCError(
@@ -65,7 +67,7 @@ extension VolumeRPCService {
     func volumeServerStatus(
         request: VolumeServerPb_VolumeServerStatusRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeServerStatusResponse {
-        let directories = try await run { store in store.directoryStatuses }
+        let directories = service.store.directoryStatuses
         let types = service.configuration.store.directories.map(\.diskType)
         let memory = MemoryUse()
         return .with {

@@ -76,7 +76,7 @@ extension VolumeRPCService {
     func volumeUnmount(
         request: VolumeServerPb_VolumeUnmountRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeUnmountResponse {
-        try await run { store in try store.unmount(request.volumeID) }
+        try await run(on: admin(request.volumeID)) { store in try store.unmount(request.volumeID) }
         return .init()
     }
 
@@ -94,7 +94,7 @@ extension VolumeRPCService {
         do {
             let text = request.replication
             let replication = try text.isEmpty ? nil : ReplicaPlacement(parsing: text)
-            try await run { [replicas = service.replicas] store in
+            try await run(on: admin(id)) { [replicas = service.replicas] store in
                 guard let volume = store.volume(id) else { throw VolumeRPCService.notOnDisk(id) }
                 try replicas.prepare(volume, for: replication)
                 try volume.configure(replication)

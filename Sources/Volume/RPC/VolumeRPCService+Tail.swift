@@ -30,14 +30,14 @@ extension VolumeRPCService {
         while true {
             let isFrozen = if case .readOnly = volume.refusal() { true } else { false }
             let before = tail
-            let (batch, after) = try await run(on: service.diskPool) { _ in
+            let (batch, after) = try await run(on: disk(volume.id)) { _ in
                 // what was taken before it took no more is to be seen
                 if isFrozen { try volume.settle() }
                 var tail = before
                 return (try tail.next(), tail)
             }
             tail = after
-            try await send(batch.records, of: batch.data, version: version, response)
+            try await send(batch.records, of: batch.data, in: volume, version: version, response)
             if !batch.records.isEmpty { idle = 0 }
             guard batch.isLast else { continue }
             if batch.records.isEmpty {
@@ -63,10 +63,10 @@ extension VolumeRPCService {
         var offset = request.startOffset
         while true {
             let start = offset
-            let batch = try await run(on: service.diskPool) { _ in
+            let batch = try await run(on: disk(volume.id)) { _ in
                 try volume.records(from: start, revision: request.compactionRevision)
             }
-            try await send(batch.records, of: batch.data, version: version, response)
+            try await send(batch.records, of: batch.data, in: volume, version: version, response)
             offset = batch.end
             guard batch.isLast else { continue }
             return try await response.write(
@@ -80,7 +80,7 @@ extension VolumeRPCService {
 
     /// Sends records, which ascend; neighbours that fit into one piece are read together.
     private func send(
-        _ records: [Range<UInt64>], of data: DataSnapshot, version: UInt32,
+        _ records: [Range<UInt64>], of data: DataSnapshot, in volume: Volume, version: UInt32,
         _ response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>
     ) async throws {
         var rest = records[...]
@@ -89,10 +89,10 @@ extension VolumeRPCService {
             let near = rest.prefix { $0.upperBound - start <= VolumeRPCService.pieceBytes }
             rest = rest.dropFirst(max(1, near.count))
             guard let end = near.last?.upperBound else {
-                try await send(first, of: data, version: version, response)
+                try await send(first, of: data, in: volume, version: version, response)
                 continue
             }
-            try await send(data, start..<end) { piece in
+            try await send(data, start..<end, of: volume) { piece in
                 for record in near {
                     let bytes = piece.dropFirst(Int(record.lowerBound - start)).prefix(record.count)
                     try await response.write(
@@ -109,12 +109,12 @@ extension VolumeRPCService {
 
     /// Sends a large record: its header with every piece of the rest.
     private func send(
-        _ record: Range<UInt64>, of data: DataSnapshot, version: UInt32,
+        _ record: Range<UInt64>, of data: DataSnapshot, in volume: Volume, version: UInt32,
         _ response: RPCWriter<VolumeServerPb_VolumeTailSenderResponse>
     ) async throws {
         var message = VolumeServerPb_VolumeTailSenderResponse.with { $0.version = version }
         var offset = record.lowerBound
-        try await send(data, record) { piece in
+        try await send(data, record, of: volume) { piece in
             let isFirst = offset == record.lowerBound
             if isFirst { message.needleHeader = Array(piece.prefix(DataSnapshot.headerBytes)) }
             message.needleBody = isFirst ? Array(piece.dropFirst(DataSnapshot.headerBytes)) : piece

@@ -86,17 +86,27 @@ struct VolumeRPCService: RPCService {
         routes.serverStreaming(Pb.direct, direct)
     }
 
-    /// Runs `work` on a thread that may wait for the disk, and names errors as the original does.
+    /// Runs `work` on a thread that may wait for the disk, and names errors as SeaweedFS does.
+    ///
+    /// Without a pool, the work may concern any directory.
     func run<R: Sendable>(
         on pool: WorkerPool? = nil, _ work: @escaping @Sendable (VolumeStore) throws -> R
     ) async throws -> R {
         let store = service.store
         do {
-            return try await (pool ?? service.adminPool).run { try work(store) }
+            return try await (pool ?? service.directories.shared).run { try work(store) }
+        } catch let busy as PoolBusy {
+            throw RPCError(code: .unavailable, message: "\(busy)")
         } catch let error as NeedleError {
             throw VolumeRPCService.status(error)
         }
     }
+
+    /// The threads for short work on a volume.
+    func disk(_ id: VolumeID) -> WorkerPool { service.directories.pool(\.disk, of: id) }
+
+    /// The threads for long work on a volume.
+    func admin(_ id: VolumeID) -> WorkerPool { service.directories.pool(\.admin, of: id) }
 
     static func status(_ error: NeedleError) -> RPCError {
         switch error {
@@ -180,7 +190,7 @@ extension VolumeRPCService {
         // before it is gone: what waits for it is passed on at once
         if isMoving { service.copies.holders.forget(id, hasLeft: true) }
         if !mustBeEmpty { await service.state.withLock { $0.replayer }?.payLast(id) }
-        try await run { store in
+        try await run(on: admin(id)) { store in
             if case .failed(let reason) = store.lookup(id) {
                 guard !mustBeEmpty else {
                     throw RPCError(
@@ -241,7 +251,7 @@ extension VolumeRPCService {
                 code: .notFound, message: "not found volume id \(request.volumeID)"))
         await service.learnOffsetWidth()
         // the index first: if the volume changes before the rest is read, its copy is refused
-        let index = try await run(on: service.diskPool) { _ in try volume.legacyIndex().length }
+        let index = try await run(on: disk(volume.id)) { _ in try volume.legacyIndex().length }
         let info = volume.info
         return .with {
             $0.volumeID = info.id

@@ -13,7 +13,6 @@ import Synchronization
 struct ElsewhereReader: ReadForwarder, ChunkFetcher {
     let copies: Copies
     let access: AccessControl
-    let pool: WorkerPool
     /// Chunks that need not be asked for again.
     let seen = ChunksSeen()
 

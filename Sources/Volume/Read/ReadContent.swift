@@ -53,11 +53,11 @@ protocol ContentReader: AnyObject {
 
 extension ReadContent {
     /// A reader of this content.
-    func makeReader(_ context: ReadContext, on loop: Loop) -> any ContentReader {
+    func makeReader(_ context: ReadContext, pool: WorkerPool, on loop: Loop) -> any ContentReader {
         switch self {
-        case .bytes(let buffer): StoredReader(.bytes(buffer), pool: context.pool, on: loop)
-        case .file(let file): StoredReader(.file(file), pool: context.pool, on: loop)
-        case .inflated(let body, _): InflateReader(body, pool: context.pool, on: loop)
+        case .bytes(let buffer): StoredReader(.bytes(buffer), pool: pool, on: loop)
+        case .file(let file): StoredReader(.file(file), pool: pool, on: loop)
+        case .inflated(let body, _): InflateReader(body, pool: pool, on: loop)
         case .chunks(let manifest):
             ChunkManifestReader(manifest, fetcher: context.chunks, on: loop)
         }

@@ -22,10 +22,8 @@ final class ReadContext: Sendable {
     let store: VolumeStore
     /// Says which of them may be stale.
     let replicas: ReplicaHost
-    /// Threads for reads that may block on the disk.
-    ///
-    /// What waits for them is bounded by the connections: each has one request at a time.
-    let pool: WorkerPool
+    /// Threads for reads that may block on a disk.
+    let directories: Directories
     /// What to do with volumes that are not here.
     let readMode: ReadMode
     /// The value of the `Server` header.
@@ -44,13 +42,13 @@ final class ReadContext: Sendable {
     let failures: ReadFailureLog
 
     init(
-        store: VolumeStore, replicas: ReplicaHost, pool: WorkerPool, readMode: ReadMode,
+        store: VolumeStore, replicas: ReplicaHost, directories: Directories, readMode: ReadMode,
         serverHeader: String, holders: LocationCache?, logger: Logger, chunks: any ChunkFetcher,
         forwarder: (any ReadForwarder)?, imageWorkers: Int
     ) {
         self.store = store
         self.replicas = replicas
-        self.pool = pool
+        self.directories = directories
         self.readMode = readMode
         self.serverHeader = serverHeader
         directLines = Array(

@@ -3,6 +3,7 @@ import HTTPServer
 internal import Model
 internal import Needles
 import Replication
+internal import Sockets
 
 extension ReadPath {
     /// Bytes of the loop's buffer to begin with; a larger record gets more.
@@ -13,20 +14,36 @@ extension ReadPath {
     ///
     /// `false`, and nothing was done: it takes ``serve(_:_:fileID:urlName:context:)``, whose answer would
     /// have been the same to the byte. Called on the event loop.
+    ///
+    /// The attempt starts the read of a record that is on disk. It is repeated once, after the loop's other
+    /// requests: by then a fast disk has delivered, and no thread has to be woken.
     static func serveDirectly(
-        _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, context: ReadContext
+        _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, context: ReadContext,
+        mayRepeat: Bool = true
     ) -> Bool {
         guard isPlain(request), let volume = context.store.volume(fileID.volume),
-            case .local = context.replicas.readRule(of: volume), !volume.mayBeOutdated(fileID.key)
+            case .local = context.replicas.readRule(of: volume),
+            volume.mayBeOutdatedCached(fileID.key) == false
         else { return false }
         var record = exchange.takeRecordBuffer(capacity: recordBytes)
+        var isOnItsWay = false
         guard
             let found = volume.readRanges(
-                fileID.key, cookie: fileID.cookie, into: &record, headroom: record.readerIndex),
+                fileID.key, cookie: fileID.cookie, into: &record, headroom: record.readerIndex,
+                isOnItsWay: &isOnItsWay),
             !found.isCompressed
         else {
             exchange.giveBack(record)
-            return false
+            guard isOnItsWay, mayRepeat else { return false }
+            exchange.loop.later {
+                if serveDirectly(
+                    request, exchange, fileID: fileID, context: context, mayRepeat: false)
+                {
+                    return
+                }
+                serve(request, exchange, fileID: fileID, urlName: nil, context: context)
+            }
+            return true
         }
         exchange.respond(200, record: record, body: found.data) { headers, record in
             headers.add(lines: context.directLines)

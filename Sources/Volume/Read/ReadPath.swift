@@ -3,6 +3,7 @@ import HTTPServer
 import Images
 internal import Model
 internal import Needles
+internal import Platform
 import Replication
 internal import Sockets
 
@@ -25,7 +26,7 @@ enum ReadPath {
         }
         let job = ReadJob(
             request: request, ask: ReadRequest(request, urlName: urlName), exchange: exchange,
-            fileID: fileID, context: context)
+            fileID: fileID, context: context, directory: volume.directory)
         context.replicas.withReadRule(of: volume, on: exchange.loop) { rule in
             switch rule {
             case .local: job.read(volume)
@@ -60,6 +61,8 @@ struct ReadJob: Sendable {
     let fileID: FileID
     /// What serving takes.
     let context: ReadContext
+    /// The directory of the local replica, if there is one.
+    var directory = 0
 
     /// Whether the local replica is known to be current, so that a file that it lacks does not exist.
     var isConfirmed = true
@@ -71,13 +74,28 @@ struct ReadJob: Sendable {
         return job
     }
 
+    /// The threads that may wait for the disk of the local replica.
+    var pool: WorkerPool { context.directories.all[directory].disk }
+
     /// Whether deleted files are shown.
     var includesDeleted: Bool { ask.query?.includesDeleted ?? false }
 
     /// Answers from the local replica.
     func read(_ volume: Volume) {
+        if let isOutdated = volume.mayBeOutdatedCached(fileID.key) {
+            return read(volume, mayBeOutdated: isOutdated)
+        }
+        exchange.loop.run({ volume.mayBeOutdated(fileID.key) }, on: pool) { result in
+            switch result {
+            case .success(let isOutdated): read(volume, mayBeOutdated: isOutdated)
+            case .failure(let error): fail(error)
+            }
+        }
+    }
+
+    private func read(_ volume: Volume, mayBeOutdated: Bool) {
         let (key, cookie) = (fileID.key, fileID.cookie)
-        guard !volume.mayBeOutdated(key) else {
+        guard !mayBeOutdated else {
             let answer = ReadAnswer.failure(500, message: volume.gapRefusal + "\n")
             if !ReadElsewhere.tryOthers(self, else: answer) { send(answer) }
             return
@@ -115,7 +133,7 @@ struct ReadJob: Sendable {
         in volume: Volume?, _ read: @escaping @Sendable () throws -> StoredNeedle?
     ) {
         guard ask.query?.resize == nil else {
-            return exchange.loop.run(read, on: context.pool) { result in
+            return exchange.loop.run(read, on: pool) { result in
                 switch result {
                 case .success(let needle?): answer(needle)
                 case .success(nil): notFound(volume)
@@ -127,7 +145,7 @@ struct ReadJob: Sendable {
             guard let needle = try read() else { return nil }
             return try plan(needle, mayBlock: true) ?? .failure(500)
         }
-        exchange.loop.run(work, on: context.pool) { result in
+        exchange.loop.run(work, on: pool) { result in
             switch result {
             case .success(let answer?): deliver(answer)
             case .success(nil): notFound(volume)
@@ -158,7 +176,7 @@ struct ReadJob: Sendable {
         guard answer.needsSniff, case .content(let content, _) = answer.body else {
             return transmit(answer)
         }
-        let reader = content.makeReader(context, on: exchange.loop)
+        let reader = content.makeReader(context, pool: pool, on: exchange.loop)
         let count = Int(min(content.length, UInt64(ContentType.sniffBytes)))
         reader.read(at: 0, count: count) { result in
             var answer = answer
@@ -201,7 +219,7 @@ struct ReadJob: Sendable {
         let work = { @Sendable [stale] in
             for range in stale { try file.verify(at: range.start, count: Int(range.length)) }
         }
-        exchange.loop.run(work, on: context.pool) { result in
+        exchange.loop.run(work, on: pool) { result in
             if case .failure(let error) = result { fail(error) } else { then() }
         }
     }
@@ -258,7 +276,7 @@ struct ReadJob: Sendable {
         case .bytes(let bytes):
             return bytes.readableBytes > 0 ? .bytes(bytes) : .empty
         case .content(.file(let file), let range) where file.source != nil:
-            let source = StoredSlices(file, range, pool: context.pool, on: exchange.loop) {
+            let source = StoredSlices(file, range, pool: pool, on: exchange.loop) {
                 [context, fileID] in context.failures.report(fileID, $0)
             }
             if let whole = source.whole { return .file(whole) }
@@ -272,7 +290,7 @@ struct ReadJob: Sendable {
     }
 
     private func makeStream(_ content: ReadContent, _ parts: [ReadPart]) -> ReadStream {
-        ReadStream(parts, from: content.makeReader(context, on: exchange.loop))
+        ReadStream(parts, from: content.makeReader(context, pool: pool, on: exchange.loop))
     }
 
     /// Answers that the file cannot be read.
@@ -282,6 +300,12 @@ struct ReadJob: Sendable {
         // The volume has moved away since the read began.
         if case .closed? = error as? NeedleError, context.store.volume(fileID.volume) == nil {
             return ReadElsewhere.serve(request, exchange, fileID: fileID, context: context)
+        }
+        if let busy = error as? PoolBusy {
+            var answer = ReadAnswer.failure(503, message: "\(busy)\n")
+            answer.extras = ReadAnswer.unavailable.extras
+            if !ReadElsewhere.tryOthers(self, else: answer) { send(answer) }
+            return
         }
         context.failures.report(fileID, error)
         let message = (error as? ChunkManifestError).map { "\($0)\n" } ?? ""

@@ -9,23 +9,18 @@ import Synchronization
 
 /// The volumes, threads, clocks and network that a server's ``ReplicaHost`` runs on.
 final class ServerEnvironment: ReplicaEnvironment {
-    /// Threads for work that reads a whole volume.
-    private static let scanThreads = 2
-
-    /// Apart from the disk and admin pools, which such work would occupy for hours.
-    let scanPool = WorkerPool(name: "scan", count: ServerEnvironment.scanThreads)
     let channels: PeerChannels
     private let store: VolumeStore
     private let copies: Copies
-    private let diskPool: WorkerPool
+    private let directories: Directories
     private let loops: Loops
     private let start = ContinuousClock.now
     private let observer = Mutex<(@Sendable () -> Void)?>(nil)
 
-    init(store: VolumeStore, copies: Copies, diskPool: WorkerPool, loops: Loops) {
+    init(store: VolumeStore, copies: Copies, directories: Directories, loops: Loops) {
         self.store = store
         self.copies = copies
-        self.diskPool = diskPool
+        self.directories = directories
         self.loops = loops
         channels = PeerChannels(loops: loops)
     }
@@ -52,10 +47,10 @@ final class ServerEnvironment: ReplicaEnvironment {
     func statusChanged() { observer.withLock { $0 }?() }
 
     func run<R: Sendable>(
-        isLong: Bool, _ work: @escaping @Sendable () throws -> R
+        for id: VolumeID, isLong: Bool, _ work: @escaping @Sendable () throws -> R
     ) async throws(StepError) -> R {
         do {
-            return try await (isLong ? scanPool : diskPool).run(work)
+            return try await directories.pool(isLong ? \.scan : \.disk, of: id).run(work)
         } catch {
             throw StepError(error)
         }

@@ -34,9 +34,15 @@ final class BackgroundScrub: Sendable {
     func stop() async {
         for scrubber in scrubbers { scrubber.interrupt() }
         for task in tasks { task.cancel() }
-        for (number, scrubber) in scrubbers.enumerated() {
-            await tasks[number].value
-            try? await pool.run { [store] in scrubber.finish(store.volumes(inDirectory: number)) }
+        await withDiscardingTaskGroup { group in
+            for (number, scrubber) in scrubbers.enumerated() {
+                group.addTask { [self] in
+                    await tasks[number].value
+                    try? await pool.run { [store] in
+                        scrubber.finish(store.volumes(inDirectory: number))
+                    }
+                }
+            }
         }
     }
 }

@@ -168,10 +168,11 @@ struct Undelete: Sendable {
         async throws(Failure) -> R
     {
         do {
-            return try await service.diskPool.run(work)
+            return try await service.directories.pool(\.disk, of: id.volume).run(work)
         } catch {
             throw Failure(
-                status: 500, text: "file \(id) cannot be restored from \(service.url): \(error)")
+                status: error is PoolBusy ? 503 : 500,
+                text: "file \(id) cannot be restored from \(service.url): \(error)")
         }
     }
 }
@@ -186,6 +187,7 @@ extension Undelete.Failure {
         let status =
             switch error {
             case .local(.noVolume): 404
+            case .local(let error) where error.isStall: 503
             case .local(.overloaded), .local(.moving), .busy, .notMember: 503
             default: 500
             }

@@ -59,13 +59,13 @@ extension VolumeService {
             do {
                 // The times of deletes are kept with the fingerprints.
                 if within > 0, volume.digest == nil {
-                    try await scanPool.run { try volume.prepareFingerprints() }
+                    try await directories[volume].scan.run { try volume.prepareFingerprints() }
                 }
-                page = try await diskPool.run {
+                page = try await directories[volume].disk.run {
                     try volume.deletedFiles(from: first, limit: VolumeService.deletedPageKeys)
                 }
             } catch {
-                throw Undelete.Failure(status: 500, text: "\(error)")
+                throw Undelete.Failure(status: error is PoolBusy ? 503 : 500, text: "\(error)")
             }
             json.object {
                 $0.array("files") { json in

@@ -1,12 +1,12 @@
 import Sockets
 import Synchronization
 
-/// Bounds the bytes that uploads hold in memory, all connections together.
+/// Bounds the bytes that the uploads to one directory hold in memory, all connections together.
 ///
 /// Who asks for more than is left waits in line, at most ``waitersLimit`` at a time and
 /// ``timeout`` long.
 final class MemoryBudget: Sendable {
-    /// Bytes that all uploads together may hold.
+    /// Bytes that all uploads together may hold; each of several directories gets half as much.
     static let defaultBytes = 96 << 20
     /// Bytes of them that uploads which could go through a spool leave to those that cannot.
     static let keptBytes = 32 << 20

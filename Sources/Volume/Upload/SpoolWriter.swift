@@ -137,9 +137,14 @@ final class SpoolWriter {
         isAtDisk = true
         let (desk, volume) = (desk, context.volume)
         let write = { @Sendable in try desk.write(pieces, volume) }
-        context.exchange.loop.run(write, on: context.service.diskPool) { [self] result in
-            // any other failure is that of a pool that has stopped
-            written(result.mapError { $0 as? NeedleError ?? .closed(volume.id) }, wrote)
+        context.exchange.loop.run(write, on: context.service.directories[volume].disk) {
+            [self] result in
+            let outcome = result.mapError { error -> NeedleError in
+                // any other failure is that of a pool that has stopped
+                guard error is PoolBusy else { return error as? NeedleError ?? .closed(volume.id) }
+                return volume.monitor?.stall.map { .io($0) } ?? .overloaded(volume.id)
+            }
+            written(outcome, wrote)
         }
     }
 

@@ -201,7 +201,7 @@ final class UploadContext: Sendable {
     static let envelopeLimit: UInt64 = 1 << 20
 
     /// Gives the reserved memory back; called once, with the answer.
-    func release() { service.budget(for: head).release(reserved) }
+    func release() { service.budget(for: head, in: volume).release(reserved) }
 
     /// Stores a file and answers.
     ///
@@ -215,7 +215,9 @@ final class UploadContext: Sendable {
             bytes.readableBytes > UploadContext.loopWorkLimit,
             PreparedUpload.takesTime(file, head)
         else { return prepareAndWrite(file) }
-        guard service.diskPool.offer({ self.prepareAndWrite(file) }) else { return stopped() }
+        guard service.directories[volume].disk.offer({ self.prepareAndWrite(file) }) else {
+            return stopped()
+        }
     }
 
     /// Answers an upload that never reaches the volume.
@@ -237,6 +239,8 @@ final class UploadContext: Sendable {
         let text = error.description
         switch error {
         case .local(.overloaded), .local(.moving), .busy, .notMember:
+            service.respond(exchange, to: request, 503, error: text, retryAfter: 1)
+        case .local(let local) where local.isStall:
             service.respond(exchange, to: request, 503, error: text, retryAfter: 1)
         case .local(.closed): service.respond(exchange, to: request, 503, error: text)
         case .local(.conditionFailed): service.respond(exchange, to: request, 412, error: text)

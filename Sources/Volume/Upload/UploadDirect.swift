@@ -95,7 +95,7 @@ extension VolumeService {
             volume.readOnlyReason == nil, volume.replication.copies == 1, volume.hold == .none,
             !configuration.fixesOrientation
                 || !UploadRules.isJPEG(name: upload.name, mime: upload.mime),
-            budget.take(upload.length)
+            directories[volume].budget.take(upload.length)
         else { return false }
         exchange.subject = UInt64(fileID.volume)
         let direct = DirectUpload(self, upload, request, exchange, volume)
@@ -171,7 +171,7 @@ final class DirectUpload: Sendable {
                 tag.withSpan { headers.add("Etag", bytes: $0) }
                 headers.add("Content-Md5", "")
             }
-            service.budget.release(upload.length)
+            service.directories[volume].budget.release(upload.length)
         case .failure(let error): context?.fail(error)
         }
     }

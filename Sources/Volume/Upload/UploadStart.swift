@@ -38,6 +38,9 @@ extension VolumeService {
         // before the body comes: it may be large, and the disk be the reason
         if let reason = volume.readOnlyReason {
             counters.count(counters.failures)
+            guard !NeedleError.io(reason).isStall else {
+                return respond(exchange, to: request, 503, error: reason, retryAfter: 1)
+            }
             let error = NeedleError.readOnly(volume.id, reason: reason)
             return respond(
                 exchange, to: request, 500, error: "failed to write to local disk: \(error)")
@@ -49,8 +52,12 @@ extension VolumeService {
     }
 
     /// The memory that the body of an upload counts against.
-    func budget(for head: UploadHead) -> MemoryBudget {
-        if case .member = head.form { memberBudget } else { budget }
+    func budget(for head: UploadHead, in volume: Volume) -> MemoryBudget {
+        if case .member = head.form {
+            directories[volume].memberBudget
+        } else {
+            directories[volume].budget
+        }
     }
 
     /// Receives the body of an upload.
@@ -62,13 +69,13 @@ extension VolumeService {
                 service: self, request: request, exchange: exchange, head: head, volume: volume,
                 reserved: reserved)
         }
-        let budget = budget(for: head)
+        let budget = budget(for: head, in: volume)
         let length = Int(clamping: request.contentLength ?? .max)
         let envelope = head.form == .raw ? 0 : UploadContext.formLimit
         let isSmall = length <= UploadContext.memoryLimit + envelope
         if !isSmall, length <= UploadContext.spareMemoryLimit + envelope,
             length <= configuration.fileSizeLimit,
-            budget.take(length, leaving: MemoryBudget.keptBytes)
+            budget.take(length, leaving: min(MemoryBudget.keptBytes, budget.capacity / 2))
         {
             return context(length).receiveWhole()
         }

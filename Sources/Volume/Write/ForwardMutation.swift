@@ -69,7 +69,8 @@ private struct ForwardAttempt {
         for address in addresses.shuffled()
         where ContinuousClock.now < deadline && tried.insert(address).inserted {
             let message = ReplicaRequest(forwarding: mutation)
-            let (token, pool) = (service.changeToken(mutation.id), service.diskPool)
+            let token = service.changeToken(mutation.id)
+            let pool = service.directories.pool(\.disk, of: mutation.id.volume)
             switch await service.call({ message.request(to: address, token, pool, on: $0) }) {
             case .success(let answer) where answer.status < 500:
                 return outcome(of: answer, from: address)

@@ -174,7 +174,7 @@ final class Submission: Change {
     ) {
         var request = MemberMessage.request(
             mutation, stamp, to: peer, token: service.changeToken(mutation.id),
-            pool: service.diskPool, on: loop)
+            pool: service.directories[volume].disk, on: loop)
         if request.timeout == CopyMessage.timeout, hasSpareMember, isFirstTry(stamp) {
             request.timeout = Submission.spareMemberTimeout
         }

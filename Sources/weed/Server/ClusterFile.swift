@@ -1,8 +1,10 @@
 internal import FoundationEssentials
+internal import Glibc
 internal import Log
 internal import Model
 internal import Platform
 internal import RPC
+internal import Synchronization
 
 /// What a volume server remembers of its cluster, in each of its directories: the cluster's id and the
 /// masters it heard of.
@@ -96,6 +98,32 @@ struct ClusterFile: Sendable {
             -mdir=./adopted -from=\(files[0]) -address=\(first.shellWord), then \
             start a master there with -mdir=./adopted
             """
+    }
+
+    /// Calls ``save(_:)`` for each directory on a thread of its own, and waits for them at most two seconds:
+    /// heartbeats must go on while a disk stalls.
+    func makeWriter() -> @Sendable (ClusterMemory) -> Void {
+        final class Counter: Sendable { let value = Atomic(0) }
+        let writers = directories.map {
+            (
+                ClusterFile(directories: [$0], logger: logger),
+                WorkerPool(name: "cluster-file", count: 1)
+            )
+        }
+        return { memory in
+            let (saved, deadline) = (Counter(), ContinuousClock.now + .seconds(2))
+            for (file, thread) in writers {
+                thread.submit {
+                    file.save(memory)
+                    saved.value.add(1, ordering: .releasing)
+                }
+            }
+            while saved.value.load(ordering: .acquiring) < writers.count,
+                ContinuousClock.now < deadline
+            {
+                usleep(1000)
+            }
+        }
     }
 
     /// Writes it down; a directory that cannot be written is told, and the others have it.

@@ -1,3 +1,4 @@
+internal import Glibc
 internal import HTTPServer
 internal import Log
 internal import Metrics
@@ -89,7 +90,7 @@ struct VolumePart: Sendable {
             directories: settings.directories.map(\.path), logger: context.logger)
         var heartbeat = HeartbeatConfiguration(
             masters: settings.masters.masters, memory: try file.load(),
-            remember: { file.save($0) })
+            remember: file.makeWriter())
         heartbeat.id = settings.id ?? ""
         if settings.masters.isGiven {
             heartbeat.refuse = { context.fail(.state(file.refusal(of: $0))) }
@@ -161,6 +162,12 @@ struct VolumePart: Sendable {
         await remote.shutdown(grace: .seconds(ServerProcess.graceSeconds))
         await service.shutdown(grace: .seconds(ServerProcess.graceSeconds))
         await channels.close()
+        let stalled = service.store.abandonedDirectories
+        guard !stalled.isEmpty else { return }
+        Terminal.error(
+            "weed: stopped without closing the volumes in \(stalled.joined(separator: ", ")): the disk "
+                + "does not respond; the next start recovers them as after a crash", .error)
+        _exit(1)
     }
 }
 

@@ -1,0 +1,138 @@
+internal import Platform
+internal import Synchronization
+
+/// A disk whose calls a ``DiskMonitor`` watches.
+///
+/// Calls whose time grows with the size of a file are left out: a sound disk may need a minute for them.
+struct MonitoredDisk: Disk {
+    let base: any Disk
+    let monitor: DiskMonitor
+
+    func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> any DiskFile {
+        MonitoredFile(
+            try monitor.measure { () throws(DiskError) in try base.open(path, mode) }, monitor)
+    }
+
+    func openNameless(in directory: String) throws(DiskError) -> any DiskFile {
+        MonitoredFile(
+            try monitor.measure { () throws(DiskError) in try base.openNameless(in: directory) },
+            monitor)
+    }
+
+    func rename(_ path: String, to newPath: String) throws(DiskError) {
+        try base.rename(path, to: newPath)
+    }
+
+    func remove(_ path: String) throws(DiskError) { try base.remove(path) }
+
+    func syncDirectory(_ path: String) throws(DiskError) {
+        try monitor.measure { () throws(DiskError) in try base.syncDirectory(path) }
+    }
+
+    func list(_ path: String) throws(DiskError) -> [String] {
+        try monitor.measure { () throws(DiskError) in try base.list(path) }
+    }
+
+    func exists(_ path: String) -> Bool { monitor.measure { base.exists(path) } }
+
+    func space(at path: String) throws(DiskError) -> (total: UInt64, available: UInt64) {
+        try monitor.measure { () throws(DiskError) in try base.space(at: path) }
+    }
+
+    func networkFileSystem(at path: String) -> String? { base.networkFileSystem(at: path) }
+
+    func fileSystemID(at path: String) -> UInt64? { base.fileSystemID(at: path) }
+
+    func isReadOnly(at path: String) -> Bool { monitor.measure { base.isReadOnly(at: path) } }
+}
+
+/// An open file of a ``MonitoredDisk``.
+final class MonitoredFile: DiskFile {
+    /// The most bytes whose sync is expected to return soon.
+    private static let shortSyncBytes: UInt64 = 256 << 20
+
+    let monitor: DiskMonitor
+    private let base: any DiskFile
+    private let unsynced = Atomic<UInt64>(0)
+
+    init(_ base: any DiskFile, _ monitor: DiskMonitor) {
+        self.base = base
+        self.monitor = monitor
+    }
+
+    var path: String { base.path }
+    var systemDescriptor: CInt? { base.systemDescriptor }
+
+    func length() throws(DiskError) -> UInt64 {
+        try monitor.measure { () throws(DiskError) in try base.length() }
+    }
+
+    func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(DiskError)
+        -> Int
+    {
+        defer { monitor.noteRead() }
+        return try monitor.measure { () throws(DiskError) in
+            try unsafe base.read(into: buffer, at: offset)
+        }
+    }
+
+    func readCached(
+        into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
+    ) throws(DiskError) -> Int? {
+        if monitor.isCongested, !base.isCached(at: offset, length: UInt64(buffer.count)) {
+            return nil
+        }
+        let count = try unsafe base.readCached(into: buffer, at: offset)
+        if count == nil { monitor.noteMiss() }
+        return count
+    }
+
+    func isCached(at offset: UInt64, length: UInt64) -> Bool {
+        base.isCached(at: offset, length: length)
+    }
+
+    func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {
+        unsynced.wrappingAdd(UInt64(bytes.byteCount), ordering: .relaxed)
+        try monitor.measure { () throws(DiskError) in try base.write(bytes, at: offset) }
+    }
+
+    func write(_ parts: [UnsafeRawBufferPointer], at offset: UInt64) throws(DiskError) {
+        let bytes = unsafe parts.reduce(0) { $0 + $1.count }
+        unsynced.wrappingAdd(UInt64(bytes), ordering: .relaxed)
+        try monitor.measure { () throws(DiskError) in try unsafe base.write(parts, at: offset) }
+    }
+
+    func writeUncached(
+        _ parts: [UnsafeRawBufferPointer], at offset: UInt64, through buffer: DirectBuffer
+    ) throws(DiskError) {
+        try monitor.measure { () throws(DiskError) in
+            try unsafe base.writeUncached(parts, at: offset, through: buffer)
+        }
+    }
+
+    func sync() throws(DiskError) {
+        guard unsynced.exchange(0, ordering: .relaxed) <= MonitoredFile.shortSyncBytes else {
+            return try base.sync()
+        }
+        try monitor.measure { () throws(DiskError) in try base.sync() }
+    }
+
+    func truncate(to length: UInt64) throws(DiskError) { try base.truncate(to: length) }
+
+    func reserve(at offset: UInt64, length: UInt64) throws(DiskError) {
+        try base.reserve(at: offset, length: length)
+    }
+
+    func startWriteback(at offset: UInt64, length: UInt64) {
+        base.startWriteback(at: offset, length: length)
+    }
+
+    func copy(
+        from source: any DiskFile, at sourceOffset: UInt64, to offset: UInt64, length: UInt64
+    ) throws(DiskError) {
+        unsynced.wrappingAdd(length, ordering: .relaxed)
+        try base.copy(
+            from: (source as? MonitoredFile)?.base ?? source, at: sourceOffset, to: offset,
+            length: length)
+    }
+}

@@ -1,0 +1,88 @@
+internal import Glibc
+internal import Log
+internal import Platform
+internal import Synchronization
+
+/// The periodic work of a store.
+///
+/// The threads hold its parts and not the store, which ends them when it is released.
+extension VolumeStore {
+    /// Milliseconds between two rounds, unless syncs are due more often.
+    private static let tickMilliseconds = 200
+    /// Milliseconds between two looks at the space of a disk.
+    private static let spaceMilliseconds = 1000
+
+    func beginTicking() {
+        for number in workers.indices where space.failures[number] == nil {
+            workers[number].ticker.submit { [table, space, configuration] in
+                VolumeStore.tick(number, table, space, configuration)
+            }
+        }
+        SystemThread.detach(name: "watch") { [table, monitors, bypass, logger] in
+            VolumeStore.watch(table, monitors, bypass, logger)
+        }
+        guard let inventory else { return }
+        recorder.submit { [table, directoryIDs] in
+            for round in 1... {
+                usleep(UInt32(VolumeStore.tickMilliseconds) * 1000)
+                guard !table.state.withLock({ $0.isClosed }) else { return }
+                let isDue =
+                    round * VolumeStore.tickMilliseconds % VolumeStore.spaceMilliseconds == 0
+                if isDue || inventory.isStale.load(ordering: .relaxed) {
+                    inventory.update(table, ids: directoryIDs)
+                }
+            }
+        }
+    }
+
+    /// For one directory: as often as syncing at intervals asks, syncs; every second, looks at the space of
+    /// the disk; now and then, brings idle indexes up to date.
+    private static func tick(
+        _ number: Int, _ table: Table, _ space: DirectorySpace, _ configuration: StoreConfiguration
+    ) {
+        var pause = tickMilliseconds
+        if case .interval(let milliseconds) = configuration.sync {
+            pause = max(1, min(pause, milliseconds))
+        }
+        var (sinceLook, sinceCheckpoint) = (0, 0)
+        while true {
+            usleep(UInt32(pause) * 1000)
+            guard !table.state.withLock({ $0.isClosed }) else { return }
+            if case .interval = configuration.sync {
+                for volume in table.volumes(in: number) { try? volume.syncIfDirty() }
+            }
+            sinceLook += pause
+            if sinceLook >= spaceMilliseconds {
+                sinceLook = 0
+                space.measure(number)
+                space.restoreReserve(number)
+            }
+            sinceCheckpoint += pause
+            if sinceCheckpoint >= configuration.checkpointSeconds * 1000 {
+                sinceCheckpoint = 0
+                guard space.takesCheckpoints(number) else { continue }
+                for volume in table.volumes(in: number) { volume.checkpointIfStale() }
+            }
+        }
+    }
+
+    /// Notices stalled disks; touches none itself.
+    private static func watch(
+        _ table: Table, _ monitors: [DiskMonitor?], _ bypass: CacheBypass?, _ logger: Logger
+    ) {
+        while !table.hasEnded.load(ordering: .relaxed) {
+            usleep(UInt32(tickMilliseconds) * 1000)
+            bypass?.rest()
+            for case (let number, let monitor?) in monitors.enumerated()
+            where monitor.check(after: .milliseconds(tickMilliseconds)) {
+                if let stall = monitor.stall {
+                    logger.error("\(stall)")
+                    for volume in table.volumes(in: number) { volume.failWaiting(.io(stall)) }
+                } else {
+                    logger.notice("the disk of \(monitor.path) responds again")
+                }
+                table.changed()
+            }
+        }
+    }
+}

@@ -1,0 +1,85 @@
+import Model
+import Needles
+import Platform
+
+/// The threads and memory that requests for one directory use, so that a slow disk delays only its own volumes.
+final class DirectoryQueues: Sendable {
+    /// Reads and other short jobs that may wait for a thread; more are refused.
+    static let waitingLimit = 4096
+
+    let path: String
+    /// Threads for reads and other short work.
+    let disk: WorkerPool
+    /// Threads for deleting and compacting volumes, which may take minutes.
+    let admin = WorkerPool(name: "admin", upTo: 4, waitingLimit: DirectoryQueues.waitingLimit)
+    /// Threads for work that reads a whole volume, which may take hours.
+    let scan = WorkerPool(name: "scan", upTo: 2, waitingLimit: DirectoryQueues.waitingLimit)
+    /// Memory for the uploads of clients.
+    let budget: MemoryBudget
+    /// Memory for puts from other members.
+    let memberBudget: MemoryBudget
+    private let monitor: DiskMonitor?
+
+    private init(_ path: String, _ monitor: DiskMonitor?, threads: Int, isOnly: Bool) {
+        self.path = path
+        self.monitor = monitor
+        disk = WorkerPool(name: "disk", upTo: threads, waitingLimit: DirectoryQueues.waitingLimit)
+        budget = MemoryBudget(bytes: MemoryBudget.defaultBytes / (isOnly ? 1 : 2))
+        memberBudget = MemoryBudget(bytes: MemoryBudget.memberBytes / (isOnly ? 1 : 2))
+        monitor?.observe { [pools] stall in
+            for pool in pools { pool.refuseJobs(stall) }
+        }
+    }
+
+    /// One for each directory of a store.
+    static func all(of store: VolumeStore, _ configuration: VolumeConfiguration)
+        -> [DirectoryQueues]
+    {
+        let directories = configuration.store.directories
+        return zip(directories, store.monitors).map {
+            DirectoryQueues(
+                $0.path, $1, threads: configuration.diskThreads, isOnly: directories.count == 1)
+        }
+    }
+
+    var pools: [WorkerPool] { [disk, admin, scan] }
+
+    /// Why the directory is stalled; `nil` while it responds.
+    var stall: String? { monitor?.stall }
+}
+
+/// The queues of all directories of a server.
+struct Directories: Sendable {
+    /// In the order of the configuration.
+    let all: [DirectoryQueues]
+    /// Threads for work that has no directory yet, or several; enough to outlast a disk that blocks some.
+    let shared: WorkerPool
+    let store: VolumeStore
+
+    subscript(volume: Volume) -> DirectoryQueues { all[volume.directory] }
+
+    /// A pool of the directory that a volume is in; the shared one if it is not here.
+    func pool(_ kind: KeyPath<DirectoryQueues, WorkerPool>, of id: VolumeID) -> WorkerPool {
+        store.directory(of: id).map { all[$0][keyPath: kind] } ?? shared
+    }
+}
+
+/// Waits for `work`, but only a second longer once one of the directories has stalled: then it goes on alone.
+func unlessStalled(_ directories: [DirectoryQueues], _ work: @escaping @Sendable () async -> Void)
+    async
+{
+    let (ends, end) = AsyncStream.makeStream(of: Void.self)
+    let timer = Task {
+        repeat {
+            try await Task.sleep(for: .seconds(1))
+        } while directories.allSatisfy({ $0.stall == nil })
+        end.finish()
+    }
+    Task {
+        await work()
+        end.finish()
+    }
+    // In a task of its own, so that a cancelled caller waits too.
+    await Task { for await _ in ends {} }.value
+    timer.cancel()
+}

@@ -1,0 +1,91 @@
+import Foundation
+import Model
+import Needles
+import Synchronization
+import Testing
+import Wire
+
+@testable import Volume
+
+@Suite(.timeLimit(.minutes(3))) struct StalledDiskTests {
+    private let disk = StallingDisk()
+    private let master = RecordingMaster()
+
+    /// Runs `body` with a file in volumes 3 and 4, once the directory of volume 4 has stopped answering.
+    private func run(
+        timeout: Duration, _ body: (ServiceFixture, _ stalled: String) async throws -> Void
+    ) async throws {
+        try await ServiceFixture.run(
+            { configuration in
+                let root = configuration.store.directories[0].path
+                configuration.store.directories = ["a", "b"].map {
+                    .init(path: "\(root)/\($0)", maxVolumes: 4)
+                }
+                configuration.store.disk = disk
+                configuration.store.commitThreads = 1
+                configuration.diskThreads = 1
+                configuration.stallTimeout = timeout
+            }, master: master
+        ) { server in
+            let peer = VolumePeer(service: server.service)
+            try await peer.allocateVolume(AllocateVolume(id: 4, replication: .single, ttl: .none))
+            let places = [3, 4].compactMap { server.service.store.volume($0)?.directory }
+            try #require(Set(places) == [0, 1])
+            for id in [3, 4] {
+                #expect(try await server.post("/\(id),01637037d6", [1]).status == 201)
+            }
+            let stalled = server.service.directories.all[places[1]].path
+            disk.stall(stalled)
+            defer { disk.stall(nil) }
+            try await body(server, stalled)
+        }
+    }
+
+    @Test func theOtherDirectoryGoesOnBeforeTheStallIsNoticed() async throws {
+        try await run(timeout: .seconds(3600)) { server, _ in
+            async let read = server.send("GET", "/4,01637037d6")
+            async let write = server.post("/4,02637037d6", [2])
+            while disk.blockedTransfers.load(ordering: .relaxed) < 2 {
+                try await Task.sleep(for: .milliseconds(5))
+            }
+            let large = [UInt8](repeating: 7, count: 9 << 20)
+            #expect(try await server.post("/3,02637037d6", large, type: "image/png").status == 201)
+            let part = try await server.send("GET", "/3,02637037d6", [("Range", "bytes=0-9")])
+            #expect(part.status == 206)
+            #expect(try await server.send("DELETE", "/3,01637037d6").status == 202)
+            for path in ["/status", "/healthz", "/ui/index.html"] {
+                #expect(try await server.send("GET", path).status == 200)
+            }
+            #expect(server.service.makeReport().volumes.count == 2)
+            disk.stall(nil)
+            let readStatus = try await read.status
+            let writeStatus = try await write.status
+            #expect(readStatus == 200 && writeStatus == 201)
+        }
+    }
+
+    @Test func aStalledDirectoryIsReportedRefusesAndRecovers() async throws {
+        try await run(timeout: .seconds(2)) { server, stalled in
+            let report = await master.report { $0.directoryProblems[stalled] != nil }
+            #expect(report?.directoryProblems[stalled]?.contains("has not responded") == true)
+            #expect(report?.volumes.first { $0.id == 4 }?.isReadOnly == true)
+            for method in ["GET", "DELETE", "PUT"] {
+                let answer = try await server.send(method, "/4,01637037d6", body: [])
+                #expect(answer.status == 503 && answer.text.contains(stalled), "\(method)")
+            }
+            try await VolumePeer(service: server.service).deleteVolume(3)
+            disk.stall(nil)
+            _ = await master.report { $0.directoryProblems[stalled] == nil }
+            #expect(try await server.send("GET", "/4,01637037d6").status == 200)
+            #expect(try await server.post("/4,02637037d6", [2]).status == 201)
+        }
+    }
+
+    @Test func aStopLeavesAStalledDirectoryBehind() async throws {
+        try await run(timeout: .seconds(2)) { server, stalled in
+            _ = await master.report { $0.directoryProblems[stalled] != nil }
+            await server.service.shutdown(grace: .zero)
+            #expect(server.service.store.abandonedDirectories == [stalled])
+        }
+    }
+}
