@@ -98,6 +98,8 @@ final class History {
     /// Replicas that may lack acknowledged changes by a fault, until they are reconciled.
     var rolledBack: Set<PlaceID> = []
     var lastRollback: Ticks = -1
+    /// Whether the key in the header of some record was damaged.
+    var hasGarbledKey = false
     /// By machine: what its replica had before it was damaged and lost its index.
     var beforeRebuild: [Int: Reading] = [:]
     /// Changes and their messages that are under way.

@@ -276,6 +276,7 @@ extension World {
         tell("byte \(place) of key \(key), \(contents[key]), is damaged")
         server.readings[id] = nil
         oracle.volumes[id]?.keys[key].damagedAt = now
+        if (4..<12).contains(place) { oracle.volumes[id]?.hasGarbledKey = true }
         if chance(50), !isAnywhere {
             server.after(pick(1...1000) * millisecond) { self.read(key, of: id, on: server) }
         }

@@ -87,11 +87,26 @@ extension World {
             }
             if contents.contains(where: { $0 != contents[0] }) { return "key \(key) differs" }
         }
-        let isDamaged = all.contains { $0.contains(.damaged) }
+        let isDamaged =
+            all.contains { $0.contains(.damaged) }
+            || history.hasGarbledKey && holders.contains { hasGarbledRecord(id, on: $0) }
         guard let set = ReplicaSet(id, in: leader),
             isHealthy(set, leader) != isDamaged || history.ttl > 0
         else { return "its health is wrong" }
         return nil
+    }
+
+    /// Whether an unreadable record is indexed under a key that no client has written.
+    ///
+    /// A seal restores one changed byte. With more, a rebuilt index has only the key that the header shows.
+    private func hasGarbledRecord(_ id: VolumeID, on machine: Machine) -> Bool {
+        guard let volume = machine.server?.volumes[id] else { return false }
+        return volume.damagedKeys.contains { key in
+            guard !(1...NeedleKey(History.keyCount)).contains(key),
+                let (generation, entry) = try? volume.locate(key), !entry.isDeleted
+            else { return false }
+            return (try? generation.data.read(key, entry)) == nil
+        }
     }
 
     /// Does what status and log recommend.
