@@ -117,6 +117,22 @@ import Wire
         }
     }
 
+    @Test func aLeaderRefreshesAllVolumesOfALargeServerThatHasGone() async throws {
+        let (core, server) = (try await makeCore(), FakeServer("a:1"))
+        for id in VolumeID(1)...300 { server.add(VolumeInfo(id: id)) }
+        try await core.report(server.report, from: server)
+        core.shared.withLock { shared in
+            shared.topology.disconnect(server.id)
+            shared.publish()
+            let news = shared.news
+            shared.publish()
+            #expect(!shared.topology.outdated.isEmpty && shared.news == news)
+        }
+        try await core.report(server.report, from: server)
+        core.disconnected(server.id)
+        await settled { core.topology.volumes.isEmpty && core.topology.outdated.isEmpty }
+    }
+
     @Test func theSweepChecksEveryRowAfterTheWarmUp() {
         var topology = Topology(volumeSizeLimit: 1 << 20, acceptedVolumeID: 1000)
         topology.catalog = largeTopology().catalog

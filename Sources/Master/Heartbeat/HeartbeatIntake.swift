@@ -37,7 +37,11 @@ extension MasterCore {
         try await raiseVolumeID(beat)
         try await raiseKeys(beat)
         for (number, part) in beat.parts().enumerated() {
-            if number > 0 { await Task.yield() }
+            if number > 0 {
+                await Task.yield()
+                // The stream has ended, and takes its server with it.
+                try Task.checkCancellation()
+            }
             if number == MasterCore.acceptedParts { try await accepted() }
             try change { $0.take(part, from: link) }.get()
         }

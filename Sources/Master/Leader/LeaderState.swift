@@ -98,7 +98,6 @@ extension MasterShared {
             topology.dirty = []
             news += 1
         }
-        if !topology.outdated.isEmpty { news += 1 }
         topology.isAwaitingSweep = leader?.scheduler.isAwaitingSweep ?? false
         let changes = topology.changes.take()
         for change in changes { topology.told.take(change) }

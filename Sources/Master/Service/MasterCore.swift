@@ -145,9 +145,11 @@ final class MasterCore: Sendable {
         var hasNews = false
         defer { if hasNews { clusterNews.tellSoon() } }
         return shared.withLock { shared in
-            let news = shared.news
+            let (news, wasCurrent) = (shared.news, shared.topology.outdated.isEmpty)
             let result = body(&shared)
             shared.publish()
+            // Only once: waiters read the state through here, and would keep waking each other.
+            if wasCurrent, !shared.topology.outdated.isEmpty { shared.news += 1 }
             hasNews = shared.news != news
             return result
         }
