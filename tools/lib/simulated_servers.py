@@ -19,7 +19,9 @@ import http2
 from harness import LOOPBACK
 from http2 import field, fields, frame, literal, number_of, prefixed
 
-PULSE, ANSWER_SECONDS, WINDOW = 5.0, (2.2, 7.2, 22.2), (1 << 31) - 1
+FIRST_PULSE, PULSE, WINDOW = 2.2, 5.0, (1 << 31) - 1
+# Further pulses that a server waits for an answer, after none, one, and more timeouts.
+ANSWER_PULSES = (0, 1, 4)
 INACTIVE, FENCED, SINGLE, ACTIVE, COMPATIBILITY = range(5)
 FENCE, ACTIVATE, AUDIT = 1, 2, 9
 COLLECTIONS, SIZE, FILES, MODIFIED = 10, 1 << 28, 1000, 1_700_000_000
@@ -280,19 +282,21 @@ class SimulatedServer:
             except OSError:
                 await asyncio.sleep(random.uniform(0.025, 0.05))
                 continue
-            pause = ANSWER_SECONDS[min(timeouts, 2)]
+            pause, is_spread = FIRST_PULSE, False
             for number in itertools.count():
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(stream.closed.wait(), pause)
                     break
-                if not stream.is_answered:
+                # One short pause spreads the servers' pulses.
+                pause = random.uniform(0, PULSE) if stream.is_answered and not is_spread else PULSE
+                if stream.is_answered:
+                    timeouts, is_spread = 0, True
+                    self.send_changes(is_pulse=True)
+                elif number >= ANSWER_PULSES[min(timeouts, 2)]:
                     self.fleet.calls["timeout"] += 1
                     timeouts += 1
                     stream.transport.abort()
                     break
-                self.send_changes(is_pulse=True)
-                # One short pause spreads the servers' pulses.
-                timeouts, pause = 0, PULSE if number else random.uniform(0, PULSE)
             self.stream = None
             await asyncio.sleep(random.uniform(0.025, 0.05))
 
