@@ -67,6 +67,10 @@ extension MasterCore {
         {
             // Volumes, but no memory of a cluster: they were SeaweedFS's.
             _ = try await consensus.propose(.succeed("SeaweedFS"))
+            logger.warning(
+                "a volume server brings volumes of an earlier cluster: unless guard.enforce is set, "
+                    + "unlisted callers may join and assign",
+                metadata: ["server": "\(beat.server.url)"])
         }
     }
 
