@@ -75,6 +75,9 @@ public final class Exchange: @unchecked Sendable {
     /// Whether the client is still connected.
     public var isConnected: Bool { connection.isCurrent(id) }
 
+    /// Whether the client has gone, or has closed its sending side, which looks the same.
+    public var mayBeAbandoned: Bool { !isConnected || connection.hasInputEnded }
+
     // MARK: - The answer
 
     /// Sends the answer.

@@ -64,7 +64,7 @@ package struct ImageFailure: Error, Sendable, Equatable {
     }
 
     /// Whether the same task may well succeed the next time.
-    package var isTransient: Bool { kind == .crashed || kind == .timeout }
+    package var isTransient: Bool { kind == .crashed || kind == .timeout || kind == .unavailable }
 }
 
 /// What became of a task.

@@ -10,6 +10,7 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -297,6 +298,21 @@ class Cluster(ServerTest):
         self.assertEqual((answer.json()["size"], answer.headers["etag"]), (len(stored.body), stored.headers["etag"]))
         for name, kept in ("a.jpg", oriented(quarters(), 1)), ("a.jpg", data[:-600]), ("a.jpg", PNG), ("a.bin", data):
             self.expect(self.store(name, kept, fid), kept)
+        self.expect(self.store("a.jpg", data, fid, extra=[("Idempotency-Key", "a filer's chunk")]), data)
+
+    def test_abandoned_upload_does_not_overwrite_a_later_one(self):
+        fid, worker, data = self.assign("&rack=a"), self.worker(), oriented(quarters(), 8)
+        head = f"PUT /{fid} HTTP/1.1\r\nHost: a\r\nContent-Type: image/jpeg\r\nContent-Length: {len(data)}\r\n\r\n"
+        os.kill(worker, signal.SIGSTOP)
+        with socket.create_connection(("127.0.0.1", self.server.volume_port), timeout=60) as first:
+            first.sendall(head.encode() + data)
+            first.shutdown(socket.SHUT_WR)
+            eventually(lambda: self.metric('weed_image_tasks{state="running"}') == 1)
+            self.store("a.txt", b"newer", fid)
+            time.sleep(1.1)
+            os.kill(worker, signal.SIGCONT)
+            self.assertIn(b" 503 ", first.recv(100))
+        self.expect(fid, b"newer")
 
 
 class Tokens(ServerTest):
@@ -327,7 +343,8 @@ class WithoutLibrary(ServerTest):
 
     def test_files_are_served_as_stored_and_the_package_is_named_once(self):
         for data in [JPEG, oriented(quarters(), 6)]:
-            self.expect(self.store("a.jpg", data) + "?width=40", data)
+            answer = self.expect(self.store("a.jpg", data) + "?width=40", data)
+            self.assertEqual(answer.headers["cache-control"], "no-store")
         self.assertEqual(self.server.log().count("install the package libvips42"), 1)
 
 

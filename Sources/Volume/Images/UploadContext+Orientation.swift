@@ -11,9 +11,11 @@ import Sockets
 /// what they are sent, so replicas are equal whatever their flags and their versions of libvips.
 extension UploadContext {
     /// Whether an upload may have to be turned.
-    func needsOrientation(_ upload: PreparedUpload) -> Bool {
+    ///
+    /// A filer records the size of each chunk, and a chunk may be only the beginning of a file.
+    func needsOrientation(_ upload: PreparedUpload, _ part: MultipartHeaders) -> Bool {
         service.configuration.fixesOrientation && !head.isReplicate && !head.isChunkManifest
-            && !upload.content.isCompressed
+            && !upload.content.isCompressed && !part.hasIdempotencyKey
             && UploadRules.isJPEG(name: upload.sentName, mime: upload.sentMime)
     }
 
@@ -31,7 +33,10 @@ extension UploadContext {
             case .spool(let spool): SpoolReader(spool, pool: pool, on: loop)
             }
         }
+        let late = ContinuousClock.now + .seconds(1)
         let finish = loop.returning { [self] (outcome: ImageOutcome) in
+            // A client that gave up may have overwritten or deleted the file since.
+            let outcome = exchange.mayBeAbandoned && .now > late ? .busy : outcome
             switch outcome {
             case .changed(let image)
             where image.bytes.readableBytes <= service.configuration.fileSizeLimit:

@@ -11,6 +11,8 @@ public struct MultipartHeaders: Sendable, Equatable {
     var coding = ContentCoding()
     /// The base64 MD5 the client computed; empty for none.
     public var contentMD5 = ""
+    /// Whether it has an `Idempotency-Key`, as the chunks of a SeaweedFS filer do.
+    var hasIdempotencyKey = false
 
     /// No header at all.
     public init() {}
@@ -60,6 +62,8 @@ public struct MultipartHeaders: Sendable, Equatable {
             coding = ContentCoding(String(decoding: value(), as: UTF8.self))
         } else if isNamed("content-md5") {
             contentMD5 = String(decoding: value(), as: UTF8.self)
+        } else if isNamed("idempotency-key") {
+            hasIdempotencyKey = true
         }
     }
 

@@ -275,7 +275,7 @@ final class UploadContext: Sendable {
         } catch {
             return hop { self.refuse(error) }
         }
-        guard needsOrientation(upload) else { return write(upload) }
+        guard needsOrientation(upload, file.headers) else { return write(upload) }
         hop { self.writeUpright(upload) }
     }
 
