@@ -98,7 +98,7 @@ class Lab:
 
     def use_other_directory(self):
         """Writes, reads from the disk and deletes, and asks for what probes and operators ask."""
-        for volume, data in zip(self.good, (SMALL, LARGE, LARGE * 9)):
+        for volume, data in zip(self.good, (SMALL, LARGE, LARGE * 9), strict=False):
             fid = self.store(volume, data)
             with open(self.base / f"well/{volume}.dat") as file:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
