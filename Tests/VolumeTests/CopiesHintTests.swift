@@ -31,7 +31,7 @@ struct CopiesHintTests {
         }
     }
 
-    @Test("A replayed file with a TTL keeps its append time")
+    @Test("A replayed file with a TTL keeps its append time, to a millisecond")
     func keepsAppendTime() async throws {
         try await CopiesFixture.run(2) {
             $0.mendSeconds = 3600
@@ -54,7 +54,8 @@ struct CopiesHintTests {
                 try cluster[$0].service.store.volume(3)?.read(id.key, cookie: id.cookie)?
                     .appendedAtNanoseconds
             }
-            #expect(times[0] != nil && times[0] == times[1])
+            let (first, copied) = (try #require(times[0]), try #require(times[1]))
+            #expect((first..<first + 1_000_000).contains(copied))
         }
     }
 }

@@ -35,8 +35,11 @@ import Testing
         try await run(isSpooled: false) { server async throws in
             let head = "PUT /3,01637037d6 HTTP/1.1\r\nHost: x\r\nContent-Length: 8388608\r\n\r\n"
             var connections = [try await server.connect()]
-            for _ in 1..<20 { connections.append(try await server.connect()) }
-            for connection in connections { try await connection.send(Array(head.utf8)) }
+            // Each head follows its connection at once: a silent connection would time out.
+            for number in 0..<20 {
+                if number > 0 { connections.append(try await server.connect()) }
+                try await connections[number].send(Array(head.utf8))
+            }
             let expected = 8 * (8 << 20) + 12 * UploadStream.reservedBytes
             for _ in 0..<2000 where server.service.budget.used < expected {
                 try await Task.sleep(nanoseconds: 10_000_000)

@@ -41,11 +41,13 @@ import WireMessages
         try await VolumeCopyTests.run { source, target in
             let copied = try await VolumeCopyTests.copy(from: source.address.long, to: target)
             async let following: Void = VolumeCopyTests.receiveTail(
-                from: source, to: target, since: copied.lastAppendAtNs)
+                from: source, to: target, since: copied.lastAppendAtNs, idleSeconds: 900)
             for key in 100..<160 {
                 let stored = try await source.fixture.post("/3,0\(key)aabbccdd", [UInt8(key)])
                 #expect(stored.status == 201)
             }
+            // This ends the tail, however long a busy machine paused between the writes.
+            source.fixture.service.store.volume(3)?.setReadOnly("done", canDelete: false)
             try await following
             for key in 100..<160 {
                 let found = try await target.fixture.send("GET", "/3,0\(key)aabbccdd")

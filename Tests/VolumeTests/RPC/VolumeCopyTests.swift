@@ -100,7 +100,7 @@ import WireMessages
     }
 
     static func receiveTail(
-        from source: Remote, to target: Remote, since: UInt64 = 0
+        from source: Remote, to target: Remote, since: UInt64 = 0, idleSeconds: UInt32 = 1
     ) async throws {
         try await target.call {
             _ = try await $0.unary(
@@ -108,7 +108,7 @@ import WireMessages
                 .with {
                     $0.volumeID = 3
                     $0.sinceNs = since
-                    $0.idleTimeoutSeconds = 1
+                    $0.idleTimeoutSeconds = idleSeconds
                     $0.sourceVolumeServer = source.address.long
                 })
         }
