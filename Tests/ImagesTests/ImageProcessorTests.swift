@@ -180,6 +180,12 @@ extension AsyncStream<ImageOutcome> {
         var held = await (try bench.submit("huge")).outcome
         #expect(try await bench.run("same") == "busy")
         #expect(held.take()?.label == "changed")
-        #expect(try await bench.run("same") == "unchanged")
+        // The thread that read the result may not have dropped it yet.
+        var label = try await bench.run("same")
+        for _ in 0..<3000 where label == "busy" {
+            try await Task.sleep(for: .milliseconds(10))
+            label = try await bench.run("same")
+        }
+        #expect(label == "unchanged")
     }
 }
