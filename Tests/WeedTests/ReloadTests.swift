@@ -92,8 +92,8 @@ struct ReloadTests {
         try access.prepare(file("jwt.signing.key = ''"))()
         #expect(!access.control.policy.hasKeys)
         #expect(
-            access.warnings(try file("jwt.signing.kye = 'k'"))
-                == ["s.toml:1: jwt.signing.kye is not a known setting, and is ignored"])
+            access.warnings(try file("guard.colour = 'red'"))
+                == ["s.toml:1: guard.colour is not a known setting, and is ignored"])
     }
 
     @Test func configDirectoryIsTakenOutOfAnyCommandLine() throws {
