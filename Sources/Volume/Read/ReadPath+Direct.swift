@@ -8,6 +8,8 @@ internal import Sockets
 extension ReadPath {
     /// Bytes of the loop's buffer to begin with; a larger record gets more.
     private static let recordBytes = 4 << 10
+    /// Further attempts for a record that is on its way from the disk.
+    static let retryLimit = 4
 
     /// Answers the usual read, a whole small file that memory holds, without a copy: the head of the
     /// answer is put in front of the data where the record was read to, and both leave in one write.
@@ -15,11 +17,11 @@ extension ReadPath {
     /// `false`, and nothing was done: it takes ``serve(_:_:fileID:urlName:context:)``, whose answer would
     /// have been the same to the byte. Called on the event loop.
     ///
-    /// The attempt starts the read of a record that is on disk. It is repeated once, after the loop's other
-    /// requests: by then a fast disk has delivered, and no thread has to be woken.
+    /// The attempt starts the read of a record that is on disk. It is repeated in the loop's next few turns:
+    /// by then a fast disk has delivered, and no thread has to be woken.
     static func serveDirectly(
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, context: ReadContext,
-        mayRepeat: Bool = true
+        retries: Int = retryLimit
     ) -> Bool {
         guard isPlain(request), let volume = context.store.volume(fileID.volume),
             case .local = context.replicas.readRule(of: volume),
@@ -34,10 +36,10 @@ extension ReadPath {
             !found.isCompressed
         else {
             exchange.giveBack(record)
-            guard isOnItsWay, mayRepeat else { return false }
+            guard isOnItsWay, retries > 0 else { return false }
             exchange.loop.later {
                 if serveDirectly(
-                    request, exchange, fileID: fileID, context: context, mayRepeat: false)
+                    request, exchange, fileID: fileID, context: context, retries: retries - 1)
                 {
                     return
                 }
