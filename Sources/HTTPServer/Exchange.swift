@@ -76,7 +76,9 @@ public final class Exchange: @unchecked Sendable {
     public var isConnected: Bool { connection.isCurrent(id) }
 
     /// Whether the client has gone, or has closed its sending side, which looks the same.
-    public var mayBeAbandoned: Bool { !isConnected || connection.hasInputEnded }
+    public var mayBeAbandoned: Bool {
+        !isConnected || connection.hasInputEnded || connection.connection.hasPeerClosed
+    }
 
     // MARK: - The answer
 

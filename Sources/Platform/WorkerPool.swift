@@ -182,25 +182,25 @@ public final class WorkerPool: Sendable {
     }
 
     private func pop(hasWorked: Bool) -> Job? {
-        unsafe pthread_mutex_lock(mutex)
-        defer { unsafe pthread_mutex_unlock(mutex) }
-        if hasWorked { idle += 1 }
-        while next == jobs.count {
-            if stopped { return nil }
-            jobs.removeAll(keepingCapacity: true)
-            next = 0
-            unsafe pthread_cond_wait(condition, mutex)
+        locked {
+            if hasWorked { idle += 1 }
+            while next == jobs.count {
+                if stopped { return nil }
+                jobs.removeAll(keepingCapacity: true)
+                next = 0
+                unsafe pthread_cond_wait(condition, mutex)
+            }
+            // what a job holds goes when it is done, not when the queue runs empty
+            let job = jobs[next].take()
+            next += 1
+            idle -= 1
+            // a queue that never runs empty must not keep what it has done
+            if next > 1024, next * 2 > jobs.count {
+                jobs.removeFirst(next)
+                next = 0
+            }
+            return job
         }
-        // what a job holds goes when it is done, not when the queue runs empty
-        let job = jobs[next].take()
-        next += 1
-        idle -= 1
-        // a queue that never runs empty must not keep what it has done
-        if next > 1024, next * 2 > jobs.count {
-            jobs.removeFirst(next)
-            next = 0
-        }
-        return job
     }
 
     /// Sets why jobs are refused, and takes those out that wait.

@@ -110,6 +110,14 @@ extension Connection {
     /// Whether the other side is on this machine.
     public var isFromLoopback: Bool { peer.address.isLoopback }
 
+    /// Whether the other side has closed its output, also behind bytes that have not been received yet.
+    package var hasPeerClosed: Bool {
+        // poll and epoll share these bits.
+        var request = pollfd(fd: descriptor, events: Int16(EPOLLRDHUP.rawValue), revents: 0)
+        guard script == nil, !isClosed else { return isClosed }
+        return unsafe poll(&request, 1, 0) > 0
+    }
+
     /// The port of the other side.
     public var remotePort: Int { Int(peer.port) }
 

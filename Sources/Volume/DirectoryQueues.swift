@@ -46,6 +46,15 @@ final class DirectoryQueues: Sendable {
 
     /// Why the directory is stalled; `nil` while it responds.
     var stall: String? { monitor?.stall }
+
+    /// Runs a job that changes nothing on ``disk``; throws if the directory stalls, also while the job runs.
+    func read<R: Sendable>(_ job: @escaping @Sendable () throws -> R) async throws -> R {
+        let work = Task { try await disk.run(job) }
+        guard let result = await unlessStalled([self], { await work.result }) else {
+            throw NeedleError.io(stall ?? "the disk of \(path) has stalled")
+        }
+        return try result.get()
+    }
 }
 
 /// The queues of all directories of a server.
@@ -64,22 +73,31 @@ struct Directories: Sendable {
     }
 }
 
+extension VolumeService {
+    /// Waits for `work`; after `grace` only as long as no directory has stalled.
+    package func waitUnlessStalled(grace: Duration, _ work: @escaping @Sendable () async -> Void)
+        async
+    {
+        await unlessStalled(directories.all, grace: grace, work)
+    }
+}
+
 /// Waits for `work`, but only a second longer once one of the directories has stalled: then it goes on alone.
-func unlessStalled(_ directories: [DirectoryQueues], _ work: @escaping @Sendable () async -> Void)
-    async
-{
-    let (ends, end) = AsyncStream.makeStream(of: Void.self)
+@discardableResult
+func unlessStalled<R: Sendable>(
+    _ directories: [DirectoryQueues], grace: Duration = .zero,
+    _ work: @escaping @Sendable () async -> R
+) async -> R? {
+    let (results, end) = AsyncStream.makeStream(of: R.self)
     let timer = Task {
+        try await Task.sleep(for: grace)
         repeat {
             try await Task.sleep(for: .seconds(1))
         } while directories.allSatisfy({ $0.stall == nil })
         end.finish()
     }
-    Task {
-        await work()
-        end.finish()
-    }
+    defer { timer.cancel() }
+    Task { end.yield(await work()) }
     // In a task of its own, so that a cancelled caller waits too.
-    await Task { for await _ in ends {} }.value
-    timer.cancel()
+    return await Task { await results.first { _ in true } }.value
 }

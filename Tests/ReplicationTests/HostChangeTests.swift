@@ -48,6 +48,23 @@ struct HostChangeTests {
         }
     }
 
+    @Test("changes that a stalled disk has held up do not replace a later one")
+    func stalled() async throws {
+        try await HostNetwork.run(3) { network in
+            try await network.activate(1)
+            try await network.activate(2, [1, 2])
+            network[0].diskDelay.withLock { $0 = .seconds(60) }
+            let early = ["written", "queued"].map { network.put($0, through: 0) }
+            let late = network.put("late", through: 1)
+            network[0].diskDelay.withLock { $0 = .zero }
+            network.advance(.seconds(61))
+            try await network.activate(3)
+            network.advance()
+            #expect(late.kind == "acknowledged" && network.texts()[1...] == ["late", "late"])
+            #expect(early.map(\.kind) == ["unavailable", "unavailable"])
+        }
+    }
+
     @Test("a change that a member missed ends the epoch and is repeated in the next")
     func repeated() async throws {
         try await HostNetwork.run(3) { network in

@@ -128,6 +128,8 @@ final class HostNode: Sendable {
     let host: ReplicaHost
     let volume: Volume
     let files = Mutex<[NeedleKey: String]>([:])
+    /// How much longer its writes take.
+    let diskDelay = Mutex(Duration.zero)
     /// What senders hear instead of reaching it.
     let interception = Mutex<PeerReply?>(nil)
 
@@ -163,7 +165,7 @@ private struct HostChange: Change {
     func apply(
         isRepeated: Bool, _ completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
     ) {
-        network.soon {
+        network.after(node.diskDelay.withLock { $0 } + .microseconds(network.random() % 1000)) {
             let isAllowed = node.files.withLock { files in
                 guard !isConditional || files[key] == nil || isRepeated && files[key] == text else {
                     return false

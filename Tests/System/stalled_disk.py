@@ -3,6 +3,7 @@
 
 A preloaded library blocks every call on its files. The other directory must keep serving and the
 server must stay in the cluster, report the stall, recover from it, and stop during a second one.
+A third one has replicated volumes under writes.
 The binary is WEED_BINARY.
 """
 
@@ -54,9 +55,9 @@ class Lab:
     def __init__(self, base, library, sync):
         self.base, self.library, self.sync, self.processes, self.key = base, library, sync, {}, 1 << 32
         ports = set()
-        while len(ports) < 3:
+        while len(ports) < 5:
             ports.add(free_port())
-        self.master, self.port, self.metrics = ports
+        self.master, self.port, self.metrics, *self.peers = ports
         self.trigger, self.sick = base / "trigger", base / "sick"
 
     def set_up(self):
@@ -66,9 +67,9 @@ class Lab:
         self.good, self.bad = self.volumes("well"), self.volumes("sick")
         assert len(self.bad) > 8 and self.good, (self.good, self.bad)
 
-    def start(self, command, *flags, environment=None):
-        with open(self.base / f"{command}.log", "ab") as log:
-            self.processes[command] = subprocess.Popen(
+    def start(self, command, *flags, environment=None, name=None):
+        with open(self.base / f"{name or command}.log", "ab") as log:
+            self.processes[name or command] = subprocess.Popen(
                 [BINARY, command, f"-ip={LOOPBACK}", *flags], stdout=log, stderr=log, cwd=self.base, env=environment)
 
     def start_volume(self):
@@ -151,6 +152,37 @@ def stop_during_stall(lab, files):
     wait("the files", lambda: all(ask(lab.port, fid) == (200, SMALL) for fid in files))
 
 
+def stall_with_replicas(lab):
+    for port in lab.peers:
+        lab.start("volume", f"-port={port}", f"-master={LOOPBACK}:{lab.master}", f"-dir={lab.base}/{port}", "-max=8",
+                  name=f"peer-{port}")
+    before = set(lab.volumes("sick") + lab.volumes("well"))
+    wait("replicated volumes", lambda: ask(lab.master, "vol/grow?count=8&replication=002", timeout=60)[0] == 200)
+    good, bad = (sorted(set(lab.volumes(name)) - before) for name in ("well", "sick"))
+    assert good and bad, (good, bad)
+    files = {lab.store(volume): SMALL for volume in good + bad}
+    with ThreadPoolExecutor(40) as clients:
+        lab.trigger.touch()
+        try:
+            # Through the stalled server: these clients give up, and write through another one.
+            given_up = [clients.submit(ask, lab.port, fid, "PUT", b"old", 2) for fid in files if int(fid.split(",")[0]) in bad]
+            assert {write.result()[0] for write in given_up} <= {0, 503}
+            for fid in files:
+                wait("an overwrite", lambda fid=fid: ask(lab.peers[0], fid, "PUT", b"new")[0] == 201)
+                files[fid] = b"new"
+            files |= {lab.store(volume): SMALL for volume in good}
+            # The leader's fences wait for the blocked writes.
+            lab.processes["volume"].terminate()
+            assert lab.processes["volume"].wait(90) == 1
+        finally:
+            lab.trigger.unlink()
+    lab.start_volume()
+    wait("the repair", lambda: not [trouble for trouble in json.loads(ask(lab.master, "cluster/report")[1])["troubles"]
+                                    if trouble["effect"] != "note"])
+    for port in (lab.port, *lab.peers):
+        assert {fid: ask(port, fid)[1] for fid in files} == files, port
+
+
 def main():
     for sync in sys.argv[1:] or ("always", "none"):
         with tempfile.TemporaryDirectory() as directory:
@@ -164,6 +196,7 @@ def main():
                 files = [lab.store(volume) for volume in lab.bad]
                 stall_under_load(lab, files)
                 stop_during_stall(lab, files)
+                stall_with_replicas(lab)
             except Exception:
                 print(*((base / f"{name}.log").read_text()[-2500:] for name in lab.processes), sep="\n---\n")
                 raise

@@ -1,6 +1,7 @@
 import Foundation
 import Model
 import Needles
+import Platform
 import Synchronization
 import Testing
 import Wire
@@ -78,6 +79,63 @@ import Wire
             _ = await master.report { $0.directoryProblems[stalled] == nil }
             #expect(try await server.send("GET", "/4,01637037d6").status == 200)
             #expect(try await server.post("/4,02637037d6", [2]).status == 201)
+        }
+    }
+
+    @Test func aStallFailsChecksAndMountsThatNeedTheDirectory() async throws {
+        try await run(timeout: .seconds(2)) { server, stalled in
+            let store = server.service.store
+            _ = await master.report { $0.directoryProblems[stalled] != nil }
+            let outcome = await server.service.submit(Mutation(.check, try FileID("4,01637037d6")))
+            guard case .failure(.busy(let reason)) = outcome else {
+                Issue.record("a manifest would lose its chunks after \(outcome)")
+                return
+            }
+            #expect(reason.contains(stalled))
+            #expect(throws: NeedleError.io(reason)) { try store.mount(9) }
+            try store.unmount(3)
+            try store.mount(3)
+            #expect(try await server.send("GET", "/3,01637037d6").status == 200)
+        }
+    }
+
+    /// Each waits for the only thread of its directory, while its client gives up.
+    @Test(arguments: ["PUT", "DELETE"]) func anAbandonedChangeIsDropped(method: String) async throws
+    {
+        try await run(timeout: .seconds(3600)) { server, _ in
+            let pool = server.service.directories.pool(\.disk, of: 4)
+            async let read = server.send("GET", "/4,01637037d6")
+            while disk.blockedTransfers.load(ordering: .relaxed) < 1 {
+                try await Task.sleep(for: .milliseconds(5))
+            }
+            let connection = try await server.connect()
+            let body = String(repeating: "a", count: method == "PUT" ? 100_000 : 0)
+            let head = "Host: test\r\nContent-Type: text/plain\r\nContent-Length: \(body.count)"
+            try await connection.send(
+                Array("\(method) /4,01637037d6 HTTP/1.1\r\n\(head)\r\n\r\n\(body)".utf8))
+            while pool.load.waiting < 1 { try await Task.sleep(for: .milliseconds(5)) }
+            connection.close()
+            try await Task.sleep(for: .milliseconds(1100))
+            disk.stall(nil)
+            _ = try await read
+            try await pool.run {}
+            try await Task.sleep(for: .milliseconds(200))
+            #expect(try await server.send("GET", "/4,01637037d6").body == [1])
+        }
+    }
+
+    @Test func anUploadThatWasAbandonedWhileItsVolumeWasHeldIsDropped() async throws {
+        try await ServiceFixture.run { server in
+            let volume = try #require(server.service.store.volume(3))
+            volume.holdChanges()
+            let connection = try await server.connect()
+            let head = "PUT /3,01637037d6 HTTP/1.1\r\nHost: test\r\nContent-Length: 1\r\n\r\n"
+            try await connection.send(Array("\(head)a".utf8))
+            connection.close()
+            try await Task.sleep(for: .seconds(3))
+            try volume.resume()
+            try await Task.sleep(for: .milliseconds(200))
+            #expect(try await server.send("GET", "/3,01637037d6").status == 404)
         }
     }
 

@@ -65,8 +65,11 @@ extension Volume {
         mark.isDamaged = snapshot.isDamaged
         mark.isComplete = snapshot.preparation?.hasForeignIndex != true
         let sorted = sealed.ascending
-        try generation.index.commit(
-            sorted, mark, volumeDigest: snapshot.tally?.complete, damaged: snapshot.savedDamage)
+        func commit() throws(NeedleError) {
+            try generation.index.commit(
+                sorted, mark, volumeDigest: snapshot.tally?.complete, damaged: snapshot.savedDamage)
+        }
+        if let monitor { try monitor.measureLong(commit) } else { try commit() }
         state.withLock { state in
             guard state.generation === generation else { return }
             state.sealed = nil

@@ -31,23 +31,31 @@ extension VolumeStore {
     /// The monitor of each directory, in their order.
     package var monitors: [DiskMonitor?] { workers.map(\.monitor) }
 
-    /// Runs `work` in one directory; false if that stalls.
-    func finishes(in number: Int, _ work: @escaping @Sendable () -> Void) -> Bool {
-        let result: Void? = unlessStalled([workers[number]], work)
-        return result != nil
+    /// Runs `work` for each of these directories at once; returns those that have not stalled before its end.
+    func finish(in numbers: [Int], _ work: @escaping @Sendable (Int) -> Void) -> [Int] {
+        let results = numbers.map { number in begin { work(number) } }
+        return zip(numbers, results).filter { wait(for: $1, in: [$0]) != nil }.map(\.0)
     }
 
-    /// Runs `work` and returns its result; `nil` if a directory stalls, and then the work goes on alone.
-    func unlessStalled<R: Sendable>(
-        _ directories: [DirectoryWorkers], _ work: @escaping @Sendable () -> R
-    ) -> R? {
-        guard configuration.stallTimeout != nil else { return work() }
+    /// Runs `work` and returns its result; `nil` if one of the directories stalls, and then the work goes on alone.
+    func finish<R: Sendable>(across numbers: [Int], _ work: @escaping @Sendable () -> R) -> R? {
+        wait(for: begin(work), in: numbers)
+    }
+
+    private func begin<R: Sendable>(_ work: @escaping @Sendable () -> R) -> Completion<R> {
         let done = Completion<R>()
-        SystemThread.detach(name: "closing") { done.complete(work()) }
-        while true {
-            if let result = done.result { return result }
-            if directories.contains(where: \.isStalled) { return nil }
+        if configuration.stallTimeout == nil {
+            done.complete(work())
+        } else {
+            SystemThread.detach(name: "closing") { done.complete(work()) }
+        }
+        return done
+    }
+
+    private func wait<R>(for done: Completion<R>, in numbers: [Int]) -> R? {
+        while done.result == nil, !numbers.contains(where: { workers[$0].isStalled }) {
             usleep(1000)
         }
+        return done.result
     }
 }

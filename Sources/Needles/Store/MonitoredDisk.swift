@@ -2,8 +2,6 @@ internal import Platform
 internal import Synchronization
 
 /// A disk whose calls a ``DiskMonitor`` watches.
-///
-/// Calls whose time grows with the size of a file are left out: a sound disk may need a minute for them.
 struct MonitoredDisk: Disk {
     let base: any Disk
     let monitor: DiskMonitor
@@ -20,10 +18,12 @@ struct MonitoredDisk: Disk {
     }
 
     func rename(_ path: String, to newPath: String) throws(DiskError) {
-        try base.rename(path, to: newPath)
+        try monitor.measureLong { () throws(DiskError) in try base.rename(path, to: newPath) }
     }
 
-    func remove(_ path: String) throws(DiskError) { try base.remove(path) }
+    func remove(_ path: String) throws(DiskError) {
+        try monitor.measureLong { () throws(DiskError) in try base.remove(path) }
+    }
 
     func syncDirectory(_ path: String) throws(DiskError) {
         try monitor.measure { () throws(DiskError) in try base.syncDirectory(path) }
@@ -49,11 +49,13 @@ struct MonitoredDisk: Disk {
 /// An open file of a ``MonitoredDisk``.
 final class MonitoredFile: DiskFile {
     /// The most bytes whose sync is expected to return soon.
-    private static let shortSyncBytes: UInt64 = 256 << 20
+    private static let shortSyncBytes: UInt64 = 16 << 20
 
     let monitor: DiskMonitor
     private let base: any DiskFile
-    private let unsynced = Atomic<UInt64>(0)
+    /// Bytes written so far, and how many of them a finished sync has covered.
+    private let written = Atomic<UInt64>(0)
+    private let synced = Atomic<UInt64>(0)
 
     init(_ base: any DiskFile, _ monitor: DiskMonitor) {
         self.base = base
@@ -92,13 +94,13 @@ final class MonitoredFile: DiskFile {
     }
 
     func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {
-        unsynced.wrappingAdd(UInt64(bytes.byteCount), ordering: .relaxed)
+        written.wrappingAdd(UInt64(bytes.byteCount), ordering: .relaxed)
         try monitor.measure { () throws(DiskError) in try base.write(bytes, at: offset) }
     }
 
     func write(_ parts: [UnsafeRawBufferPointer], at offset: UInt64) throws(DiskError) {
         let bytes = unsafe parts.reduce(0) { $0 + $1.count }
-        unsynced.wrappingAdd(UInt64(bytes), ordering: .relaxed)
+        written.wrappingAdd(UInt64(bytes), ordering: .relaxed)
         try monitor.measure { () throws(DiskError) in try unsafe base.write(parts, at: offset) }
     }
 
@@ -111,28 +113,35 @@ final class MonitoredFile: DiskFile {
     }
 
     func sync() throws(DiskError) {
-        guard unsynced.exchange(0, ordering: .relaxed) <= MonitoredFile.shortSyncBytes else {
-            return try base.sync()
+        let (start, end) = (synced.load(ordering: .relaxed), written.load(ordering: .relaxed))
+        defer { synced.max(end, ordering: .relaxed) }
+        guard end &- start <= MonitoredFile.shortSyncBytes else {
+            return try monitor.measureLong { () throws(DiskError) in try base.sync() }
         }
         try monitor.measure { () throws(DiskError) in try base.sync() }
     }
 
-    func truncate(to length: UInt64) throws(DiskError) { try base.truncate(to: length) }
+    func truncate(to length: UInt64) throws(DiskError) {
+        try monitor.measureLong { () throws(DiskError) in try base.truncate(to: length) }
+    }
 
     func reserve(at offset: UInt64, length: UInt64) throws(DiskError) {
-        try base.reserve(at: offset, length: length)
+        try monitor.measureLong { () throws(DiskError) in
+            try base.reserve(at: offset, length: length)
+        }
     }
 
     func startWriteback(at offset: UInt64, length: UInt64) {
-        base.startWriteback(at: offset, length: length)
+        monitor.measureLong { base.startWriteback(at: offset, length: length) }
     }
 
     func copy(
         from source: any DiskFile, at sourceOffset: UInt64, to offset: UInt64, length: UInt64
     ) throws(DiskError) {
-        unsynced.wrappingAdd(length, ordering: .relaxed)
-        try base.copy(
-            from: (source as? MonitoredFile)?.base ?? source, at: sourceOffset, to: offset,
-            length: length)
+        written.wrappingAdd(length, ordering: .relaxed)
+        let source = (source as? MonitoredFile)?.base ?? source
+        try monitor.measureLong { () throws(DiskError) in
+            try base.copy(from: source, at: sourceOffset, to: offset, length: length)
+        }
     }
 }

@@ -38,13 +38,21 @@ extension VolumeStore {
     /// Blocks, for as long as reading the whole file takes if its index must be built. One that serves
     /// already is no error.
     public func mount(_ id: VolumeID) throws(NeedleError) {
-        let found = try find(id)
+        let skipped = workers.map { $0.monitor?.stall }
+        let found = try find(id, skipping: skipped.map { $0 != nil })
         let isTaken = try table.state.withLock { state throws(NeedleError) -> Bool in
             switch state.slots[id] {
             case .open?: return false
             case .opening?, .deleting?:
                 throw .invalid("volume \(id) is loading or being deleted: retry the mount shortly")
             case .failed?, .unmounted?, nil:
+                // Its files, or newer ones than those found, may be in a directory that was skipped.
+                let isKnown = state.slots[id].map { found.places == [$0.directory] } ?? false
+                if let stall = skipped.compactMap(\.self).first,
+                    !isKnown || state.duplicates.contains(id)
+                {
+                    throw .io(stall)
+                }
                 guard let first = found.places.first, let name = found.name else {
                     throw .noVolume(id)
                 }
@@ -104,13 +112,13 @@ extension VolumeStore {
 
     /// The directories that have the data file of a volume, and what its files are called.
     func find(
-        _ id: VolumeID
+        _ id: VolumeID, skipping isSkipped: [Bool]
     ) throws(NeedleError) -> (places: [Int], name: VolumeName?) {
         var places: [Int] = []
         var names: Set<String> = []
         var found: VolumeName?
         for (number, directory) in configuration.directories.enumerated()
-        where space.failures[number] == nil && !workers[number].isStalled {
+        where space.failures[number] == nil && !isSkipped[number] {
             let files = try disk { () throws(DiskError) in
                 try configuration.disk.list(directory.path)
             }

@@ -275,31 +275,26 @@ public final class VolumeStore: Sendable {
         }
         guard first else { return [] }
         defer { table.hasEnded.store(true, ordering: .relaxed) }
-        _ = unlessStalled(workers) { [self] in
+        let all = Array(workers.indices)
+        _ = finish(across: all) { [self] in
             opener.shutdown()
             recorder.shutdown()
             inventory?.update(table, ids: directoryIDs)
         }
-        let finished = workers.indices.filter { number in
-            finishes(in: number) { [self] in
-                workers[number].ticker.shutdown()
-                guard !space.readOnly.contains(number) else { return }
-                for volume in volumes(inDirectory: number) { volume.finish() }
-            }
+        let finished = finish(in: all) { [self] number in
+            workers[number].ticker.shutdown()
+            guard !space.readOnly.contains(number) else { return }
+            for volume in volumes(inDirectory: number) { volume.finish() }
         }
         let writable = finished.filter { !space.readOnly.contains($0) }.flatMap(
             volumes(inDirectory:))
-        let missing = unlessStalled(finished.map { workers[$0] }) {
-            self.leaveLegacyIndexes(of: writable)
+        let missing = finish(across: finished) { self.leaveLegacyIndexes(of: writable) }
+        let released = finish(in: finished) { [self] number in
+            for volume in volumes(inDirectory: number) { volume.release() }
+            workers[number].maintainers.shutdown()
+            workers[number].committers.shutdown()
         }
-        let released = finished.filter { number in
-            finishes(in: number) { [self] in
-                for volume in volumes(inDirectory: number) { volume.release() }
-                workers[number].maintainers.shutdown()
-                workers[number].committers.shutdown()
-            }
-        }
-        let abandoned = workers.indices.filter { !released.contains($0) }
+        let abandoned = all.filter { !released.contains($0) }
         table.state.withLock { $0.abandoned = abandoned.map { configuration.directories[$0].path } }
         overlay.remove()
         // Threads that wait for a stalled disk may still write there.

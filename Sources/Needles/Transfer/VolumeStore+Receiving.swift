@@ -63,7 +63,9 @@ extension VolumeStore {
                 expectFiles(of: name, in: number)
                 return (number, name)
             }
-            guard try find(id).places.isEmpty else { throw isHere(id) }
+            guard try find(id, skipping: workers.map(\.isStalled)).places.isEmpty else {
+                throw isHere(id)
+            }
             let (directory, _) = try take(
                 id, collection: collection, diskType: diskType, bytes: length)
             do throws(NeedleError) {

@@ -229,7 +229,8 @@ final class HintReplayer: Sendable {
         let id = hint.fileID
         let needle: StoredNeedle?
         do {
-            needle = try await service.directories[volume].disk.run {
+            // The hints of other directories are replayed after this one.
+            needle = try await service.directories[volume].read {
                 try volume.read(id.key, cookie: id.cookie)
             }
         } catch {

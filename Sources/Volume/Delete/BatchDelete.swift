@@ -43,6 +43,7 @@ extension VolumeService {
             case nil, .notMember?: break
             case let error?: return (text, 0, error.description)
             }
+            let delay = ChangeDelay()
             // what cannot be read can still be deleted
             do {
                 let look = { @Sendable in VolumeService.manifest(id, volume) != nil }
@@ -52,6 +53,7 @@ extension VolumeService {
             } catch {
                 return (text, 0, "\(error)")
             }
+            if delay.isOverdue { return (text, 0, ChangeDelay.refusal.description) }
         }
         switch await submit(Mutation(.delete, id)) {
         case .success(let receipt):

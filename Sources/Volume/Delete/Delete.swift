@@ -48,8 +48,11 @@ extension VolumeService {
         case .found?, .notFound?, nil: deleteFile()
         case .wouldBlock?:
             let look = { @Sendable in try volume.isChunkManifest(id.key, cookie: id.cookie) }
+            let delay = ChangeDelay()
             exchange.loop.run(look, on: directories[volume].disk) { result in
                 switch result {
+                case _ where delay.isAbandoned(exchange):
+                    self.deleted(request, exchange, .failure(ChangeDelay.refusal))
                 case .success(true): deleteWithChunks()
                 case .failure(let busy as PoolBusy):
                     self.deleted(request, exchange, .failure(.busy("\(busy)")))
@@ -84,13 +87,14 @@ extension VolumeService {
         guard store.volume(id.volume) === volume else {
             return .success(.failure(.busy("volume \(id.volume) was reopened, try again")))
         }
-        let pool = directories[volume].disk
+        let (pool, delay) = (directories[volume].disk, ChangeDelay())
         let manifest: StoredNeedle?
         do {
             manifest = try await pool.run { VolumeService.manifest(id, volume) }
         } catch {
             return .success(.failure(.busy("\(error)")))
         }
+        guard !delay.isOverdue else { return .success(.failure(ChangeDelay.refusal)) }
         guard let needle = manifest else { return .success(await submit(mutation)) }
         // Its chunks go first, so afterwards it is too late to refuse.
         guard mutation.conditions?.allowChange(of: needle) != false else {
@@ -128,8 +132,6 @@ extension VolumeService {
         case .local(.conditionFailed): respond(exchange, to: request, 412, error: error.description)
         case .outrun(let newest): refuseOutrun(exchange, to: request, newest)
         case .local(.overloaded), .local(.moving), .busy, .notMember:
-            respond(exchange, to: request, 503, error: error.description, retryAfter: 1)
-        case .local(let local) where local.isStall:
             respond(exchange, to: request, 503, error: error.description, retryAfter: 1)
         case .forwarded(_, let answer): pass(answer, exchange, request)
         case .local, .replicas, .wrongEpoch:

@@ -33,10 +33,9 @@ extension UploadContext {
             case .spool(let spool): SpoolReader(spool, pool: pool, on: loop)
             }
         }
-        let late = ContinuousClock.now + .seconds(1)
+        let delay = ChangeDelay()
         let finish = loop.returning { [self] (outcome: ImageOutcome) in
-            // A client that gave up may have overwritten or deleted the file since.
-            let outcome = exchange.mayBeAbandoned && .now > late ? .busy : outcome
+            guard !delay.isAbandoned(exchange) else { return fail(ChangeDelay.refusal) }
             switch outcome {
             case .changed(let image)
             where image.bytes.readableBytes <= service.configuration.fileSizeLimit:

@@ -56,7 +56,7 @@ extension VolumeService {
     private func diskTroubles(_ directories: [DirectoryRow]) -> [Trouble] {
         directories.compactMap { row in
             let path = row.status.path
-            if let problem = row.status.problem, NeedleError.io(problem).isStall {
+            if let problem = self.directories.all.first(where: { $0.path == path })?.stall {
                 return Trouble(
                     .unreadable, "The disk of \(path) does not respond", reasons: [problem],
                     remedy:

@@ -187,7 +187,6 @@ extension Undelete.Failure {
         let status =
             switch error {
             case .local(.noVolume): 404
-            case .local(let error) where error.isStall: 503
             case .local(.overloaded), .local(.moving), .busy, .notMember: 503
             default: 500
             }

@@ -3,6 +3,7 @@ import HTTPServer
 import Model
 import Needles
 import Platform
+import Sockets
 import Wire
 
 /// The file taken out of a request's body.
@@ -214,9 +215,10 @@ final class UploadContext: Sendable {
         guard case .bytes(let bytes) = file.body,
             bytes.readableBytes > UploadContext.loopWorkLimit,
             PreparedUpload.takesTime(file, head)
-        else { return prepareAndWrite(file) }
-        guard service.directories[volume].disk.offer({ self.prepareAndWrite(file) }) else {
-            return stopped()
+        else { return write(Result { try PreparedUpload(file, head: head) }, file) }
+        let (delay, pool) = (ChangeDelay(), service.directories[volume].disk)
+        exchange.loop.run({ [head] in try PreparedUpload(file, head: head) }, on: pool) { [self] in
+            delay.isAbandoned(exchange) ? fail(ChangeDelay.refusal) : write($0, file)
         }
     }
 
@@ -232,15 +234,13 @@ final class UploadContext: Sendable {
     /// Answers an upload that failed in the volume.
     ///
     /// Called on the event loop.
-    func fail(_ error: NeedleError) { fail(ChangeError.local(error)) }
+    func fail(_ error: NeedleError) { fail(ChangeError.local(error).recognizingStall(of: volume)) }
 
-    private func fail(_ error: ChangeError) {
+    func fail(_ error: ChangeError) {
         service.counters.count(service.counters.failures)
         let text = error.description
         switch error {
         case .local(.overloaded), .local(.moving), .busy, .notMember:
-            service.respond(exchange, to: request, 503, error: text, retryAfter: 1)
-        case .local(let local) where local.isStall:
             service.respond(exchange, to: request, 503, error: text, retryAfter: 1)
         case .local(.closed): service.respond(exchange, to: request, 503, error: text)
         case .local(.conditionFailed): service.respond(exchange, to: request, 412, error: text)
@@ -254,34 +254,18 @@ final class UploadContext: Sendable {
         release()
     }
 
-    /// Answers an upload that came too late.
-    ///
-    /// Called on the event loop.
-    func stopped() {
-        service.respond(exchange, to: request, 503, error: "the server is stopping", retryAfter: 1)
-        release()
-    }
-
-    /// Runs `work` on the exchange's event loop.
-    func hop(_ work: @escaping @Sendable () -> Void) {
-        exchange.hop(work)
-    }
-
-    /// On the event loop or a disk thread.
-    private func prepareAndWrite(_ file: UploadedFile) {
-        let upload: PreparedUpload
-        do {
-            upload = try PreparedUpload(file, head: head)
-        } catch {
-            return hop { self.refuse(error) }
+    private func write(_ prepared: Result<PreparedUpload, any Error>, _ file: UploadedFile) {
+        switch prepared {
+        case .success(let upload):
+            needsOrientation(upload, file.headers) ? writeUpright(upload) : write(upload)
+        case .failure(let error as UploadError): refuse(error)
+        case .failure(let error): fail(ChangeError.busy("\(error)"))
         }
-        guard needsOrientation(upload, file.headers) else { return write(upload) }
-        hop { self.writeUpright(upload) }
     }
 
     /// Writes an upload and answers.
     ///
-    /// On the event loop or a disk thread.
+    /// Called on the event loop.
     func write(_ upload: PreparedUpload) {
         var mutation = head.mutation
         mutation.kind = .put(upload.content)

@@ -38,10 +38,10 @@ extension VolumeService {
         // before the body comes: it may be large, and the disk be the reason
         if let reason = volume.readOnlyReason {
             counters.count(counters.failures)
-            guard !NeedleError.io(reason).isStall else {
-                return respond(exchange, to: request, 503, error: reason, retryAfter: 1)
-            }
             let error = NeedleError.readOnly(volume.id, reason: reason)
+            if let stall = volume.monitor?.stall(in: error) {
+                return respond(exchange, to: request, 503, error: stall, retryAfter: 1)
+            }
             return respond(
                 exchange, to: request, 500, error: "failed to write to local disk: \(error)")
         }
@@ -80,12 +80,16 @@ extension VolumeService {
             return context(length).receiveWhole()
         }
         let reserved = isSmall ? length : UploadStream.reservedBytes
+        let delay = ChangeDelay()
         budget.reserve(reserved, on: exchange.loop) { isGranted in
             guard isGranted else {
                 return self.respond(
                     exchange, to: request, 503,
                     error: "too many concurrent uploads: \(budget.capacity) bytes are in use",
                     retryAfter: 1)
+            }
+            if head.mutation.isFromClient, delay.isAbandoned(exchange) {
+                return context(reserved).fail(ChangeDelay.refusal)
             }
             isSmall ? context(reserved).receiveWhole() : UploadStream.receive(context(reserved))
         }

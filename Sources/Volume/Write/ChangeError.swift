@@ -31,6 +31,12 @@ enum ChangeError: Error, Sendable, CustomStringConvertible {
         }
     }
 
+    /// The same, but ``busy(_:)`` if the cause is a stall of the volume's directory.
+    func recognizingStall(of volume: Volume) -> ChangeError {
+        guard case .local(let error) = self else { return self }
+        return volume.monitor?.stall(in: error).map { .busy($0) } ?? self
+    }
+
     /// Other replicas did not make a change, for this reason.
     static func notReplicated(_ mutation: Mutation, _ reason: String) -> ChangeError {
         let volume = mutation.id.volume

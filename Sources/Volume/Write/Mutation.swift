@@ -109,7 +109,9 @@ struct Mutation: Sendable {
                 if case .failure(.notFound) = result { return completion(.success(Receipt())) }
                 completion(result.map { Receipt(deletedSize: UInt64($0)) })
             }
-        case .check: completion(volume.refusal().map { .failure($0) } ?? .success(Receipt()))
+        case .check:
+            let refusal = volume.monitor?.stall.map { NeedleError.io($0) } ?? volume.refusal()
+            completion(refusal.map { .failure($0) } ?? .success(Receipt()))
         }
     }
 

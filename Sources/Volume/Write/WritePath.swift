@@ -16,7 +16,8 @@ extension VolumeService {
         _ mutation: Mutation, to volume: Volume, on loop: Loop,
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
     ) {
-        let finish = { @Sendable (outcome: Mutation.Outcome) in
+        let finish = { @Sendable (result: Mutation.Outcome) in
+            let outcome = result.mapError { $0.recognizingStall(of: volume) }
             if loop.isCurrent { return completion(outcome) }
             loop.execute { completion(outcome) }
         }

@@ -1,10 +1,10 @@
+internal import Dispatch
 internal import FoundationEssentials
 internal import Glibc
 internal import Log
 internal import Model
 internal import Platform
 internal import RPC
-internal import Synchronization
 
 /// What a volume server remembers of its cluster, in each of its directories: the cluster's id and the
 /// masters it heard of.
@@ -103,7 +103,6 @@ struct ClusterFile: Sendable {
     /// Calls ``save(_:)`` for each directory on a thread of its own, and waits for them at most two seconds:
     /// heartbeats must go on while a disk stalls.
     func makeWriter() -> @Sendable (ClusterMemory) -> Void {
-        final class Counter: Sendable { let value = Atomic(0) }
         let writers = directories.map {
             (
                 ClusterFile(directories: [$0], logger: logger),
@@ -111,18 +110,15 @@ struct ClusterFile: Sendable {
             )
         }
         return { memory in
-            let (saved, deadline) = (Counter(), ContinuousClock.now + .seconds(2))
+            let saving = DispatchGroup()
             for (file, thread) in writers {
+                saving.enter()
                 thread.submit {
                     file.save(memory)
-                    saved.value.add(1, ordering: .releasing)
+                    saving.leave()
                 }
             }
-            while saved.value.load(ordering: .acquiring) < writers.count,
-                ContinuousClock.now < deadline
-            {
-                usleep(1000)
-            }
+            _ = saving.wait(timeout: .now() + 2)
         }
     }
 

@@ -159,8 +159,12 @@ struct VolumePart: Sendable {
             )
             try? await Task.sleep(for: .seconds(settings.preStopSeconds))
         }
-        await remote.shutdown(grace: .seconds(ServerProcess.graceSeconds))
-        await service.shutdown(grace: .seconds(ServerProcess.graceSeconds))
+        let grace = Duration.seconds(ServerProcess.graceSeconds)
+        // A call that waits for a stalled disk cannot be cancelled.
+        await service.waitUnlessStalled(grace: grace) { [remote] in
+            await remote.shutdown(grace: grace)
+        }
+        await service.shutdown(grace: grace)
         await channels.close()
         let stalled = service.store.abandonedDirectories
         guard !stalled.isEmpty else { return }
