@@ -16,6 +16,9 @@ package protocol ClusterEnvironment: Sendable {
 
     /// Returns when ``Conditions/news`` is no longer `news`, or after `limit`.
     func waitForNews(after news: UInt64, within limit: Duration) async
+
+    /// Pauses without waking for news; throws when the term has ended or the task is cancelled.
+    func sleep(_ duration: Duration) async throws(StepError)
     /// Makes news.
     func wake()
 
@@ -71,6 +74,10 @@ package struct CallResult: Sendable, Hashable {
 }
 
 extension ClusterEnvironment {
+    package func sleep(_ duration: Duration) async throws(StepError) {
+        _ = try await wait(within: duration) { _, _, _ in Bool?.none }
+    }
+
     /// Waits until `body` finds something, for at most `limit`.
     func wait<R: Sendable>(
         within limit: Duration, for body: (inout Scheduler, any ClusterMap, Conditions) -> R?

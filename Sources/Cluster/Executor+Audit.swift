@@ -5,6 +5,8 @@ internal import ReplicaControl
 extension Executor {
     /// Volumes that are audited at a time.
     private static let auditWindow = 8
+    /// The longest pause between them; a round that would take over half of the interval has shorter ones.
+    private static let auditPause = Duration.milliseconds(200)
     /// How long after an election the first round begins at the latest, so that frequent ones do not prevent it.
     private static let firstAuditDelay = Duration.seconds(600)
 
@@ -14,18 +16,30 @@ extension Executor {
         guard let interval = settings.auditInterval else { return }
         try await environment.sleep(min(interval, Executor.firstAuditDelay))
         while true {
-            var first: VolumeID? = 0
-            while let from = first, !Task.isCancelled {
-                let page = try environment.withState { scheduler, map, _ in
-                    scheduler.auditCandidates(from: from, limit: Executor.auditWindow, map)
-                }
-                _ = await page.ids.inParallel { id throws(StepError) in
-                    _ = try? await perform(.audit, for: id, queueTimeout: .seconds(60))
-                }
-                first = page.next
-                await Task.yield()
+            let (count, last, began) = try environment.withState {
+                ($1.catalog.volumeCount, $1.acceptedVolumeID, $2)
             }
-            try await environment.sleep(interval)
+            let pause = min(interval / 2 / (count / Executor.auditWindow + 1), Executor.auditPause)
+            // Anywhere, or a round that elections keep cutting short would never reach the last volumes.
+            let start = VolumeID(began.wallSeconds &* 2_654_435_761 % (UInt64(last) + 1))
+            try await audit(start...VolumeID.max, pause: pause)
+            if start > 0 { try await audit(0...start - 1, pause: pause) }
+            let took = try environment.withState { $2.now - began.now }
+            try await environment.sleep(max(interval - took, interval / 2))
+        }
+    }
+
+    private func audit(_ ids: ClosedRange<VolumeID>, pause: Duration) async throws(StepError) {
+        var first: VolumeID? = ids.lowerBound
+        while let from = first, ids.contains(from) {
+            let page = try environment.withState { scheduler, map, _ in
+                scheduler.auditCandidates(from: from, limit: Executor.auditWindow, map)
+            }
+            _ = await page.ids.filter(ids.contains).inParallel { id throws(StepError) in
+                _ = try? await perform(.audit, for: id, queueTimeout: .seconds(60))
+            }
+            first = page.next
+            try await environment.sleep(pause)
         }
     }
 }

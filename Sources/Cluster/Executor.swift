@@ -209,7 +209,7 @@ package struct Executor: Sendable {
                 try await environment.commit(change)
             }
             let count = catalog.directories.count
-            try await environment.sleep(.milliseconds(min(200 + count / 10, 5000)))
+            try await environment.sleep(.milliseconds(min(200 + count, 5000)))
         }
     }
 
@@ -242,12 +242,6 @@ package struct Executor: Sendable {
                 throw Executor.lostLeadership
             }
         }
-    }
-}
-
-extension ClusterEnvironment {
-    func sleep(_ duration: Duration) async throws(StepError) {
-        _ = try await wait(within: duration) { _, _, _ in Bool?.none }
     }
 }
 

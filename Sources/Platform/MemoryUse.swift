@@ -1,3 +1,4 @@
+internal import CPosix
 internal import Glibc
 
 /// Memory of the machine and of this process, as the system tells it; 0 for what it does not.
@@ -20,6 +21,11 @@ public struct MemoryUse: Sendable {
         own = (process["VmRSS"] ?? 0) << 10
         threads = Int(clamping: process["Threads"] ?? 0)
     }
+
+    /// Returns the heap's free pages to the system, which by itself happens only at the heap's end.
+    ///
+    /// Blocks, and meanwhile delays threads that allocate.
+    package static func trimHeap() { _ = malloc_trim(0) }
 
     /// The numbers behind the names of a file, `name: number unit` in each line.
     private static func lines(of path: String) -> [Substring: UInt64] {

@@ -22,7 +22,9 @@ import WireMessages
         mutating func deliver(_ message: MasterPb_Heartbeat) throws -> Bool {
             let read = reader.read(try MasterPb_Heartbeat(call: Array(message.framed.dropFirst(5))))
             let beat = try #require(read)
-            for part in beat.parts(of: 4) { try topology.take(part, from: link) }
+            for part in beat.parts(of: 4, after: topology.server(id: beat.server.id)) {
+                try topology.take(part, from: link)
+            }
             topology.checkInvariants()
             #expect(beat.digest != nil)
             return beat.digest == topology.digest(of: beat.server.id)

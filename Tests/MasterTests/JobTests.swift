@@ -144,11 +144,7 @@ struct ManagedCluster: Sendable {
         #expect(cluster.reason == "1 of 2 replicas connected: on s0:1")
         // In the other rack it would not be where 001 wants it.
         await settled { cluster.lookup == ["s0:1", "s3:1"] && cluster.isIdle }
-        // It reports last: beside a member that has not reported, it would be reconciled and rejoin.
-        let state = cluster.masters.afterCrash()
-        cluster.masters.elect(nil)
-        let next = try await ManagedCluster(
-            [0, 2, 3, 1].map { cluster.servers[$0] }, masters: state)
+        let next = try await cluster.afterElection()
         #expect(next.lookup == ["s0:1", "s3:1"] && next.listed == ["s0:1 001", "s3:1 001"])
         await settled { cluster.servers[1].ids.isEmpty }
     }

@@ -67,6 +67,28 @@ import Wire
         #expect(found(core).isEmpty)
     }
 
+    @Test func anUnlistedReplicaIsNotNamedWhileMembersMayStillReport() async throws {
+        let core = try await successor(of: ManagedCluster("r", "r", replication: "001"))
+        let copy = FakeServer("copy:1")
+        copy.add(VolumeInfo(id: 3, replication: try ReplicaPlacement(parsing: "001"), size: 500))
+        try await core.report(copy.report, from: copy)
+        #expect(found(core) == ["s0:1 s0:1 18080", "s1:1 s1:1 18080"])
+        #expect(core.topology.told.holders(of: 3).isEmpty)
+        core.change { $0.leader?.warmUp = WarmUp(seconds: 0, now: .now) }
+        #expect(found(core) == ["copy:1 copy:1 18080"])
+        #expect(core.topology.told.holders(of: 3).map(\.url) == ["copy:1"])
+    }
+
+    @Test func theWarmUpEndsWhenServersHaveTakenEachOthersAddresses() {
+        let now = ContinuousClock.now
+        var warmUp = WarmUp(
+            seconds: 15, awaited: ["a:1": [PlaceID("a")], "b:1": [PlaceID("b")]], now: now)
+        _ = warmUp.reported(ServerIdentity(id: "a", url: "b:1", directories: ["a"]), now: now)
+        #expect(warmUp.awaitedURLs == ["b:1"])
+        _ = warmUp.reported(ServerIdentity(id: "b", url: "c:1", directories: ["b"]), now: now)
+        #expect(warmUp.awaitedURLs.isEmpty && warmUp.secondsLeft(now: now) == nil)
+    }
+
     @Test func theWarmUpLastsWhileAwaitedServersKeepComing() {
         let start = ContinuousClock.now
         var warmUp = WarmUp(seconds: 15, awaited: ["a:1": [], "b:1": [], "c:1": []], now: start)
@@ -133,6 +155,41 @@ import Wire
         await settled { core.topology.volumes.isEmpty && core.topology.outdated.isEmpty }
     }
 
+    /// Server 1 has a former replica, server 2 the member that is late, and server 3 is empty.
+    @Test(arguments: [(1, Job.Kind.rejoin), (3, .repair)])
+    func aMemberThatReportsLateKeepsItsPlace(early: Int, replacement: Job.Kind) async throws {
+        let cluster = try await ManagedCluster("r", "r", "r", replication: "001") {
+            $0.repairAfterSeconds = 1
+        }
+        await settled { cluster.masters.state.catalog.directories.count == 3 }
+        cluster.core.disconnected(cluster.servers[1].id)
+        await settled { cluster.lookup == ["s0:1", "s2:1"] && cluster.isIdle }
+        let core = try await successor(of: cluster)
+        let spare = FakeServer("s3:1", rack: "r")
+        spare.state.withLock { $0.takesDirectives = true }
+        for server in [cluster.servers[0], (cluster.servers + [spare])[early]] {
+            try await core.report(server.report, from: server)
+        }
+        func jobs(isWarmingUp: Bool) -> [Job.Kind] {
+            var scheduler = Scheduler(
+                SchedulerSettings(
+                    repairDelay: .seconds(1), balanceInterval: nil, vacuumInterval: nil))
+            var (kinds, conditions) = ([Job.Kind](), Conditions(now: .zero, wallSeconds: 1))
+            conditions.isWarmingUp = isWarmingUp
+            while conditions.now < .seconds(5) {
+                let next = scheduler.next(core.topology, conditions)
+                for job in next.jobs where job.kind.isControl {
+                    scheduler.finish(job, nil, conditions)
+                }
+                kinds += next.jobs.map(\.kind).filter { !$0.isControl }
+                conditions.now = next.wakeAt
+            }
+            return kinds
+        }
+        #expect(jobs(isWarmingUp: true) == [])
+        #expect(jobs(isWarmingUp: false) == [replacement])
+    }
+
     @Test func theSweepChecksEveryRowAfterTheWarmUp() {
         var topology = Topology(volumeSizeLimit: 1 << 20, acceptedVolumeID: 1000)
         topology.catalog = largeTopology().catalog
@@ -196,6 +253,6 @@ import Wire
         }
         for task in tasks { _ = await task.result }
         turns.finish()
-        #expect(await order.reduce(into: [Int]()) { $0.append($1) } == [1, 3, 4, 0])
+        #expect(await order.reduce(into: [Int]()) { $0.append($1) } == [1, 4, 3, 0])
     }
 }

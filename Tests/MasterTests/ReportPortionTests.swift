@@ -74,9 +74,11 @@ import Wire
                     (beat.volumes, beat.added) = (nil, beat.volumes ?? [])
                 }
                 let isFirst = parts.serverKey(server.id) == nil
-                for part in beat.parts(of: 3) {
+                for part in beat.parts(of: 3, after: parts.server(id: server.id)) {
                     #expect(part.added.count + part.changed.count <= 3)
+                    let before = parts.replicaCount
                     try take(part, of: server, &parts)
+                    #expect(abs(parts.replicaCount - before) <= 3)
                     let node = try #require(parts.server(at: server.url))
                     for id in beat.volumes?.map(\.id) ?? [] where isFirst && node.volumes[id] == nil
                     {
@@ -91,6 +93,6 @@ import Wire
 
     @Test func aSmallServerIsTakenAtOnce() {
         servers[0].add(VolumeInfo(id: 1))
-        #expect(Array(Heartbeat(servers[0].report).parts()).count == 1)
+        #expect(Array(Heartbeat(servers[0].report).parts(after: nil)).count == 1)
     }
 }

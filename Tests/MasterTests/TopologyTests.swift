@@ -116,7 +116,7 @@ import Wire
         for second in 1...ServerNode.silenceLimit {
             #expect(isWritable(topology, 3))
             topology.report(servers[1].report, from: servers[1])
-            let silent = topology.countSilentSecond()
+            let silent = topology.countSilentSecond().compactMap { topology.noteSilence(of: $0) }
             #expect(silent == (second == ServerNode.silenceLimit ? ["a:1"] : []))
         }
         #expect(reason(topology, 3) == "a:1 is not responding" && topology.free("") == 7)

@@ -29,6 +29,7 @@ sys.path.insert(0, str(ROOT / "tools/lib"))
 from cluster import free_port  # noqa: E402
 from harness import LOOPBACK, Scratch, fail, say  # noqa: E402
 from masters import Server, ask, is_leader, is_one_cluster, the_leader, wait_until  # noqa: E402
+from processes import processor_seconds  # noqa: E402
 from simulated_servers import Fleet  # noqa: E402
 
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
@@ -196,17 +197,17 @@ class Cluster:
 
     def measure_rest(self):
         def usage():
-            words = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-            return (int(words[11]) + int(words[12])) / os.sysconf("SC_CLK_TCK"), int(words[21]) * resource.getpagesize()
+            sizes = re.findall(r"Rss(?:Anon|File):\s+(\d+)", Path(f"/proc/{pid}/status").read_text())
+            return processor_seconds(pid), *(int(size) << 10 for size in sizes)
 
         pid, seconds = self.leader.pid, self.options.rest
         # A new leader checks every volume once, at some 25,000 a second.
         time.sleep(2 + self.volumes / 20_000)
         before = usage()[0]
         time.sleep(seconds)
-        after, resident = usage()
-        say(f"at rest: {(after - before) / seconds:.1%} of a core, {resident >> 20} MiB resident, "
-            f"{resident // self.replicas} B per replica")
+        after, anonymous, mapped = usage()
+        say(f"at rest: {(after - before) / seconds:.1%} of a core, {anonymous + mapped >> 20} MiB resident "
+            f"({mapped >> 20} MiB of files), {(anonymous + mapped) // self.replicas} B per replica")
 
     def measure_listings(self):
         for path in ("/cluster/report", "/dir/status", "/", "/vol/status"):
@@ -215,12 +216,16 @@ class Cluster:
             took = time.monotonic() - began
             time.sleep(0.2)
             say(f"{path}: {took:.2f} s; meanwhile {assign_rate(wrk)}")
+        for place in ("rack=rack1", "dataNode=simulated-0"):
+            wrk = self.load(TIMEOUT, f"&{place}")
+            time.sleep(3)
+            say(f"with {place}: {assign_rate(wrk)}")
 
 
 def assign_rate(wrk):
     wrk.send_signal(2)
     text = wrk.communicate()[0]
-    found = [re.search(pattern, text) for pattern in (r"Requests/sec:\s+(\d+)", r"99%\s+(\S+)", r"Latency\s+\S+\s+\S+\s+(\S+)")]
+    found = [re.search(pattern, text) for pattern in (r"Requests/sec:\s+(\d+)", r"\n\s+99%\s+(\S+)", r"Latency\s+\S+\s+\S+\s+(\S+)")]
     if not all(found):
         return "too few assigns to measure"
     errors = re.search(r"Non-2xx.*: (\d+)", text)
@@ -239,7 +244,7 @@ def main():
     if options.servers % options.copies:
         parser.error("--servers must be a multiple of --copies")
     if not shutil.which("wrk"):
-        fail("wrk is missing: run tools/setup --test")
+        fail("wrk is missing: run tools/setup --bench")
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     base = options.state or Path(Scratch(argparse.Namespace(dir=None, keep=False), "scale").path)
     base.mkdir(parents=True, exist_ok=True)

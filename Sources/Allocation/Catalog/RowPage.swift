@@ -50,6 +50,9 @@ struct RowPage: Sendable, Hashable {
 
     /// A reader at the beginning of the row with a key.
     func reader(for key: UInt64) -> RowReader? {
+        // Most pages of volumes have no gap, and each step of a search misses the processor's cache.
+        let guess = Int(truncatingIfNeeded: key & 0xFF)
+        if guess < keys.count, keys[guess] == key { return reader(at: guess) }
         let position = position(from: key)
         return position < keys.count && keys[position] == key ? reader(at: position) : nil
     }

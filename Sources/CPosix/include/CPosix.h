@@ -1,6 +1,7 @@
 #ifndef CPOSIX_H
 #define CPOSIX_H
 
+#include <malloc.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/epoll.h>

@@ -114,6 +114,11 @@ package struct ReplicaSet: Sendable {
             + replicas.filter { hasOpenPlace && $0.role == .excluded && $0.server == nil }
     }
 
+    /// Whether a member's server has not said yet if it has the replica.
+    package var hasUnreportedMember: Bool {
+        missing.contains { $0.server == nil || $0.absence == .opening }
+    }
+
     /// Whether it has all the members it should, and they are connected.
     package var isWhole: Bool { members.count >= wanted && !hasMissing }
 

@@ -172,6 +172,17 @@ package struct Balance: Sendable {
         for (rank, source) in ordered.enumerated().dropFirst(search.source) where source.excess > 0
         {
             if rank != search.source { (search.source, search.target) = (rank, 0) }
+            let targets = ordered.reversed().enumerated().dropFirst(search.target).filter {
+                $1.excess < 0 && $1.server.takesDirectives
+                    && $1.server.location.dataCenter == source.server.location.dataCenter
+            }
+            // A look at a server costs far less than one at a volume.
+            weighed += ordered.count / 64
+            guard weighed < Balance.searchLimit else {
+                search.isInterrupted = true
+                return nil
+            }
+            if targets.isEmpty { continue }
             let sizes = map.volumes(on: source.server.key).compactMap { id -> (VolumeID, Double)? in
                 guard moved[id].map({ now - $0 >= Balance.restTime }) ?? true,
                     let info = map.replicas(of: id).first(where: {
@@ -181,10 +192,7 @@ package struct Balance: Sendable {
                 else { return nil }
                 return (id, Double(info.size))
             }
-            for (rank, target) in ordered.reversed().enumerated().dropFirst(search.target)
-            where target.excess < 0 && target.server.takesDirectives
-                && target.server.location.dataCenter == source.server.location.dataCenter
-            {
+            for (rank, target) in targets {
                 guard weighed < Balance.searchLimit else {
                     (search.target, search.isInterrupted) = (rank, true)
                     return nil

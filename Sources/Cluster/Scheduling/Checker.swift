@@ -79,7 +79,13 @@ struct Checker<Map: ClusterMap> {
     mutating func isOverdue() -> Bool {
         guard let since = note.degradedSince, let delay = planner.scheduler.settings.repairDelay
         else { return false }
-        return note.hasReached(since + delay, now: now)
+        return note.hasReached(since + delay, now: now) && !awaitsLateMember()
+    }
+
+    /// Whether a missing member may yet report to a new leader, and so must not lose its place.
+    private mutating func awaitsLateMember() -> Bool {
+        planner.conditions.isWarmingUp && set.hasUnreportedMember
+            && !note.hasReached(now + .seconds(1), now: now)
     }
 
     // MARK: Keeping it running
@@ -155,8 +161,9 @@ struct Checker<Map: ClusterMap> {
     private mutating func redundancy() throws(Obstacle) -> Job? {
         let sound = set.members.count - note.failing.count
         guard sound < set.wanted, sound > 0, set.row.stage == .established else { return nil }
-        if let job = planner.rejoin(set), note.mayTry(.rejoin, now: now) { return job }
-        if let job = planner.readmission(set, note), note.mayTry(.join, now: now) { return job }
+        for job in [planner.rejoin(set), planner.readmission(set, note)] {
+            if let job, note.mayTry(job.kind, now: now), !awaitsLateMember() { return job }
+        }
         let isWanted = set.row.isResizing && set.missing.isEmpty
         guard isOverdue() || isWanted, note.mayTry(.repair, now: now) else { return nil }
         return try planner.repair(set)

@@ -18,6 +18,8 @@ package struct Scheduler: Sendable {
     /// Rows that the patrol adds each second, and the sweep after each of its pauses.
     static let patrolLimit = 256
     private static let sweepPause = Duration.milliseconds(10)
+    /// The time for each check while heartbeats wait.
+    static let backlogPause = Duration.microseconds(500)
 
     package let settings: SchedulerSettings
     /// Whether the periodic vacuum is switched off.
@@ -46,6 +48,7 @@ package struct Scheduler: Sendable {
     /// `nil` before the sweep has begun, and after it.
     private var nextSweep: Duration?
     private var nextPatrol = Duration.zero
+    private var nextCheck = Duration.zero
     private var patrolCursor: VolumeID = 0
     private var knownDrains: [PlaceID] = []
     private var restrictionChanges: [VolumeID] = []
@@ -144,9 +147,13 @@ package struct Scheduler: Sendable {
         collectDue(map, conditions.now)
         var started = startRequests(map, conditions)
         var checked = 0
-        while checked < Scheduler.checkLimit, hasRoom(.light, on: []), let id = dirty.popFirst() {
+        let limit = conditions.now < nextCheck ? 0 : Scheduler.checkLimit
+        while checked < limit, hasRoom(.light, on: []), let id = dirty.popFirst() {
             checked += 1
             started += check(id, map, conditions)
+        }
+        if conditions.hasHeartbeatBacklog, checked > 0 {
+            nextCheck = conditions.now + Scheduler.backlogPause * checked
         }
         let planner = planner(map, conditions)
         if let job = balance.next(planner), obstacle(to: job, conditions) == nil {
@@ -154,7 +161,7 @@ package struct Scheduler: Sendable {
         }
         let hasMore = !dirty.isEmpty && hasRoom(.light, on: [])
         let times = [timers.earliest, nextSweep, balance.resumeAt].compactMap(\.self)
-        return (started, hasMore ? conditions.now : times.reduce(nextPatrol, min))
+        return (started, hasMore ? max(conditions.now, nextCheck) : times.reduce(nextPatrol, min))
     }
 
     private mutating func sweep(_ map: some ClusterMap, _ conditions: Conditions) {

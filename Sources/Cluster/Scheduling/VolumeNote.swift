@@ -30,6 +30,8 @@ package struct Conditions: Sendable {
     package var wallSeconds: UInt64
     /// Servers that the last leader knew may still be on their way.
     package var isWarmingUp = false
+    /// Many heartbeats wait for their turn; clients need those more than most checks.
+    package var hasHeartbeatBacklog = false
     /// The tool that holds the admin lock, and may be moving volumes itself.
     package var lockHolder: String?
     /// Grows with every heartbeat, commit and ``ClusterEnvironment/wake()``.

@@ -135,9 +135,12 @@ extension MasterShared {
 
     private mutating func pick(_ layout: Int, _ whereabouts: PlacementConstraint) -> Int? {
         if whereabouts.isAnywhere { return topology.layouts[layout].pick(random: &picks) }
-        return topology.layouts[layout].pick(random: &picks) { [topology] slot in
+        let found = topology.layouts[layout].probe(random: &picks) { [topology] slot in
             slot.servers.contains { topology.matches($0, whereabouts) }
         }
+        if let found { return found }
+        let servers = topology.serverKeys(matching: whereabouts)
+        return topology.layouts[layout].search(random: &picks, on: servers)
     }
 }
 

@@ -172,7 +172,7 @@ extension MasterCore {
     private func usualGrowth(_ layout: LayoutKey) -> Int {
         let (free, others) = shared.withLock { shared in
             let topology = shared.topology
-            let others = topology.layouts.count { !$0.volumes.isEmpty && $0.key != layout }
+            let others = topology.layouts.count { $0.volumeCount > 0 && $0.key != layout }
             return (topology.free(layout.diskType), others)
         }
         return GrowthRule.volumes(copies: layout.replication.copies, free: free, others: others)
@@ -238,7 +238,10 @@ extension MasterShared {
 
     /// Why no server takes another volume of a disk type.
     func whyFull(_ diskType: String) -> String {
-        let servers = topology.sortedServers
+        // Sorting thousands would hold up other requests, and only a few are named.
+        let servers =
+            topology.servers.count > MasterShared.namedServers
+            ? topology.servers.values : topology.sortedServers
         if servers.isEmpty {
             return "no volume server is connected" + (foreigner.map { "; \($0)" } ?? "")
         }

@@ -27,8 +27,10 @@ final class LeaderEnvironment: ClusterEnvironment {
     func withState<R: Sendable>(
         _ body: (inout Scheduler, any ClusterMap, Conditions) -> R
     ) throws(StepError) -> R {
-        try change { shared in
-            let conditions = shared.conditions
+        let hasBacklog = core.intake.count >= IntakeQueue.backlogLength
+        return try change { shared in
+            var conditions = shared.conditions
+            conditions.hasHeartbeatBacklog = hasBacklog
             // Taken out, so that the scheduler changes in place.
             guard var leader = shared.leader.take() else { preconditionFailure("no leader") }
             let result = body(&leader.scheduler, shared.topology, conditions)
@@ -39,6 +41,11 @@ final class LeaderEnvironment: ClusterEnvironment {
 
     func waitForNews(after news: UInt64, within limit: Duration) async {
         await core.clusterNews.wait(within: limit) { core.shared.withLock { $0.news != news } }
+    }
+
+    func sleep(_ duration: Duration) async throws(StepError) {
+        guard (try? await Task.sleep(for: duration)) != nil else { throw LeaderEnvironment.stopped }
+        try change { _ in }
     }
 
     func wake() { core.change { $0.news += 1 } }
@@ -69,11 +76,15 @@ final class LeaderEnvironment: ClusterEnvironment {
             result = .failure(StepError(.failed, "cannot commit to the catalog: \(error)"))
         }
         // Also after a failure, and in a later term: the entry may be in the log all the same.
-        let isCurrent = core.change { shared in
-            guard shared.leader != nil, shared.topology.catalog.isEnabled else { return false }
-            shared.topology.catalog = core.consensus.state.catalog
-            shared.noteCommitted(changes)
-            return shared.leader?.environment === self
+        var isCurrent = true
+        for start in stride(from: 0, to: changes.count, by: Topology.refreshLimit) {
+            if start > 0 { await Task.yield() }
+            isCurrent = core.change { shared in
+                guard shared.leader != nil, shared.topology.catalog.isEnabled else { return false }
+                shared.topology.catalog = core.consensus.state.catalog
+                shared.noteCommitted(Array(changes[start...].prefix(Topology.refreshLimit)))
+                return shared.leader?.environment === self
+            }
         }
         return isCurrent ? result : .failure(LeaderEnvironment.ended)
     }

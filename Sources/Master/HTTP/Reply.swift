@@ -57,8 +57,10 @@ struct Reply: Sendable {
     static func methodNotAllowed(_ allow: String) -> Reply { Reply(status: 405, allow: allow) }
 
     /// Sends it; call on the exchange's event loop.
-    func send(_ request: HTTPRequest, _ exchange: Exchange) {
-        exchange.respond(HTTPStatus(status), body: responseBody(request, exchange)) { headers in
+    func send(_ request: HTTPRequest, _ exchange: Exchange) { send(buffer, request, exchange) }
+
+    private func send(_ bytes: ByteBuffer, _ request: HTTPRequest, _ exchange: Exchange) {
+        exchange.respond(HTTPStatus(status), body: responseBody(bytes, request)) { headers in
             if let contentType {
                 headers.add("Content-Type", contentType)
                 headers.add("X-Content-Type-Options", "nosniff")
@@ -73,17 +75,22 @@ struct Reply: Sendable {
         }
     }
 
-    /// Sends it from another thread.
+    /// Sends it from another thread, which also copies the body: a listing can have hundreds of megabytes.
     func sendLater(_ request: HTTPRequest, _ exchange: Exchange) {
-        exchange.loop.execute { send(request, exchange) }
+        var head = self
+        head.body = []
+        exchange.loop.execute { [head, buffer] in head.send(buffer, request, exchange) }
     }
 
-    private func responseBody(_ request: HTTPRequest, _ exchange: Exchange) -> ResponseBody {
-        if status == 204 { return .none }
-        if request.method == .head { return .omitted(length: UInt64(body.count)) }
-        if body.isEmpty { return .empty }
+    private var buffer: ByteBuffer {
         var buffer = ByteBuffer(capacity: body.count)
         buffer.writeBytes(body)
-        return .bytes(buffer)
+        return buffer
+    }
+
+    private func responseBody(_ bytes: ByteBuffer, _ request: HTTPRequest) -> ResponseBody {
+        if status == 204 { return .none }
+        if request.method == .head { return .omitted(length: UInt64(bytes.readableBytes)) }
+        return bytes.readableBytes == 0 ? .empty : .bytes(bytes)
     }
 }

@@ -36,7 +36,7 @@ extension MasterCore {
         }
         try await raiseVolumeID(beat)
         try await raiseKeys(beat)
-        for (number, part) in beat.parts().enumerated() {
+        for (number, part) in parts(of: beat).enumerated() {
             if number > 0 {
                 await Task.yield()
                 // The stream has ended, and takes its server with it.
@@ -61,6 +61,26 @@ extension MasterCore {
             "volume server connected",
             metadata: ["url": "\(beat.server.url)", "volumes": "\(beat.volumes?.count ?? 0)"])
         return isInSync
+    }
+
+    /// Runs `body` when it is the turn of a long message; `server` is its sender, if that is connected.
+    func withTurn<R>(of server: String?, _ body: () async throws -> R) async throws -> R {
+        func note(isWaiting: Bool) {
+            shared.withLock { shared in
+                guard let key = server.flatMap(shared.topology.serverKey) else { return }
+                shared.topology.withServer(key) { $0.hasWaitingHeartbeat = isWaiting }
+            }
+        }
+        note(isWaiting: true)
+        defer { note(isWaiting: false) }
+        return try await intake.withTurn(isNewServer: server == nil, body)
+    }
+
+    /// Its copy of the server ends here: while there is one, a change would copy all the server's replicas.
+    private func parts(of beat: Heartbeat) -> some Sequence<Heartbeat> {
+        let known =
+            beat.volumes == nil ? nil : shared.withLock { $0.topology.server(id: beat.server.id) }
+        return beat.parts(after: known)
     }
 
     /// Parts after which a message has taken long.
@@ -125,7 +145,12 @@ extension MasterShared {
         _ beat: Heartbeat, from link: ServerLink
     ) -> Result<Void, HeartbeatRefusal> {
         guard leader?.environment != nil else { return .failure(.notLeader) }
-        if !beat.isIdle { news += 1 }
+        // Each piece of news wakes every job that waits.
+        switch beat.part {
+        case .whole: if !beat.isIdle { news += 1 }
+        case .last: news += 1
+        case .first, .middle: break
+        }
         return Result { () throws(HeartbeatRefusal) in
             try topology.take(beat, from: link)
         }

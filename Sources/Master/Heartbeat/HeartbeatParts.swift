@@ -25,43 +25,74 @@ struct VolumeListIndex: Sendable {
 extension Heartbeat {
     enum Part: Sendable {
         case whole
-        /// All but the volumes; so many are in the complete list that follows.
-        case first(listed: Int)
-        /// Some volumes, and nothing else.
+        /// All but the volumes; so many are in the complete list that follows, if one does.
+        case first(listed: Int?)
+        /// Some volumes that came, changed or went, and nothing else.
         case middle
-        /// What has gone. The entries of ``Heartbeat/volumes`` have been applied.
+        /// The rest. The entries of ``Heartbeat/volumes`` have been applied.
         case last(VolumeListIndex?)
+    }
+
+    private enum Piece {
+        case added(ArraySlice<VolumeInfo>)
+        case changed(ArraySlice<VolumeInfo>)
+        case unlisted(ArraySlice<VolumeID>)
     }
 
     /// Volumes that are applied at a time, in less than a millisecond.
     static let partLimit = 64
 
-    /// Messages that together have the effect of this one.
-    func parts(of most: Int = partLimit) -> some Sequence<Heartbeat> {
-        let isShort = lists.reduce(0) { $0 + $1.count } <= most
-        let index = isShort ? nil : volumes.map { VolumeListIndex($0) }
-        func pieces(_ list: [VolumeInfo]) -> [ArraySlice<VolumeInfo>] {
+    /// How many volumes the complete list has that this message is, or begins.
+    var listedCount: Int? { if case .first(let count) = part { count } else { volumes?.count } }
+
+    /// Messages that together have the effect of this one on `known`, which only a complete list needs.
+    func parts(of most: Int = partLimit, after known: ServerNode?) -> some Sequence<Heartbeat> {
+        let index = volumes.map { VolumeListIndex($0) }
+        let unlisted = unlistedVolumes(index, known)
+        let isShort = lists.reduce(unlisted.count) { $0 + $1.count } <= most
+        func cut<Item>(_ list: [Item]) -> [ArraySlice<Item>] {
             stride(from: 0, to: list.count, by: most).map { list[$0...].prefix(most) }
         }
-        let short = pieces(added)
-        let all = short + pieces(changed) + pieces(index?.distinct ?? [])
-        return (0..<(isShort ? 1 : all.count + 2)).lazy.map { [self] number in
+        let gone = Set(removed)
+        var pieces: [Piece] = []
+        if !isShort {
+            pieces = cut(added).map(Piece.added)
+            pieces += (cut(changed) + cut(index?.distinct ?? [])).map(Piece.changed)
+            pieces += cut(unlisted).map(Piece.unlisted)
+        }
+        return (0..<(isShort ? 1 : pieces.count + 2)).lazy.map { [self, pieces] number in
             guard !isShort else { return self }
             var part = self
-            (part.added, part.changed) = ([], [])
-            guard number <= all.count else {
+            (part.added, part.changed, part.removed) = ([], [], [])
+            guard number <= pieces.count else {
                 part.part = .last(index)
                 return part
             }
-            (part.volumes, part.removed, part.absences) = (nil, [], [:])
+            (part.volumes, part.absences) = (nil, [:])
             (part.shards, part.addedShards, part.removedShards) = (nil, [], [])
-            part.part = number == 0 ? .first(listed: volumes?.count ?? 0) : .middle
-            if number > short.count {
-                part.changed = Array(all[number - 1])
-            } else if number > 0 {
-                part.added = Array(all[number - 1])
+            part.part = number == 0 ? .first(listed: volumes?.count) : .middle
+            switch number == 0 ? nil : pieces[number - 1] {
+            case .added(let list): part.added = Array(list)
+            case .changed(let list): part.changed = Array(list)
+            case .unlisted(let ids):
+                // Together: a replica that went without its reason would count as lost.
+                part.removed = ids.filter { index != nil || gone.contains($0) }
+                for id in ids { part.absences[id] = absences[id] }
+            case nil: break
             }
             return part
         }
+    }
+
+    /// The volumes that go, or whose absence is new or over.
+    private func unlistedVolumes(_ index: VolumeListIndex?, _ known: ServerNode?) -> [VolumeID] {
+        var ids = Set(removed)
+        guard let index else { return ids.union(absences.keys).sorted() }
+        ids.formUnion(absences.lazy.filter { known?.absences[$0.key] != $0.value }.map(\.key))
+        if let known {
+            ids.formUnion(known.volumes.keys.lazy.filter { !index.ids.contains($0) })
+            ids.formUnion(known.absences.keys.lazy.filter { absences[$0] == nil })
+        }
+        return ids.subtracting(index.ids).sorted()
     }
 }

@@ -7,6 +7,8 @@ import Synchronization
 final class IntakeQueue: Sendable {
     /// Messages up to this size do not queue.
     static let shortBytes = 4096
+    /// From so many waiting messages on, the scheduler slows down.
+    static let backlogLength = 16
 
     private struct State {
         var isTaken = false
@@ -15,10 +17,16 @@ final class IntakeQueue: Sendable {
         /// Tickets of connected servers, oldest first, and of new ones; some may have been cancelled.
         var connected: ArraySlice<UInt64> = []
         var new: [UInt64] = []
+        var prefersNew = true
 
+        /// The two kinds take turns: servers that send their whole list every 5 s could keep all others out.
+        ///
         /// A new server gives up after 2 s, so the one that came last has the best chance of being answered.
         mutating func next() -> CheckedContinuation<Void, any Error>? {
-            while let ticket = connected.popFirst() ?? new.popLast() {
+            prefersNew.toggle()
+            while let ticket = (prefersNew ? new.popLast() : nil) ?? connected.popFirst()
+                ?? new.popLast()
+            {
                 if let waiter = waiters.removeValue(forKey: ticket) { return waiter }
             }
             (isTaken, connected) = (false, [])

@@ -89,6 +89,7 @@ extension MasterShared {
 
     /// Tells the topology, the scheduler and the watchers what the others have changed.
     mutating func publish() {
+        topology.isWarmingUp = warmUpSecondsLeft != nil
         for id in leader?.scheduler.takeRestrictionChanges() ?? [] {
             topology.restrictions[id] = leader?.scheduler.restriction(of: id)
             topology.refresh(id)

@@ -2,6 +2,7 @@ import Allocation
 import Log
 import Metrics
 import Model
+import Platform
 import Raft
 import Sockets
 import Synchronization
@@ -115,6 +116,7 @@ extension MasterCore {
             ended.task?.cancel()
             Task(executorPreference: ListingExecutor.shared) {
                 _ = self.shared.withLock { $0.discarded.take() }
+                MemoryUse.trimHeap()
             }
             for waiter in ended.growths.values.flatMap(\.waiters) {
                 waiter.resume(returning: .failed("this master lost leadership"))

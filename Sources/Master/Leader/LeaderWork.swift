@@ -2,6 +2,7 @@ import Allocation
 import Cluster
 import Log
 import Model
+import Platform
 import Synchronization
 
 /// What a leader does by itself, for as long as its term lasts.
@@ -24,12 +25,16 @@ extension MasterCore {
             group.addTask { await self.schedule(term) }
             group.addTask { await self.keepLegacyMarks(term) }
             group.addTask { await self.updateOutdatedVolumes() }
+            group.addTask { await self.trimMemory() }
             var seconds = 0
             // A second by default: a server is silent after half the time after which it is given up.
             let step = configuration.reportTimeout / (2 * ServerNode.silenceLimit)
             while (try? await Task.sleep(for: step)) != nil {
-                for url in change({ $0.topology.countSilentSecond() }) {
+                // One at a time: a partition silences many at once.
+                for key in change({ $0.topology.countSilentSecond() }) {
+                    guard let url = change({ $0.topology.noteSilence(of: key) }) else { continue }
                     logger.warning("volume server is not responding", metadata: ["url": "\(url)"])
+                    await Task.yield()
                 }
                 seconds += 1
                 if seconds.isMultiple(of: MasterCore.growthSeconds) { tick(now: .now) }
@@ -47,6 +52,16 @@ extension MasterCore {
                 await clusterNews.wait(within: nil, unless: hasWork)
             }
         }
+    }
+
+    /// Returns the memory of the lists that waited during the warm-up, and later that of adoptions and listings.
+    private func trimMemory() async {
+        repeat {
+            guard (try? await Task.sleep(for: .seconds(1))) != nil else { return }
+        } while shared.withLock({ $0.warmUpSecondsLeft != nil })
+        repeat {
+            await ListingExecutor.run { MemoryUse.trimHeap() }
+        } while (try? await Task.sleep(for: .seconds(300))) != nil
     }
 
     /// Ends an overdue warm-up, and makes volumes ahead of time for layouts that need them.

@@ -55,10 +55,12 @@ struct WarmUp {
             return false
         }
         _ = arrived.insert(server.id, upTo: Topology.serverLimit)
-        if awaited?.removeValue(forKey: server.url) == nil {
-            let directories = server.directories.map { PlaceID($0) }
+        let directories = server.directories.map { PlaceID($0) }
+        // Directories count first: its address may have been another server's, as among containers.
+        if awaited?[server.url]?.isDisjoint(with: directories) != false {
             awaited = awaited?.filter { $0.value.isDisjoint(with: directories) }
         }
+        if awaited?.count == count { awaited?[server.url] = nil }
         guard let left = awaited?.count, left < count else { return false }
         until =
             left == 0 ? nil : end > now ? max(end, now + min(length, WarmUp.extensionTime)) : end

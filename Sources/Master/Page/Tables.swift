@@ -146,8 +146,8 @@ extension Table<Layout> {
                 Column("Disk type", "type", by: { $0.key.diskType }) {
                     "\(LayoutKey.shown($0.key.diskType))"
                 },
-                Column("Volumes", "volumes", number: { UInt64($0.volumes.count) }) {
-                    "\(HTML.number($0.volumes.count))"
+                Column("Volumes", "volumes", number: { UInt64($0.volumeCount) }) {
+                    "\(HTML.number($0.volumeCount))"
                 },
                 Column("Writable", "writable", number: { UInt64($0.slots.count) }) {
                     "\(HTML.number($0.slots.count))"

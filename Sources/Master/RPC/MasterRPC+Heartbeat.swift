@@ -115,7 +115,7 @@ extension MasterRPC {
                 applied =
                     encoded.byteCount <= IntakeQueue.shortBytes
                     ? try await apply()
-                    : try await core.intake.withTurn(isNewServer: !isAnswered, apply)
+                    : try await core.withTurn(of: isAnswered ? reader.server?.id : nil, apply)
             } catch let refusal as HeartbeatRefusal {
                 if case .notLeader = refusal { throw refusal }
                 try await refuse(refusal, response)

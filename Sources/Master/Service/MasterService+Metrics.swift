@@ -82,7 +82,7 @@ extension MasterCore {
     private static func write(
         _ topology: Topology, short: [LayoutKey: Int], to text: inout MetricsText
     ) {
-        let layouts = topology.layouts.filter { !$0.volumes.isEmpty }
+        let layouts = topology.layouts.filter { $0.volumeCount > 0 }
             .sorted { $0.key.isBefore($1.key) }
         func gauge(_ name: String, _ help: String, _ value: (Layout) -> Int) {
             text.gauge("SeaweedFS_master_" + name, help) {

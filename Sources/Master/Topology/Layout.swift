@@ -60,6 +60,8 @@ struct WritableSlot {
 /// Who uploads one file after the other reaches all servers so, whatever the size.
 struct AssignRun {
     let volume: VolumeID
+    /// Where it was among the writable volumes.
+    let position: Int
     /// The tick.
     let time: UInt64
     /// How many more: few, so that the servers of a cluster share what comes within milliseconds.
@@ -71,12 +73,10 @@ struct AssignRun {
 /// The volumes of one layout: which there are, and which of them take new files.
 struct Layout {
     let key: LayoutKey
-    /// Every volume of the layout, writable or not.
-    var volumes: Set<VolumeID> = []
-    /// Those that take files, in no order.
-    private(set) var slots: [WritableSlot] = []
-    /// Where in `slots` a volume is.
-    private var positions: [VolumeID: Int32] = [:]
+    /// The volumes that take files, in no order.
+    private(set) var slots = PagedArray<WritableSlot>()
+    /// Every volume of the layout, with its place in `slots`, or -1.
+    private var positions = VolumeTable<Int32>()
     /// The volume that the next files go to.
     private var run: AssignRun?
     /// Bytes that a file had on average in the volume that was heard of last: what a new one will have.
@@ -103,10 +103,29 @@ struct Layout {
     /// The numbers of the writable volumes, ascending.
     var writables: [VolumeID] { slots.map(\.volume).sorted() }
 
-    func isWritable(_ volume: VolumeID) -> Bool { positions[volume] != nil }
+    /// Every volume of the layout, writable or not, in no order.
+    var volumes: [VolumeID] { positions.keys }
+
+    var volumeCount: Int { positions.count }
+
+    func contains(_ volume: VolumeID) -> Bool { positions[volume] != nil }
+
+    func isWritable(_ volume: VolumeID) -> Bool { position(of: volume) != nil }
+
+    private func position(of volume: VolumeID) -> Int? {
+        positions[volume].flatMap { $0 < 0 ? nil : Int($0) }
+    }
+
+    /// Takes a volume that it does not have, as unwritable.
+    mutating func add(_ volume: VolumeID) { positions[volume] = -1 }
+
+    mutating func remove(_ volume: VolumeID) {
+        removeWritable(volume)
+        positions[volume] = nil
+    }
 
     mutating func setWritable(_ slot: WritableSlot) {
-        if let position = positions[slot.volume].map(Int.init) {
+        if let position = position(of: slot.volume) {
             if slots[position].isCrowded { crowded -= 1 }
             slots[position] = slot
         } else {
@@ -122,7 +141,8 @@ struct Layout {
     mutating func wantFewer() { bestRoomy = max(0, bestRoomy - 1) }
 
     mutating func removeWritable(_ volume: VolumeID) {
-        guard let position = positions.removeValue(forKey: volume).map(Int.init) else { return }
+        guard let position = position(of: volume) else { return }
+        positions[volume] = -1
         if slots[position].isCrowded { crowded -= 1 }
         let last = slots.removeLast()
         guard last.volume != volume else { return }
@@ -140,27 +160,25 @@ struct Layout {
         random: inout some RandomNumberGenerator, time: UInt64 = CoarseClock.nanoseconds
     ) -> Int? {
         guard slots.count > 1 else { return slots.isEmpty ? nil : 0 }
-        if let run, run.time == time, run.files > 0, run.bytes > 0,
-            let position = positions[run.volume].map(Int.init),
-            !slots[position].isCrowded
+        if let run, run.time == time, run.files > 0, run.bytes > 0, run.position < slots.count,
+            slots[run.position].volume == run.volume, !slots[run.position].isCrowded
         {
-            return position
+            return run.position
         }
         let first = Int(random.next(upperBound: UInt64(slots.count)))
         let second = Int(random.next(upperBound: UInt64(slots.count)))
         let choice = slots[first].remaining >= slots[second].remaining ? first : second
-        run = AssignRun(volume: slots[choice].volume, time: time)
+        run = AssignRun(volume: slots[choice].volume, position: choice, time: time)
         return choice
     }
 
-    /// Volumes looked at, at random, before all of them are.
-    static let probes = 32
+    /// Volumes that are looked at, at random, before a search.
+    private static let probes = 32
+    /// Fitting volumes that end a search: more than one growth makes, which lie side by side.
+    private static let choices = 8
 
-    /// Picks like ``pick(random:)`` among the volumes that `accepts` takes.
-    ///
-    /// Where one in a few fits it takes a constant time; only where hardly one does, time grows
-    /// with the number of volumes.
-    func pick(
+    /// Picks like ``pick(random:time:)`` among a few random volumes, of those that `accepts` takes.
+    func probe(
         random: inout some RandomNumberGenerator, where accepts: (WritableSlot) -> Bool
     ) -> Int? {
         if slots.isEmpty { return nil }
@@ -174,8 +192,23 @@ struct Layout {
             }
             return slots[one].remaining >= slots[probe].remaining ? one : probe
         }
-        if let found { return found }
-        let fitting = slots.indices.filter { accepts(slots[$0]) }
+        return found
+    }
+
+    /// Picks among the volumes with a replica on one of these servers, from the first few after a random place.
+    func search(random: inout some RandomNumberGenerator, on servers: Set<ServerKey>) -> Int? {
+        guard let least = servers.min(), let most = servers.max(),
+            let start = slots.indices.randomElement(using: &random)
+        else { return nil }
+        var fitting: [Int] = []
+        for step in slots.indices {
+            let position = (start + step) % slots.count
+            let fits = slots[position].servers.contains {
+                least <= $0 && $0 <= most && servers.contains($0)
+            }
+            if fits { fitting.append(position) }
+            if fitting.count == Layout.choices { break }
+        }
         guard let first = fitting.randomElement(using: &random),
             let second = fitting.randomElement(using: &random)
         else { return nil }

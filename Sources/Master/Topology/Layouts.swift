@@ -31,18 +31,17 @@ struct Layouts: RandomAccessCollection, MutableCollection {
         let index = indexes[key] ?? unused.popLast() ?? all.count
         if index == all.count {
             all.append(Layout(key: key))
-        } else if all[index].volumes.isEmpty {
+        } else if all[index].volumeCount == 0 {
             all[index] = Layout(key: key)
         }
         indexes[key] = index
-        all[index].volumes.insert(id)
+        all[index].add(id)
         return index
     }
 
     mutating func remove(_ id: VolumeID, from index: Int) {
-        all[index].removeWritable(id)
-        all[index].volumes.remove(id)
-        guard all[index].volumes.isEmpty else { return }
+        all[index].remove(id)
+        guard all[index].volumeCount == 0 else { return }
         let key = all[index].key
         indexes[key] = nil
         // Growth is not to replace the volumes that it once had.

@@ -1,7 +1,7 @@
 import Model
 import ReplicaControl
 
-/// The replicas of one server, in some 120 bytes each.
+/// The replicas of one server, in some 100 bytes each.
 struct ReplicaTable {
     /// What a replica has in common with many others: all but its numbers and its collection.
     private final class Profile: Sendable {
@@ -10,12 +10,12 @@ struct ReplicaTable {
         init(_ replica: ReportedReplica) { self.replica = replica }
     }
 
+    /// Of numbers that hardly ever exceed 32 bits it has only those; the profile has the rest.
     private struct Row {
         let profile: Profile
         let collection: String
-        let size, fileCount, deleteCount, deletedByteCount: UInt64
-        let modifiedAtSecond: Int64
-        let openID, epoch, scrubbedAt: UInt64
+        let size, deletedByteCount, openID: UInt64
+        let fileCount, deleteCount, modifiedAtSecond, epoch, scrubbedAt: UInt32
         let id: VolumeID
         let diskID: UInt32
         let compactRevision: UInt16
@@ -24,11 +24,13 @@ struct ReplicaTable {
             let (info, status) = (replica.info, replica.status)
             self.profile = profile
             (id, collection, diskID) = (info.id, info.collection, info.diskID)
-            (size, fileCount, deleteCount) = (info.size, info.fileCount, info.deleteCount)
-            (deletedByteCount, modifiedAtSecond) = (info.deletedByteCount, info.modifiedAtSecond)
-            compactRevision = info.compactRevision
-            (openID, epoch) = (status?.openID ?? 0, status?.epoch ?? 0)
-            scrubbedAt = status?.scrubbedAt ?? 0
+            (size, deletedByteCount) = (info.size, info.deletedByteCount)
+            (compactRevision, openID) = (info.compactRevision, status?.openID ?? 0)
+            fileCount = UInt32(truncatingIfNeeded: info.fileCount)
+            deleteCount = UInt32(truncatingIfNeeded: info.deleteCount)
+            modifiedAtSecond = UInt32(truncatingIfNeeded: info.modifiedAtSecond)
+            epoch = UInt32(truncatingIfNeeded: status?.epoch ?? 0)
+            scrubbedAt = UInt32(truncatingIfNeeded: status?.scrubbedAt ?? 0)
         }
 
         var replica: ReportedReplica {
@@ -36,15 +38,14 @@ struct ReplicaTable {
             (replica.info.id, replica.info.collection, replica.info.diskID) = (
                 id, collection, diskID
             )
-            (replica.info.size, replica.info.fileCount) = (size, fileCount)
-            (replica.info.deleteCount, replica.info.deletedByteCount) = (
-                deleteCount, deletedByteCount
-            )
-            replica.info.modifiedAtSecond = modifiedAtSecond
+            (replica.info.size, replica.info.deletedByteCount) = (size, deletedByteCount)
             replica.info.compactRevision = compactRevision
+            replica.info.fileCount |= UInt64(fileCount)
+            replica.info.deleteCount |= UInt64(deleteCount)
+            replica.info.modifiedAtSecond |= Int64(modifiedAtSecond)
             replica.status?.openID = openID
-            replica.status?.epoch = epoch
-            replica.status?.scrubbedAt = scrubbedAt
+            replica.status?.epoch |= UInt64(epoch)
+            replica.status?.scrubbedAt |= UInt64(scrubbedAt)
             return replica
         }
     }
@@ -106,9 +107,12 @@ struct ReplicaTable {
             diskType: replica.info.diskType, version: replica.info.version,
             readOnlyReason: replica.info.readOnlyReason,
             readOnlyCanDelete: replica.info.readOnlyCanDelete)
+        common.info.fileCount = replica.info.fileCount & ~0xFFFF_FFFF
+        common.info.deleteCount = replica.info.deleteCount & ~0xFFFF_FFFF
+        common.info.modifiedAtSecond = replica.info.modifiedAtSecond & ~0xFFFF_FFFF
         common.status?.openID = 0
-        common.status?.epoch = 0
-        common.status?.scrubbedAt = 0
+        common.status?.epoch &= ~0xFFFF_FFFF
+        common.status?.scrubbedAt &= ~0xFFFF_FFFF
         if let last = profiles.last, last.replica == common { return last }
         let known = profiles.lastIndex { $0.replica == common }
         let profile = known.map { profiles.remove(at: $0) } ?? Profile(common)

@@ -29,7 +29,7 @@ extension ServerNode {
     mutating func take(_ beat: Heartbeat, isFirst: Bool, isManaged: Bool) -> ReplicaChanges {
         let isFirst = isFirst || isLoading
         switch beat.part {
-        case .first(let count): beginList(of: count, isFirst: isFirst)
+        case .first(let count): beginList(of: count ?? 0, isFirst: isFirst)
         case .whole, .last: isLoading = false
         case .middle: break
         }

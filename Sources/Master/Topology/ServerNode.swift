@@ -33,6 +33,8 @@ struct ServerNode {
     private(set) var takesDirectives = false
     /// Seconds since its last heartbeat.
     var silentSeconds = 0
+    /// A heartbeat has come and waits for its turn, so the silence is the master's.
+    var hasWaitingHeartbeat = false
     /// The catalog authority of the last response on its stream; `nil` before the first.
     var sentAuthority: UInt64?
     /// What the scheduler knows of it; `nil` once it is about to stop.
@@ -81,6 +83,8 @@ struct ServerNode {
     static let defaultRack = "DefaultRack"
     /// Volumes of one disk type that a server may claim to have room for.
     static let slotLimit = 1 << 24
+    /// Volumes from which on it gets no more: with those on their way it must stay within what it may report.
+    static let placementLimit = Topology.serverVolumeLimit - 64
     /// Seconds without a heartbeat, three intervals, after which its volumes are not assigned.
     static let silenceLimit = 15
     /// Bytes of a directory's path that the catalog keeps.
@@ -143,8 +147,8 @@ struct ServerNode {
         if let reported = beat.problems { problems = reported }
         if let flag = beat.isInMaintenance { isInMaintenance = flag }
         if let ids = beat.closed { closed = ids.intersection(directories) }
-        if let list = beat.volumes {
-            isLeaving = beat.isStopping || list.isEmpty && beat.maxVolumes.isEmpty
+        if let count = beat.listedCount {
+            isLeaving = beat.isStopping || count == 0 && beat.maxVolumes.isEmpty
         }
         if !beat.paths.isEmpty { paths = beat.paths }
         if !beat.maxVolumes.isEmpty { setSlots(beat.maxVolumes) }
@@ -194,7 +198,8 @@ struct ServerNode {
     func free(_ diskType: String) -> Int {
         if isInMaintenance || isDrained || isLeaving || isSilent { return 0 }
         let taken = (used[diskType] ?? 0) + (pending[diskType] ?? 0) + shards.slots(diskType)
-        return max(0, (maxVolumes[diskType] ?? 0) - taken)
+        let room = ServerNode.placementLimit - pending.values.reduce(volumes.count, +)
+        return max(0, min((maxVolumes[diskType] ?? 0) - taken, room))
     }
 
     func capacity(_ diskType: String) -> Capacity {
@@ -247,6 +252,7 @@ struct ServerNode {
         if most > 0, used[diskType] ?? 0 >= most, problems.isEmpty, !isDrained {
             text += " (the limit of its -max)"
         }
+        if volumes.count >= ServerNode.placementLimit { text += ", the most for one server" }
         if isInMaintenance { text += ", it is in maintenance" }
         if isDrained { text += ", it is being drained" }
         if isLeaving { text += ", it is stopping" }

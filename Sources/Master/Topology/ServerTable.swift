@@ -8,6 +8,7 @@ struct ServerTable {
     /// In no order.
     var values: [ServerNode] = []
     private var indexes: [ServerKey: Int] = [:]
+    private var addresses: [String: [ServerKey]] = [:]
 
     var count: Int { values.count }
     var isEmpty: Bool { values.isEmpty }
@@ -17,8 +18,18 @@ struct ServerTable {
     subscript(key: ServerKey) -> ServerNode? { indexes[key].map { values[$0] } }
 
     /// The keys of the servers at an address.
-    func keys(at url: String) -> [ServerKey] {
-        values.indices.filter { values[$0].url == url }.map { values[$0].key }
+    func keys(at url: String) -> [ServerKey] { addresses[url] ?? [] }
+
+    /// A server in ``values`` may have got another address.
+    mutating func noteAddress(of key: ServerKey, was old: String) {
+        guard let url = indexes[key].map({ values[$0].url }), url != old else { return }
+        forget(key, at: old)
+        addresses[url, default: []].append(key)
+    }
+
+    private mutating func forget(_ key: ServerKey, at url: String) {
+        let rest = keys(at: url).filter { $0 != key }
+        addresses[url] = rest.isEmpty ? nil : rest
     }
 
     func key(on connection: ConnectionID) -> ServerKey? {
@@ -27,6 +38,7 @@ struct ServerTable {
 
     mutating func add(_ server: ServerNode) {
         indexes[server.key] = values.count
+        addresses[server.url, default: []].append(server.key)
         values.append(server)
     }
 
@@ -34,6 +46,7 @@ struct ServerTable {
         guard let index = indexes.removeValue(forKey: key) else { return nil }
         values.swapAt(index, values.count - 1)
         let server = values.removeLast()
+        forget(key, at: server.url)
         if index < values.count { indexes[values[index].key] = index }
         return server
     }

@@ -120,6 +120,11 @@ extension Topology {
         servers.index(forKey: key).map { matches(servers.values[$0], whereabouts) } ?? false
     }
 
+    func serverKeys(matching whereabouts: PlacementConstraint) -> Set<ServerKey> {
+        let fitting = servers.values.indices.filter { matches(servers.values[$0], whereabouts) }
+        return Set(fitting.map { servers.values[$0].key })
+    }
+
     /// Slots of every server together.
     var slots: (max: Int, free: Int) {
         var total = (max: 0, free: 0)
@@ -160,7 +165,7 @@ extension Topology {
                 "the health of volume \(id) is out of date")
             precondition(
                 replicaServers[id] != nil, "volume \(id) has no replica")
-            precondition(layouts[entry.layout].volumes.contains(id), "volume \(id) left its layout")
+            precondition(layouts[entry.layout].contains(id), "volume \(id) left its layout")
             precondition(
                 layouts[entry.layout].isWritable(id) == (entry.reason == nil),
                 "volume \(id) is writable although \(String(describing: entry.reason))")
@@ -171,7 +176,7 @@ extension Topology {
         for layout in layouts {
             precondition(
                 layout.crowded == layout.slots.count(where: \.isCrowded), "crowded count is off")
-            precondition(layout.slots.count <= layout.volumes.count, "phantom writable volume")
+            precondition(layout.slots.count <= layout.volumeCount, "phantom writable volume")
         }
         precondition(
             replicaCount == servers.values.reduce(0) { $0 + $1.volumes.count },

@@ -51,6 +51,12 @@ struct Topology {
     var dirty: [VolumeID] = []
     /// See ``Scheduler/isAwaitingSweep``.
     var isAwaitingSweep = false
+    /// See ``Conditions/isWarmingUp``.
+    var isWarmingUp = false {
+        didSet { if !isWarmingUp, oldValue { updateSoon(exchange(&withheld, with: []).sorted()) } }
+    }
+    /// Volumes whose unlisted replicas are not named until the warm-up is over.
+    var withheld: Set<VolumeID> = []
     /// Volumes that have yet to be refreshed after a change of a whole server.
     private(set) var outdated: [VolumeID] = []
 
@@ -122,7 +128,10 @@ struct Topology {
         let drained = drainMarks(servers.values[index])
         servers.values[index].drained = drained
         rememberRack(servers.values[index])
-        if hasMoved { relocate(key, from: location) }
+        if hasMoved {
+            servers.noteAddress(of: key, was: location.url)
+            relocate(key, from: location)
+        }
         let hasNewFacts = updateFacts(of: key)
         takeReplicas(beat, at: index, isFirst: isFirst, updatesAll: hasNewFacts || hasMoved)
         setShards(
@@ -153,17 +162,20 @@ struct Topology {
     /// Counts a second without a heartbeat for every server; returns those that are silent from now on.
     ///
     /// Counted, not read from a clock, so that a pause of this process makes no server silent.
-    mutating func countSilentSecond() -> [String] {
-        var urls: [String] = []
-        for key in connectedServers.map(\.key) {
-            withServer(key) { $0.silentSeconds += 1 }
-            guard let index = servers.index(forKey: key),
-                servers.values[index].silentSeconds == ServerNode.silenceLimit, updateFacts(of: key)
-            else { continue }
-            urls.append(servers[key]?.url ?? "")
-            updateSoon(volumes(on: key))
+    mutating func countSilentSecond() -> [ServerKey] {
+        connectedServers.map(\.key).filter { key in
+            guard let index = servers.index(forKey: key), !servers.values[index].hasWaitingHeartbeat
+            else { return false }
+            servers.values[index].silentSeconds += 1
+            return servers.values[index].silentSeconds == ServerNode.silenceLimit
         }
-        return urls
+    }
+
+    /// Stops assigning to a server that has fallen silent; returns its address, unless it has reported since.
+    mutating func noteSilence(of key: ServerKey) -> String? {
+        guard updateFacts(of: key) else { return nil }
+        updateSoon(volumes(on: key))
+        return servers[key]?.url
     }
 
     /// A stream has ended.
@@ -216,6 +228,8 @@ struct Topology {
     }
 
     func serverKey(_ id: String) -> ServerKey? { serverKeys[id] }
+
+    func server(id: String) -> ServerNode? { serverKeys[id].flatMap { servers[$0] } }
 
     /// The key of a reporting server, which is connected by `link` from now on.
     private mutating func register(_ identity: ServerIdentity, _ link: ServerLink) -> ServerKey {

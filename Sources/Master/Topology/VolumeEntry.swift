@@ -58,7 +58,12 @@ extension Topology {
             layouts.remove(id, from: entry.layout)
             entry.layout = layouts.add(id, to: key)
         }
-        let lookup = ServerList(set.lookup.map(\.server.key))
+        var lookup = ServerList(set.lookup.map(\.server.key))
+        // An unlisted replica may be stale, and is named only for lack of a member.
+        if isWarmingUp, set.members.isEmpty, !lookup.isEmpty, set.hasUnreportedMember {
+            withheld.insert(id)
+            lookup = ServerList()
+        }
         announce(id, from: entry.lookup, to: lookup)
         entry.lookup = lookup
         entry.reason = reason(set)
