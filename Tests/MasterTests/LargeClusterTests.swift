@@ -224,7 +224,7 @@ import Wire
             times.append(.seconds(random.next() % 500))
             timers.add(id, at: times[times.count - 1])
         }
-        #expect(table.keys.sorted() == model.keys.sorted() && table.count == model.count)
+        #expect(table.keys == model.keys.sorted() && table.count == model.count)
         #expect(table.values.sorted() == model.values.sorted())
         var due: [Duration] = []
         while let timer = timers.popDue(now: .seconds(400)) { due.append(timer.at) }

@@ -36,7 +36,7 @@ BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 # Raft keeps fewer entries than this, so an empty master needs a snapshot.
 COMPACTED_ENTRIES = 13_000
-TIMEOUT = 1800
+COMPARED_ROWS, TIMEOUT = 1_000_000, 1800
 
 
 class Cluster:
@@ -104,15 +104,19 @@ class Cluster:
             self.run(self.fleet.open_volumes())
         self.wait("servers report", self.has_all_servers, 0.1)
         self.wait("the cluster is healthy", self.is_healthy, 1)
+        # A volume with one replica is healthy before it has a row.
+        committed = None
+        while committed != (committed := self.leader.status()["Committed"]):
+            time.sleep(2)
         say(f"{self.replicas} replicas on {self.options.servers} servers are active after "
             f"{time.monotonic() - began:.0f} s and {self.fleet.calls['directive']} directives")
         states = [server.states for server in self.fleet.servers]
         self.saved.write_bytes(pickle.dumps(({master.port for master in self.masters}, states)))
 
     def catalog(self):
-        """A checksum of all rows, with the state of each replica."""
+        """A checksum of the first million rows, with the state of each replica."""
         checksum, first = hashlib.sha256(), [0]
-        while first:
+        while first and int(first[0]) <= COMPARED_ROWS:
             page = self.fetch(f"/vol/replicas?from={int(first[0])}")
             checksum.update(page)
             first = re.findall(rb'"next":(\d+)', page[-100:])

@@ -1,7 +1,7 @@
 /// A dictionary by volume id that has no slow step, however large it is.
 ///
 /// It lies in pages of 64 ids. So it never rehashes its values, and a write after a copy copies one page and the
-/// list of pages. The order of iteration differs between processes.
+/// list of pages.
 @usableFromInline
 package struct VolumeTable<Value: Sendable>: Sendable {
     @usableFromInline
@@ -57,11 +57,12 @@ package struct VolumeTable<Value: Sendable>: Sendable {
         set { self[id] = newValue }
     }
 
+    /// Ascending.
     @inlinable package var keys: [UInt32] {
         var keys: [UInt32] = []
         keys.reserveCapacity(total)
-        for (number, page) in pages {
-            var rest = page.present
+        for number in pages.keys.sorted() {
+            var rest = pages[number]?.present ?? 0
             while rest != 0 {
                 keys.append(number << 6 | UInt32(rest.trailingZeroBitCount))
                 rest &= rest - 1
@@ -70,6 +71,7 @@ package struct VolumeTable<Value: Sendable>: Sendable {
         return keys
     }
 
+    /// In an order that differs between processes.
     @inlinable package var values: FlattenSequence<[[Value]]> {
         pages.values.map(\.values).joined()
     }

@@ -154,7 +154,7 @@ extension MasterShared {
         let marked = Set(topology.marks.marks.keys).union(topology.marks.expected.keys)
         leader?.legacyMarks = marked.filter { state.catalog[$0] != nil }
         (topology.catalog, topology.restrictions) = (state.catalog, [:])
-        topology.updateSoon(topology.replicaServers.keys.sorted())
+        topology.updateSoon(topology.replicaServers.keys)
         news += 1
     }
 }

@@ -103,7 +103,7 @@ struct Layout {
     /// The numbers of the writable volumes, ascending.
     var writables: [VolumeID] { slots.map(\.volume).sorted() }
 
-    /// Every volume of the layout, writable or not, in no order.
+    /// Every volume of the layout, writable or not, ascending.
     var volumes: [VolumeID] { positions.keys }
 
     var volumeCount: Int { positions.count }

@@ -347,5 +347,13 @@ extension Topology: ClusterMap {
         outdated.isEmpty && volumes[id]?.isHealthy == true
     }
 
-    var uncataloguedVolumes: [VolumeID] { replicaServers.keys.filter { !catalog.contains($0) } }
+    var uncataloguedVolumes: [VolumeID] {
+        // Both ascend. A look-up of each would take a second for ten million, for every page of a listing.
+        let listed = catalog.volumeIDs
+        var next = 0
+        return replicaServers.keys.filter { id in
+            while next < listed.count, listed[next] < id { next += 1 }
+            return next == listed.count || listed[next] != id
+        }
+    }
 }
