@@ -41,7 +41,6 @@ final class Coordination<C: Change>: Sendable {
     private let change: C
     private let completion: @Sendable (Outcome) -> Void
     private let progress = Mutex(Progress())
-    private let began: Duration
 
     private var ref: KeyRef { KeyRef(volume: replica.volume.id, key: change.key) }
 
@@ -53,7 +52,6 @@ final class Coordination<C: Change>: Sendable {
         self.replica = replica
         self.change = change
         self.completion = completion
-        began = host.environment.now
     }
 
     /// Tries the change under the replica's present state.
@@ -74,7 +72,7 @@ final class Coordination<C: Change>: Sendable {
             }
             let isQueued = host.coordinated.enter(ref) { [self] in
                 progress.withLock { $0.hasTurn = true }
-                isOverdue ? giveUp("has earlier changes of the file under way") : start()
+                start()
             }
             if !isQueued { finish(.failed(.overloaded(ref.volume))) }
         case .wait(let generation):
@@ -151,7 +149,6 @@ final class Coordination<C: Change>: Sendable {
             if isConditional {
                 if case .applied = result { send(stamp, to: peers) } else { parts += peers.count }
             }
-            if isOverdue { progress.withLock { $0.deadline = began } }
             count(parts, stamp.epoch) { $0.local = result }
         }
         if !isConditional { send(stamp, to: peers) }
@@ -204,13 +201,6 @@ final class Coordination<C: Change>: Sendable {
         let span = UInt64(1) << UInt64(min(progress.withLock { $0.repetitions }, 7))
         let pause = tally.endsEpoch ? 0 : host.environment.random() % span
         host.environment.after(.milliseconds(pause)) { [self] in start() }
-    }
-
-    /// Whether a slow disk here has held it up for so long that it must not get a new stamp: its client may have
-    /// given up, and made a later change through another member.
-    private var isOverdue: Bool {
-        progress.withLock { $0.deadline } ?? began + ReplicaHost.changeTimeout
-            <= host.environment.now
     }
 
     private func deadline() -> Duration {

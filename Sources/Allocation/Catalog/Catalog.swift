@@ -39,7 +39,7 @@ package struct Catalog: Sendable, Hashable {
     package private(set) var directories: [PlaceID: DirectoryRow] = [:]
     package private(set) var volumeCount = 0
     package private(set) var replicaCount = 0
-    private var pages: [UInt64: RowPage] = [:]
+    private var pages = PageTable()
     /// The numbers of the pages that hold volumes, ascending.
     private var volumePages: [UInt64] = []
     private var byteCount = 0
@@ -161,8 +161,8 @@ package struct Catalog: Sendable, Hashable {
 
     @discardableResult
     private mutating func set(_ row: [UInt8]?, for key: UInt64, in number: UInt64) -> Bool {
-        let growth = pages[number, default: RowPage()]
-            .set(row, for: key, room: Catalog.byteLimit - byteCount)
+        let room = Catalog.byteLimit - byteCount
+        let growth = pages.change(number) { $0.set(row, for: key, room: room) }
         byteCount += growth ?? 0
         let isEmpty = pages[number]?.keys.isEmpty == true
         if isEmpty { pages[number] = nil }
@@ -186,7 +186,7 @@ package struct Catalog: Sendable, Hashable {
 
 extension Catalog {
     /// The pages of a snapshot, by number; they share their bytes with the catalog.
-    package var encodedPages: [UInt64: [UInt8]] { pages.mapValues(\.bytes) }
+    package var encodedPages: [UInt64: [UInt8]] { pages.bytes }
 
     /// Reads ``encodedPages``.
     init(authority: UInt64, pages encoded: [UInt64: [UInt8]]) throws(MasterCodingError) {
@@ -198,7 +198,7 @@ extension Catalog {
             pages[number] = page
             byteCount += bytes.count
         }
-        volumePages = pages.keys.filter { $0 < Catalog.firstDirectoryPage }.sorted()
+        volumePages = encoded.keys.filter { $0 < Catalog.firstDirectoryPage }.sorted()
     }
 
     /// Counts the next row of a stored page; returns its key.

@@ -43,24 +43,23 @@ extension VolumeService {
         exchange.subject = UInt64(volume.id)
         guard !isReplicate, isHeld(volume) else { return false }
         exchange.subject = 0
-        wait(request, exchange, volume.id, ChangeDelay(), again)
+        wait(request, exchange, volume.id, until: .now + VolumeService.holdTimeout, again)
         return true
     }
 
     private func wait(
         _ request: HTTPRequest, _ exchange: Exchange, _ id: VolumeID,
-        _ delay: ChangeDelay, _ again: @escaping () -> Void
+        until end: ContinuousClock.Instant, _ again: @escaping () -> Void
     ) {
         exchange.loop.after(VolumeService.holdPause) { [self] in
             guard exchange.isConnected else { return }
-            let isAbandoned = delay.isAbandoned(exchange)
-            guard isAbandoned || store.volume(id).map(isHeld) == true else { return again() }
-            guard !isAbandoned, .now < delay.start + VolumeService.holdTimeout else {
+            guard store.volume(id).map(isHeld) ?? false else { return again() }
+            guard ContinuousClock.now < end else {
                 counters.count(counters.failures)
                 let error = NeedleError.moving(id).description
                 return respond(exchange, to: request, 503, error: error, retryAfter: 1)
             }
-            wait(request, exchange, id, delay, again)
+            wait(request, exchange, id, until: end, again)
         }
     }
 

@@ -43,7 +43,6 @@ extension VolumeService {
             case nil, .notMember?: break
             case let error?: return (text, 0, error.description)
             }
-            let delay = ChangeDelay()
             // what cannot be read can still be deleted
             do {
                 let look = { @Sendable in VolumeService.manifest(id, volume) != nil }
@@ -53,7 +52,6 @@ extension VolumeService {
             } catch {
                 return (text, 0, "\(error)")
             }
-            if delay.isOverdue { return (text, 0, ChangeDelay.refusal.description) }
         }
         switch await submit(Mutation(.delete, id)) {
         case .success(let receipt):

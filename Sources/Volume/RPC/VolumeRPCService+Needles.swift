@@ -121,9 +121,7 @@ extension VolumeRPCService {
     private func delete(_ asked: FileID, _ volume: Volume, skipsCookie: Bool) async throws -> UInt32
     {
         let staleness = await service.awaitCurrent(asked, in: volume)
-        let delay = ChangeDelay()
         let file = try await find(asked, volume, skipsCookie: skipsCookie)
-        if delay.isOverdue { throw refusal(ChangeDelay.refusal) }
         switch staleness {
         case nil: break
         // Forwarding needs the cookie.

@@ -1,0 +1,24 @@
+/// The catalog's pages by number, in groups of 256.
+///
+/// The leader keeps a copy of the catalog, so every commit copies the table: one group and the list of groups.
+struct PageTable: Sendable, Hashable {
+    private var groups: [UInt64: [UInt64: RowPage]] = [:]
+
+    subscript(number: UInt64) -> RowPage? {
+        get { groups[number >> 8]?[number] }
+        set {
+            groups[number >> 8, default: [:]][number] = newValue
+            if groups[number >> 8]?.isEmpty == true { groups[number >> 8] = nil }
+        }
+    }
+
+    /// Changes a page in place; a missing one begins empty.
+    mutating func change<R>(_ number: UInt64, _ body: (inout RowPage) -> R) -> R {
+        body(&groups[number >> 8, default: [:]][number, default: RowPage()])
+    }
+
+    /// The bytes of each page.
+    var bytes: [UInt64: [UInt8]] {
+        Dictionary(uniqueKeysWithValues: groups.values.joined().map { ($0.key, $0.value.bytes) })
+    }
+}
