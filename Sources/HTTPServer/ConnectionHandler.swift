@@ -44,6 +44,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     /// Bytes unsent when last looked at.
     var unsentBefore = 0
     var hasInputEnded = false
+    let inputEnd = InputEnd()
 
     // The request being served.
     var requestID: UInt64 = 0
@@ -117,6 +118,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
 
     func inputClosed() {
         hasInputEnded = true
+        inputEnd.note()
         process()
     }
 
@@ -130,6 +132,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     /// Cleans up when the connection is gone, or somebody else's.
     func letGo() {
         phase = .closed
+        inputEnd.note()
         shared.remove(self)
         pump?.cancel()
         pump = nil

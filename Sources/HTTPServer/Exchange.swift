@@ -30,7 +30,7 @@ public final class Exchange: @unchecked Sendable {
     func begin(_ connection: ConnectionHandler, _ id: UInt64) {
         if connection !== self.connection { self.connection = connection }
         self.id = id
-        isAnswered = false
+        (isAnswered, wasDelayed) = (false, false)
     }
 
     /// Whether the handler has let go of it without an answer.
@@ -75,10 +75,16 @@ public final class Exchange: @unchecked Sendable {
     /// Whether the client is still connected.
     public var isConnected: Bool { connection.isCurrent(id) }
 
-    /// Whether the client has gone, or has closed its sending side, which looks the same.
-    public var mayBeAbandoned: Bool {
-        !isConnected || connection.hasInputEnded || connection.connection.hasPeerClosed
+    /// The end of the connection's input; it is noticed once the request's body has been read.
+    package var inputEnd: InputEnd { connection.inputEnd }
+
+    /// Notices an end of the input that has arrived and has not been read yet.
+    package func lookForInputEnd() {
+        if isConnected, connection.connection.hasPeerClosed { inputEnd.note() }
     }
+
+    /// Set by the handler when it has kept the request waiting before it read the body.
+    package var wasDelayed = false
 
     // MARK: - The answer
 

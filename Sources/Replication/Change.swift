@@ -12,6 +12,8 @@ package protocol Change: Sendable {
     var key: NeedleKey { get }
     /// Whether it has a condition; other members then hear of it only after it succeeded here.
     var isConditional: Bool { get }
+    /// Whether its client may have given up: with a new stamp it could replace that client's next change.
+    var isAbandoned: Bool { get }
 
     /// Makes the change in the local replica. Deleting what is not there is a success.
     ///

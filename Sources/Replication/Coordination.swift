@@ -56,6 +56,7 @@ final class Coordination<C: Change>: Sendable {
 
     /// Tries the change under the replica's present state.
     func start() {
+        guard !change.isAbandoned else { return giveUp("has kept the change waiting too long") }
         switch nextStep() {
         case .alone:
             change.apply(isRepeated: progress.withLock { $0.isRepeated }) { [self] result in

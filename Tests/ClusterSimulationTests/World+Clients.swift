@@ -20,6 +20,8 @@ struct ClientChange: Change {
 
     var key: NeedleKey { NeedleKey(operation.key + 1) }
     var isConditional: Bool { expected != nil }
+    /// Some clients give up after the first try, which may have reached only some members.
+    var isAbandoned: Bool { wasSent.value && operation.number.isMultiple(of: 8) }
 
     func apply(
         isRepeated: Bool, _ completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void

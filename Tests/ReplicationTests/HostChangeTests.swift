@@ -54,7 +54,9 @@ struct HostChangeTests {
             try await network.activate(1)
             try await network.activate(2, [1, 2])
             network[0].diskDelay.withLock { $0 = .seconds(60) }
-            let early = ["written", "queued"].map { network.put($0, through: 0) }
+            let early = ["written", "queued"].map {
+                network.put($0, through: 0, givingUpAfter: .seconds(5))
+            }
             let late = network.put("late", through: 1)
             network[0].diskDelay.withLock { $0 = .zero }
             network.advance(.seconds(61))

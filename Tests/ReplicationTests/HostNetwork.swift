@@ -86,11 +86,13 @@ final class HostNetwork: Sendable {
     /// Has a host coordinate a write; the result holds its outcome once there is one.
     @discardableResult
     func put(
-        _ text: String, key: NeedleKey = 1, through number: Int, ifAbsent: Bool = false
+        _ text: String, key: NeedleKey = 1, through number: Int, ifAbsent: Bool = false,
+        givingUpAfter timeout: Duration? = nil
     ) -> HostResult {
         let (node, result) = (self[number], HostResult())
         let change = HostChange(
-            network: self, node: node, key: key, text: text, isConditional: ifAbsent)
+            network: self, node: node, key: key, text: text, isConditional: ifAbsent,
+            end: timeout.map { now + $0 })
         node.host.submit(change, to: node.volume) { outcome in
             if case .compatibility(let admission) = outcome { admission.end() }
             result.outcomes.withLock { $0.append(outcome) }
@@ -161,6 +163,10 @@ private struct HostChange: Change {
     let key: NeedleKey
     let text: String
     let isConditional: Bool
+    /// When its client gives up.
+    var end: Duration?
+
+    var isAbandoned: Bool { end.map { $0 <= network.now } ?? false }
 
     func apply(
         isRepeated: Bool, _ completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void

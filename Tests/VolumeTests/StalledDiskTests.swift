@@ -100,8 +100,11 @@ import Wire
     }
 
     /// Each waits for the only thread of its directory, while its client gives up.
-    @Test(arguments: ["PUT", "DELETE"]) func anAbandonedChangeIsDropped(method: String) async throws
-    {
+    @Test(arguments: [
+        ("PUT /4,01637037d6", 100_000), ("DELETE /4,01637037d6", 0),
+        ("POST /delete?fid=4,01637037d6", 0),
+    ])
+    func anAbandonedChangeIsDropped(request: String, bytes: Int) async throws {
         try await run(timeout: .seconds(3600)) { server, _ in
             let pool = server.service.directories.pool(\.disk, of: 4)
             async let read = server.send("GET", "/4,01637037d6")
@@ -109,10 +112,10 @@ import Wire
                 try await Task.sleep(for: .milliseconds(5))
             }
             let connection = try await server.connect()
-            let body = String(repeating: "a", count: method == "PUT" ? 100_000 : 0)
+            let body = String(repeating: "a", count: bytes)
             let head = "Host: test\r\nContent-Type: text/plain\r\nContent-Length: \(body.count)"
             try await connection.send(
-                Array("\(method) /4,01637037d6 HTTP/1.1\r\n\(head)\r\n\r\n\(body)".utf8))
+                Array("\(request) HTTP/1.1\r\n\(head)\r\n\r\n\(body)".utf8))
             while pool.load.waiting < 1 { try await Task.sleep(for: .milliseconds(5)) }
             connection.close()
             try await Task.sleep(for: .milliseconds(1100))
@@ -120,6 +123,25 @@ import Wire
             _ = try await read
             try await pool.run {}
             try await Task.sleep(for: .milliseconds(200))
+            #expect(try await server.send("GET", "/4,01637037d6").body == [1])
+        }
+    }
+
+    @Test func anUploadThatWasAbandonedWhileItsSpoolWaitedIsDropped() async throws {
+        try await run(timeout: .seconds(3600)) { server, _ in
+            let connection = try await server.connect()
+            let head = "PUT /4,01637037d6 HTTP/1.1\r\nHost: test\r\nTransfer-Encoding: chunked"
+            let body = "48000\r\n\(String(repeating: "a", count: 0x48000))\r\n0\r\n\r\n"
+            try await connection.send(Array("\(head)\r\n\r\n\(body)".utf8))
+            try await Task.sleep(for: .milliseconds(500))
+            connection.close()
+            try await Task.sleep(for: .seconds(2))
+            disk.stall(nil)
+            while server.service.counters.failures.load(ordering: .relaxed) == 0,
+                try await server.send("GET", "/4,01637037d6").body == [1]
+            {
+                try await Task.sleep(for: .milliseconds(20))
+            }
             #expect(try await server.send("GET", "/4,01637037d6").body == [1])
         }
     }

@@ -62,7 +62,11 @@ struct FanOut: Sendable {
     }
 
     private func send(to known: [String], _ slot: Int, _ turn: Turn) {
-        // It may have waited for an earlier change of the file.
+        // It may have waited for an earlier change of the file. What an earlier try began has a hint.
+        if change.isAbandoned {
+            copies.hintLog.end(id, slot)
+            return finish(.failure(ChangeClient.refusal))
+        }
         let replicas = copies.holders.newest(id.volume, since: known)
         let (mutation, loop) = (change.mutation, change.loop)
         let pool = change.service.directories[change.volume].disk

@@ -53,6 +53,7 @@ extension VolumeService {
     ) {
         exchange.loop.after(VolumeService.holdPause) { [self] in
             guard exchange.isConnected else { return }
+            exchange.noteWait(since: end - VolumeService.holdTimeout)
             guard store.volume(id).map(isHeld) ?? false else { return again() }
             guard ContinuousClock.now < end else {
                 counters.count(counters.failures)

@@ -102,8 +102,9 @@ extension VolumeService {
     ///
     /// Filers send a batch to all replicas at once. With one coordinator those deletes queue up; with
     /// several they would collide, back off and record hints.
-    func deleteThroughFirstReplica(_ id: FileID, _ volume: Volume) async -> Mutation.Outcome {
-        let (mutation, count) = (Mutation(.delete, id), volume.replication.copies)
+    func deleteThroughFirstReplica(_ mutation: Mutation, _ volume: Volume) async -> Mutation.Outcome
+    {
+        let (id, count) = (mutation.id, volume.replication.copies)
         guard count > 1, replicas.phase(of: volume) == .compatibility,
             case .success(let others) = await copies.holders.find(id.volume, copies: count),
             let first = others.min(), first < copies.ownAddress

@@ -10,11 +10,11 @@ extension VolumeService {
 
     /// Answers `/delete?fid=…&fid=…`: deletes many files and tells of each what came of it.
     func batchDelete(_ request: HTTPRequest, _ exchange: Exchange) {
-        let ids = request.query.all("fid")
+        let (ids, inputEnd) = (request.query.all("fid"), exchange.inputEnd)
         Task {
             var json = JSONWriter(pretty: request.wantsPretty)
             var results: [(String, UInt64, String?)] = []
-            for id in ids { results.append(await self.deleteOne(id)) }
+            for id in ids { results.append(await self.deleteOne(id, for: ChangeClient(inputEnd))) }
             json.array { json in
                 for (fid, size, error) in results {
                     json.object {
@@ -31,7 +31,9 @@ extension VolumeService {
         }
     }
 
-    private func deleteOne(_ text: String) async -> (String, UInt64, String?) {
+    private func deleteOne(_ text: String, for client: ChangeClient) async -> (
+        String, UInt64, String?
+    ) {
         let id: FileID
         do {
             id = try FileID(text)
@@ -53,7 +55,9 @@ extension VolumeService {
                 return (text, 0, "\(error)")
             }
         }
-        switch await submit(Mutation(.delete, id)) {
+        var mutation = Mutation(.delete, id)
+        mutation.client = client
+        switch await submit(mutation) {
         case .success(let receipt):
             guard let size = receipt.deletedSize else {
                 return (text, 0, NeedleError.notFound(id.volume, id.key).description)

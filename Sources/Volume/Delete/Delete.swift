@@ -24,6 +24,7 @@ extension VolumeService {
                     delete(request, exchange, id)
                 })
         else { return }
+        mutation.client = ChangeClient(exchange)
         let deleteFile = { @Sendable [self, mutation] in
             submit(mutation, to: volume, on: exchange.loop) { self.deleted(request, exchange, $0) }
         }
@@ -48,11 +49,8 @@ extension VolumeService {
         case .found?, .notFound?, nil: deleteFile()
         case .wouldBlock?:
             let look = { @Sendable in try volume.isChunkManifest(id.key, cookie: id.cookie) }
-            let delay = ChangeDelay()
             exchange.loop.run(look, on: directories[volume].disk) { result in
                 switch result {
-                case _ where delay.isAbandoned(exchange):
-                    self.deleted(request, exchange, .failure(ChangeDelay.refusal))
                 case .success(true): deleteWithChunks()
                 case .failure(let busy as PoolBusy):
                     self.deleted(request, exchange, .failure(.busy("\(busy)")))
@@ -87,25 +85,32 @@ extension VolumeService {
         guard store.volume(id.volume) === volume else {
             return .success(.failure(.busy("volume \(id.volume) was reopened, try again")))
         }
-        let (pool, delay) = (directories[volume].disk, ChangeDelay())
+        let pool = directories[volume].disk
         let manifest: StoredNeedle?
         do {
             manifest = try await pool.run { VolumeService.manifest(id, volume) }
         } catch {
             return .success(.failure(.busy("\(error)")))
         }
-        guard !delay.isOverdue else { return .success(.failure(ChangeDelay.refusal)) }
+        guard !mutation.isAbandoned else { return .success(.failure(ChangeClient.refusal)) }
         guard let needle = manifest else { return .success(await submit(mutation)) }
         // Its chunks go first, so afterwards it is too late to refuse.
         guard mutation.conditions?.allowChange(of: needle) != false else {
             return .success(.failure(.local(.conditionFailed(id.volume, id.key))))
         }
         let chunks = ChunksAnywhere(service: self)
-        switch await ManifestDeletion.run(needle, pool: pool, chunks: chunks) {
+        let deleted = await ManifestDeletion.run(needle, pool: pool, chunks: chunks)
+        // Without its chunks it has to go, however late. A file that has replaced it stays.
+        var rest = mutation
+        if rest.isAbandoned {
+            (rest.client, rest.conditions) = (nil, ConditionalRequest())
+            rest.conditions?.ifMatch = "\"\(PreparedUpload.eTag(needle.checksum))\""
+        }
+        switch deleted {
         case .failure(let error): return .failure(error)
-        case .success(nil): return .success(await submit(mutation))
+        case .success(nil): return .success(await submit(rest))
         case .success(let size?):
-            let outcome = await submit(mutation)
+            let outcome = await submit(rest)
             return .success(
                 outcome.map { Mutation.Receipt(deletedSize: $0.deletedSize == nil ? nil : size) })
         }

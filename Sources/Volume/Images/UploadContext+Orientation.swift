@@ -22,8 +22,8 @@ extension UploadContext {
     /// Stores an upload upright, or as it was sent if it cannot be turned.
     ///
     /// Called on the event loop.
-    func writeUpright(_ upload: PreparedUpload) {
-        guard let images = service.reads.images else { return write(upload) }
+    func writeUpright(_ upload: PreparedUpload, for client: ChangeClient) {
+        guard let images = service.reads.images else { return write(upload, for: client) }
         let (loop, pool, body) = (
             exchange.loop, service.directories[volume].disk, upload.content.body
         )
@@ -33,14 +33,12 @@ extension UploadContext {
             case .spool(let spool): SpoolReader(spool, pool: pool, on: loop)
             }
         }
-        let delay = ChangeDelay()
         let finish = loop.returning { [self] (outcome: ImageOutcome) in
-            guard !delay.isAbandoned(exchange) else { return fail(ChangeDelay.refusal) }
             switch outcome {
             case .changed(let image)
             where image.bytes.readableBytes <= service.configuration.fileSizeLimit:
-                write(PreparedUpload(upload, replacingBody: image.bytes))
-            case .changed, .unchanged, .failed: write(upload)
+                write(PreparedUpload(upload, replacingBody: image.bytes), for: client)
+            case .changed, .unchanged, .failed: write(upload, for: client)
             case .unreadable(let error): fail(error as? NeedleError ?? .closed(volume.id))
             case .busy:
                 service.respond(

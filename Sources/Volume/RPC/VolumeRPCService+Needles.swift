@@ -120,8 +120,10 @@ extension VolumeRPCService {
     /// Deletes a file on every replica.
     private func delete(_ asked: FileID, _ volume: Volume, skipsCookie: Bool) async throws -> UInt32
     {
+        let client = ChangeClient()
         let staleness = await service.awaitCurrent(asked, in: volume)
         let file = try await find(asked, volume, skipsCookie: skipsCookie)
+        if Task.isCancelled { throw refusal(ChangeClient.refusal) }
         switch staleness {
         case nil: break
         // Forwarding needs the cookie.
@@ -132,11 +134,13 @@ extension VolumeRPCService {
             throw notFound(asked, isError: !skipsCookie)
         }
         let id = FileID(volume: asked.volume, key: asked.key, cookie: file.cookie ?? asked.cookie)
+        var mutation = Mutation(.delete, id)
+        mutation.client = client
         // Other releases would also delete the chunks of a manifest.
         let outcome =
             file.isKnown && !file.isManifest
-            ? await service.deleteThroughFirstReplica(id, volume)
-            : await service.submit(Mutation(.delete, id))
+            ? await service.deleteThroughFirstReplica(mutation, volume)
+            : await service.submit(mutation)
         guard let size = try outcome.mapError(refusal).get().deletedSize else {
             // SeaweedFS clients send the batch to every replica; being second is no error
             throw notFound(id, isError: !skipsCookie && !file.isKnown)

@@ -206,19 +206,20 @@ final class UploadContext: Sendable {
 
     /// Stores a file and answers.
     ///
-    /// Called on the event loop.
-    func store(_ file: UploadedFile) {
+    /// Called on the event loop; with `client` if the body has been complete for a while.
+    func store(_ file: UploadedFile, for client: ChangeClient? = nil) {
         if case .member(let stamp, _) = head.form { return store(file, stamp) }
+        let client = client ?? ChangeClient(exchange)
         guard file.body.length <= service.configuration.fileSizeLimit else {
             return refuse(.tooLarge(limit: service.configuration.fileSizeLimit))
         }
         guard case .bytes(let bytes) = file.body,
             bytes.readableBytes > UploadContext.loopWorkLimit,
             PreparedUpload.takesTime(file, head)
-        else { return write(Result { try PreparedUpload(file, head: head) }, file) }
-        let (delay, pool) = (ChangeDelay(), service.directories[volume].disk)
+        else { return write(Result { try PreparedUpload(file, head: head) }, file, client) }
+        let pool = service.directories[volume].disk
         exchange.loop.run({ [head] in try PreparedUpload(file, head: head) }, on: pool) { [self] in
-            delay.isAbandoned(exchange) ? fail(ChangeDelay.refusal) : write($0, file)
+            write($0, file, client)
         }
     }
 
@@ -236,7 +237,7 @@ final class UploadContext: Sendable {
     /// Called on the event loop.
     func fail(_ error: NeedleError) { fail(ChangeError.local(error).recognizingStall(of: volume)) }
 
-    func fail(_ error: ChangeError) {
+    private func fail(_ error: ChangeError) {
         service.counters.count(service.counters.failures)
         let text = error.description
         switch error {
@@ -254,10 +255,13 @@ final class UploadContext: Sendable {
         release()
     }
 
-    private func write(_ prepared: Result<PreparedUpload, any Error>, _ file: UploadedFile) {
+    private func write(
+        _ prepared: Result<PreparedUpload, any Error>, _ file: UploadedFile, _ client: ChangeClient
+    ) {
         switch prepared {
-        case .success(let upload):
-            needsOrientation(upload, file.headers) ? writeUpright(upload) : write(upload)
+        case .success(let upload) where needsOrientation(upload, file.headers):
+            writeUpright(upload, for: client)
+        case .success(let upload): write(upload, for: client)
         case .failure(let error as UploadError): refuse(error)
         case .failure(let error): fail(ChangeError.busy("\(error)"))
         }
@@ -266,9 +270,9 @@ final class UploadContext: Sendable {
     /// Writes an upload and answers.
     ///
     /// Called on the event loop.
-    func write(_ upload: PreparedUpload) {
+    func write(_ upload: PreparedUpload, for client: ChangeClient) {
         var mutation = head.mutation
-        mutation.kind = .put(upload.content)
+        (mutation.kind, mutation.client) = (.put(upload.content), client)
         (mutation.sentName, mutation.sentMime) = (upload.sentName, upload.sentMime)
         service.submit(mutation, to: volume, on: exchange.loop) { [self] outcome in
             switch outcome {

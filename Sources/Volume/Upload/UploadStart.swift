@@ -80,7 +80,7 @@ extension VolumeService {
             return context(length).receiveWhole()
         }
         let reserved = isSmall ? length : UploadStream.reservedBytes
-        let delay = ChangeDelay()
+        let start = ContinuousClock.now
         budget.reserve(reserved, on: exchange.loop) { isGranted in
             guard isGranted else {
                 return self.respond(
@@ -88,9 +88,7 @@ extension VolumeService {
                     error: "too many concurrent uploads: \(budget.capacity) bytes are in use",
                     retryAfter: 1)
             }
-            if head.mutation.isFromClient, delay.isAbandoned(exchange) {
-                return context(reserved).fail(ChangeDelay.refusal)
-            }
+            exchange.noteWait(since: start)
             isSmall ? context(reserved).receiveWhole() : UploadStream.receive(context(reserved))
         }
     }

@@ -81,13 +81,14 @@ final class UploadStream: BodySink {
             return refuse(.tooLarge(limit: context.service.configuration.fileSizeLimit))
         }
         hasEnded = true
+        let client = ChangeClient(context.exchange)
         writer.finish { [self] result in
             guard !isDone else { return }
             isDone = true
             switch result {
             case .success(var file):
                 file.fields = fields
-                context.store(file)
+                context.store(file, for: client)
             case .failure(let error): context.fail(error)
             }
         }

@@ -68,6 +68,7 @@ private struct ForwardAttempt {
     {
         for address in addresses.shuffled()
         where ContinuousClock.now < deadline && tried.insert(address).inserted {
+            guard !mutation.isAbandoned else { return .failure(ChangeClient.refusal) }
             let message = ReplicaRequest(forwarding: mutation)
             let token = service.changeToken(mutation.id)
             let pool = service.directories.pool(\.disk, of: mutation.id.volume)

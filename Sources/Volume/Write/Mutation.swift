@@ -44,6 +44,8 @@ struct Mutation: Sendable {
     let id: FileID
     var kind: Kind
     var origin = Origin.client(hops: 0)
+    /// Who waits for a client's change; `nil` if it is made however late.
+    var client: ChangeClient?
     /// What has to hold of the file that it replaces or deletes.
     var conditions: ConditionalRequest?
     var forcesSync = false
@@ -79,6 +81,9 @@ struct Mutation: Sendable {
     var isPut: Bool { if case .put = kind { true } else { false } }
 
     var isFromClient: Bool { if case .client = origin { true } else { false } }
+
+    /// Whether it must not be begun, repeated or forwarded any more.
+    var isAbandoned: Bool { isFromClient && client?.hasGivenUp == true }
 
     /// How many servers have forwarded it.
     var hops: Int { if case .client(let hops) = origin { hops } else { 0 } }

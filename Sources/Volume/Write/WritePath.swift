@@ -24,6 +24,7 @@ extension VolumeService {
         switch mutation.origin {
         case .member(let stamp): receive(mutation, stamp, in: volume, finish)
         case .replica, .tool: follow(mutation, in: volume, finish)
+        case .client where mutation.isAbandoned: finish(.failure(ChangeClient.refusal))
         case .client:
             // Without a time of its own, a put that repeats the stored file writes nothing.
             if let admission = replicas.admitAlone(volume) {
@@ -137,6 +138,8 @@ final class Submission: Change {
     }
 
     var key: NeedleKey { mutation.id.key }
+
+    var isAbandoned: Bool { mutation.isAbandoned }
 
     /// A change that only this replica is likely to refuse also goes here first: made elsewhere, it
     /// would end the epoch.
