@@ -208,8 +208,12 @@ package struct Executor: Sendable {
             _ = await changes.inParallel { [environment] change throws(StepError) in
                 try await environment.commit(change)
             }
-            let count = catalog.directories.count
-            try await environment.sleep(.milliseconds(min(200 + count, 5000)))
+            // A new server is recorded at once: a master that is restored without it would not wait for it.
+            let pause = Duration.milliseconds(min(200 + catalog.directories.count, 5000))
+            _ = try await environment.wait(within: pause) { _, map, conditions in
+                let isNew = (map.connectedServers.last?.key ?? 0) > (servers.last?.key ?? 0)
+                return isNew && !conditions.hasHeartbeatBacklog ? true : nil
+            }
         }
     }
 

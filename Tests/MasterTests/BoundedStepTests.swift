@@ -2,6 +2,7 @@ import Allocation
 import Model
 import Platform
 import ReplicaControl
+import Synchronization
 import TestSupport
 import Testing
 import Wire
@@ -70,6 +71,30 @@ import Wire
         #expect(Set(found.map { layout.slots[$0].volume }) == Set(300..<307) && found.count == 100)
         #expect(layout.search(random: &random, on: [2, 8]) == nil)
         #expect(layout.search(random: &random, on: []) == nil)
+    }
+
+    @Test func assignsForOneOfManyServersUseAllItsVolumes() async throws {
+        let core = try await makeCore()
+        var topology = Topology(volumeSizeLimit: 1 << 20, acceptedVolumeID: 2000)
+        for (url, ids) in [("rare:1", VolumeID(1)...3), ("common:1", 4...2000)] {
+            let server = FakeServer(url)
+            for id in ids { server.add(VolumeInfo(id: id)) }
+            topology.report(server.report, from: server)
+        }
+        while !topology.outdated.isEmpty { topology.updateOutdated() }
+        var request = try wish()
+        request.whereabouts.node = "rare:1"
+        let found = core.shared.withLock { [topology, request] shared in
+            let own = exchange(&shared.topology, with: topology)
+            defer { shared.topology = own }
+            return (0..<100).map { _ -> VolumeID? in
+                guard case .assigned(let assigned) = shared.assign(request, key: 1) else {
+                    return nil
+                }
+                return assigned.fid.volume
+            }
+        }
+        #expect(Set(found) == [1, 2, 3])
     }
 
     @Test func aPagedArrayBehavesAsAnArray() {

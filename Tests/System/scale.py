@@ -220,7 +220,7 @@ class Cluster:
             took = time.monotonic() - began
             time.sleep(0.2)
             say(f"{path}: {took:.2f} s; meanwhile {assign_rate(wrk)}")
-        for place in ("rack=rack1", "dataNode=simulated-0"):
+        for place in ("rack=rack0", "dataNode=simulated-0"):
             wrk = self.load(TIMEOUT, f"&{place}")
             time.sleep(3)
             say(f"with {place}: {assign_rate(wrk)}")

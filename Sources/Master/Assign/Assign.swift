@@ -2,6 +2,7 @@ import Allocation
 import Cluster
 import Metrics
 import Model
+import Platform
 import Synchronization
 
 /// What a client wants file ids for.
@@ -135,12 +136,34 @@ extension MasterShared {
 
     private mutating func pick(_ layout: Int, _ whereabouts: PlacementConstraint) -> Int? {
         if whereabouts.isAnywhere { return topology.layouts[layout].pick(random: &picks) }
-        let found = topology.layouts[layout].probe(random: &picks) { [topology] slot in
-            slot.servers.contains { topology.matches($0, whereabouts) }
+        return topology.pick(in: layout, on: whereabouts, random: &picks)
+    }
+}
+
+extension Topology {
+    /// A writable volume with a replica in a place.
+    ///
+    /// Where neither many of the layout's volumes nor many of those in the place fit, it has to search.
+    fileprivate func pick(
+        in index: Int, on place: PlacementConstraint, random: inout SeededGenerator
+    ) -> Int? {
+        let layout = layouts[index]
+        let common = layout.probe(tries: 32) {
+            let position = Int.random(in: layout.slots.indices, using: &random)
+            return layout.slots[position].servers.contains { matches($0, place) } ? position : nil
         }
-        if let found { return found }
-        let servers = topology.serverKeys(matching: whereabouts)
-        return topology.layouts[layout].search(random: &picks, on: servers)
+        if let common { return common }
+        let fitting = servers.values.indices.filter { matches(servers.values[$0], place) }
+        let local = layout.probe(tries: min(256, layout.slots.count / 16)) {
+            guard let server = fitting.randomElement(using: &random),
+                let id = servers.values[server].volumes.randomID(using: &random),
+                let position = layout.position(of: id)
+            else { return nil }
+            return layout.slots[position].servers.contains(servers.values[server].key)
+                ? position : nil
+        }
+        return local
+            ?? layout.search(random: &random, on: Set(fitting.map { servers.values[$0].key }))
     }
 }
 

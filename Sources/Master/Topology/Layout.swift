@@ -112,7 +112,8 @@ struct Layout {
 
     func isWritable(_ volume: VolumeID) -> Bool { position(of: volume) != nil }
 
-    private func position(of volume: VolumeID) -> Int? {
+    /// Where in ``slots`` a volume is.
+    func position(of volume: VolumeID) -> Int? {
         positions[volume].flatMap { $0 < 0 ? nil : Int($0) }
     }
 
@@ -172,20 +173,14 @@ struct Layout {
         return choice
     }
 
-    /// Volumes that are looked at, at random, before a search.
-    private static let probes = 32
     /// Fitting volumes that end a search: more than one growth makes, which lie side by side.
     private static let choices = 8
 
-    /// Picks like ``pick(random:time:)`` among a few random volumes, of those that `accepts` takes.
-    func probe(
-        random: inout some RandomNumberGenerator, where accepts: (WritableSlot) -> Bool
-    ) -> Int? {
-        if slots.isEmpty { return nil }
+    /// Picks like ``pick(random:time:)`` from the first two positions that `tries` calls of `candidate` give.
+    func probe(tries: Int, _ candidate: () -> Int?) -> Int? {
         var found: Int?
-        for _ in 0..<Layout.probes {
-            let probe = Int(random.next(upperBound: UInt64(slots.count)))
-            guard accepts(slots[probe]) else { continue }
+        for _ in 0..<(slots.isEmpty ? 0 : tries) {
+            guard let probe = candidate() else { continue }
             guard let one = found else {
                 found = probe
                 continue

@@ -66,6 +66,10 @@ struct ReplicaTable {
 
     func contains(_ id: VolumeID) -> Bool { positions[id] != nil }
 
+    func randomID(using random: inout some RandomNumberGenerator) -> VolumeID? {
+        rows.indices.randomElement(using: &random).map { rows[$0].id }
+    }
+
     subscript(id: VolumeID) -> ReportedReplica? { positions[id].map { rows[Int($0)].replica } }
 
     mutating func reserveCapacity(_ count: Int) {

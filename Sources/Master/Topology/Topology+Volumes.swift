@@ -120,11 +120,6 @@ extension Topology {
         servers.index(forKey: key).map { matches(servers.values[$0], whereabouts) } ?? false
     }
 
-    func serverKeys(matching whereabouts: PlacementConstraint) -> Set<ServerKey> {
-        let fitting = servers.values.indices.filter { matches(servers.values[$0], whereabouts) }
-        return Set(fitting.map { servers.values[$0].key })
-    }
-
     /// Slots of every server together.
     var slots: (max: Int, free: Int) {
         var total = (max: 0, free: 0)
