@@ -153,7 +153,10 @@ extension Topology {
             return layout.slots[position].servers.contains { matches($0, place) } ? position : nil
         }
         if let common { return common }
-        let fitting = servers.values.indices.filter { matches(servers.values[$0], place) }
+        let named = serverKey(place.node).map { [$0] } ?? servers.keys(at: place.node)
+        let candidates =
+            named.isEmpty ? Array(servers.values.indices) : named.compactMap(servers.index(forKey:))
+        let fitting = candidates.filter { matches(servers.values[$0], place) }
         let local = layout.probe(tries: min(256, layout.slots.count / 16)) {
             guard let server = fitting.randomElement(using: &random),
                 let id = servers.values[server].volumes.randomID(using: &random),
