@@ -11,8 +11,8 @@ function request()
   return paths[(sent - 1) % #paths + 1]
 end
 
-function done(summary, latency)
+function done(summary)
   local e = summary.errors
-  print(string.format("RESULT %d %d %d %d", summary.requests, summary.duration,
-    e.connect + e.read + e.write + e.timeout + e.status, latency:percentile(99)))
+  print(string.format("RESULT %d %d %d", summary.requests, summary.duration,
+    e.connect + e.read + e.write + e.timeout + e.status))
 end
