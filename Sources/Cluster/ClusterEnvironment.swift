@@ -16,7 +16,6 @@ package protocol ClusterEnvironment: Sendable {
 
     /// Returns when ``Conditions/news`` is no longer `news`, or after `limit`.
     func waitForNews(after news: UInt64, within limit: Duration) async
-
     /// Pauses without waking for news; throws when the term has ended or the task is cancelled.
     func sleep(_ duration: Duration) async throws(StepError)
     /// Makes news.

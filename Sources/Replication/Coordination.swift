@@ -268,7 +268,8 @@ private struct Tally {
         for (peer, reply) in replies {
             switch reply {
             case .applied: mayHaveEffect = true
-            case .outrun(let version): newest = max(newest ?? 0, version)
+            // A request that was sent twice gets this reply too, after it has taken effect.
+            case .outrun(let version): (newest, mayHaveEffect) = (max(newest ?? 0, version), true)
             case .wrongEpoch:
                 endsEpoch = true
                 lines.append("\(peer): its replica is not active")

@@ -15,13 +15,14 @@ struct ClientChange: Change {
     let volume: Volume
     /// What it expects to replace.
     let expected: Content?
+    /// Its client gives up after the first try, which may have reached only some members.
+    let givesUp: Bool
     /// Whether it was sent to another member.
     let wasSent = Box(false)
 
     var key: NeedleKey { NeedleKey(operation.key + 1) }
     var isConditional: Bool { expected != nil }
-    /// Some clients give up after the first try, which may have reached only some members.
-    var isAbandoned: Bool { wasSent.value && operation.number.isMultiple(of: 8) }
+    var isAbandoned: Bool { givesUp && wasSent.value }
 
     func apply(
         isRepeated: Bool, _ completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
@@ -173,7 +174,8 @@ extension World {
         var expected = completion == nil && chance(15) ? server.contents(id)?[key] : nil
         if restoring != nil, plant != .undelete { expected = .absent }
         let change = ClientChange(
-            operation: operation, server: server, volume: volume, expected: expected)
+            operation: operation, server: server, volume: volume, expected: expected,
+            givesUp: completion == nil && operation.number.isMultiple(of: 8))
         tell("\(server.name) coordinates \(operation.text)")
         server.host.submit(change, to: volume) { [self] outcome in
             guard server.isAlive else { return }

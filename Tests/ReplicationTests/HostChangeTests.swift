@@ -67,6 +67,18 @@ struct HostChangeTests {
         }
     }
 
+    @Test("a change that failed here ends the epoch if a member may have got it twice")
+    func sentTwice() async throws {
+        try await HostNetwork.run(2) { network in
+            try await network.activate(1)
+            network[0].isFull.withLock { $0 = true }
+            network[1].interception.withLock { $0 = .outrun(1) }
+            let result = network.put("a", through: 0)
+            network.advance()
+            #expect(result.kind == "failed" && network[0].status.phase == .suspended)
+        }
+    }
+
     @Test("a change that a member missed ends the epoch and is repeated in the next")
     func repeated() async throws {
         try await HostNetwork.run(3) { network in

@@ -132,6 +132,7 @@ final class HostNode: Sendable {
     let files = Mutex<[NeedleKey: String]>([:])
     /// How much longer its writes take.
     let diskDelay = Mutex(Duration.zero)
+    let isFull = Mutex(false)
     /// What senders hear instead of reaching it.
     let interception = Mutex<PeerReply?>(nil)
 
@@ -172,6 +173,9 @@ private struct HostChange: Change {
         isRepeated: Bool, _ completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
     ) {
         network.after(node.diskDelay.withLock { $0 } + .microseconds(network.random() % 1000)) {
+            if node.isFull.withLock({ $0 }) {
+                return completion(.failure(.readOnly(1, reason: "the disk is full")))
+            }
             let isAllowed = node.files.withLock { files in
                 guard !isConditional || files[key] == nil || isRepeated && files[key] == text else {
                     return false
