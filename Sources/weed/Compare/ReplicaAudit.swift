@@ -134,9 +134,9 @@ struct ReplicaAudit {
         let isSafe =
             switch (mine.file, theirs.file) {
             case (.there(let cookie, _, _), .there(let otherCookie, _, _)):
-                // a stale replica is expected to have older versions
+                // A stale replica is expected to have older versions. Within one second either may be newer.
                 mine.file == theirs.file
-                    || isStale && cookie == otherCookie && mine.modified <= theirs.modified
+                    || isStale && cookie == otherCookie && mine.modified < theirs.modified
             case (.there, .missing): isStale && pair.right?.state == .deleted
             // keeping the other replica would undo a delete
             case (.missing, .there): isStale || pair.left?.state != .deleted
