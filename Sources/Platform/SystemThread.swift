@@ -11,6 +11,9 @@ public enum SystemThread {
         ///
         /// Once for each thread. Blocks.
         public func join() { pthread_join(thread, nil) }
+
+        /// Lets the system free the thread's stack when it ends, in place of ``join()``.
+        func detach() { pthread_detach(thread) }
     }
 
     /// Starts a thread named `name`, cut to 15 bytes, that takes no signals of the process.
@@ -64,6 +67,6 @@ public enum SystemThread {
 
     /// Starts a thread that nobody waits for.
     public static func detach(name: String, _ body: @escaping @Sendable () -> Void) {
-        pthread_detach(start(name: name, body).thread)
+        start(name: name, body).detach()
     }
 }

@@ -91,7 +91,10 @@ public final class WorkerPool: Sendable {
         for thread in shared.stop() { thread.join() }
     }
 
-    deinit { _ = shared.stop() }
+    deinit {
+        // A job may drop the last reference, so the pool cannot wait for its threads here.
+        for thread in shared.stop() { thread.detach() }
+    }
 }
 
 /// The queue of a pool: a list under a POSIX mutex, with a condition to wait on.

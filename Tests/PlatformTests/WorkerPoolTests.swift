@@ -50,6 +50,21 @@ import Testing
         #expect(count.load(ordering: .relaxed) == 1001)
     }
 
+    @Test(.timeLimit(.minutes(1))) func aDroppedPoolLeavesNoThreadToBeJoined() async {
+        let isDropped = Atomic(false)
+        let result = await withCheckedContinuation { continuation in
+            var pool: WorkerPool? = WorkerPool(name: "test", count: 1)
+            pool?.submit {
+                while !isDropped.load(ordering: .acquiring) { usleep(1000) }
+                // Joining oneself fails either way, with EINVAL only if the thread is detached.
+                continuation.resume(returning: pthread_join(pthread_self(), nil))
+            }
+            pool = nil
+            isDropped.store(true, ordering: .releasing)
+        }
+        #expect(result == EINVAL)
+    }
+
     @Test func jobsMaySubmitJobs() {
         let pool = WorkerPool(name: "test", count: 2)
         let left = Mutex(100)
