@@ -250,7 +250,11 @@ import Testing
         let stopping = Task { await server.shutdown(grace: .seconds(10)) }
         try await Task.sleep(for: .milliseconds(50))
         released.add(1)
-        for client in clients { #expect(try client.readAnswer()?.status == 200) }
+        for client in clients + [holder] {
+            #expect(try client.readAnswer()?.status == 200)
+            // The shutdown would wait ten seconds for another request on an open connection.
+            client.close()
+        }
         await stopping.value
         await loops.shutdown()
     }
