@@ -176,14 +176,18 @@ let package = Package(
                 "Cluster", "Replication", "ReplicaControl", "Allocation", "Needles", "Model",
                 "Platform", "Bytes", "Log", "DiskSupport", "TestSupport",
             ]),
-        .testTarget(
-            name: "WeedTests",
-            dependencies: [
-                "Access", "weed", "Bytes", "Flags", "HTTPServer", "Log", "Model", "Platform", "RPC",
-                "Raft",
-                "Sockets",
-                "TestSupport", "Wire", "WireMessages", "Security",
-            ], swiftSettings: strict),
+        tests(
+            "WeedTests",
+            [
+                "weed", "Access", "Bytes", "Flags", "Log", "Model", "Platform", "RPC", "Raft",
+                "Security", "Sockets", "TestSupport",
+            ]),
+        tests(
+            "ProcessTests",
+            [
+                "weed", "Bytes", "Flags", "HTTPServer", "Log", "Model", "RPC", "Security",
+                "Sockets", "TestSupport", "Wire", "WireMessages",
+            ]),
     ],
     swiftLanguageModes: [.v6]
 )

@@ -27,6 +27,7 @@ sys.path.insert(0, str(ROOT / "tools/lib"))
 import http2  # noqa: E402
 import private_network  # noqa: E402
 from cluster import find_original  # noqa: E402
+from skips import skip  # noqa: E402
 
 WEED = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/release/weed"))
 NEAR, FAR, LOCAL = "192.0.2.1", "192.0.2.2", "127.0.0.1"
@@ -285,7 +286,7 @@ def gateways(lab):
     """SeaweedFS's filer and S3 gateway store, read and delete with both keys in force."""
     peer = os.environ.get("GO_WEED")
     if not peer:
-        return print("access: SeaweedFS is not available, skipped")
+        return skip("gateways", "SeaweedFS is not available")
     security = KEYS + f'[guard]\nwhite_list = "{LOCAL}"\n'
     start_local_cluster(lab, security)
     lab.start("filer", "filer", f"-master={LOCAL}:9333", "-maxMB=1", "-defaultStoreDir=.", "-localSocket=filer.sock",
@@ -315,7 +316,7 @@ def main(*functions):
     if private_network.MARKER not in os.environ:
         os.environ["GO_WEED"] = find_original(os.environ.get("GO_WEED"))[0] or ""
     if not private_network.enter():
-        return print("access: skipped, this system does not permit network namespaces")
+        return skip("access", "this system does not permit network namespaces")
     stranger = subprocess.Popen(["unshare", "--net", "sleep", "3600"])
     try:
         connect_stranger(stranger.pid)

@@ -19,6 +19,10 @@ import tempfile
 import time
 from pathlib import Path
 
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
+from skips import skip
+
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = ROOT / "deploy/cluster"
 WEED = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/release/weed"))
@@ -230,7 +234,7 @@ def main():
         sys.exit(any([run.wait() for run in runs]))
     name = sys.argv[1]
     if ctypes.CDLL(None).unshare(CLONE_NEWNET | CLONE_NEWNS) != 0:
-        return print("deploy: skipped, network namespaces need root")
+        return skip(f"deploy {name}", "network namespaces need root")
     shell("mount --make-rprivate /; mount --bind /dev/null /etc/resolv.conf; ip link set lo up")
     subnet = yaml("compose.yaml")[0]["networks"]["default"]["ipam"]["config"][0]["subnet"]
     with tempfile.TemporaryDirectory() as directory:

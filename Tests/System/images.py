@@ -26,6 +26,7 @@ import pillow
 
 pillow.require()
 import processes
+import skips
 import unit_filter
 from harness import Client, Server, assign, free_ports, multipart
 from pictures import ORIENTATION, blank_png, describe, encode, oriented, quarters
@@ -364,4 +365,4 @@ class UnderSystemdFilter(ServerTest):
 
 
 if __name__ == "__main__":
-    unittest.main(warnings="ignore")
+    skips.run_unit_tests(warnings="ignore")

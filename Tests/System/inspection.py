@@ -18,6 +18,10 @@ import time
 import unittest
 from pathlib import Path
 
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
+import skips
+
 WEED = os.environ.get("WEED_BINARY", str(Path(__file__).resolve().parents[2] / ".build/debug/weed"))
 NOBODY = 65534
 needs_root = unittest.skipUnless(os.geteuid() == 0, "needs root")
@@ -277,4 +281,4 @@ class Inspection(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    skips.run_unit_tests()

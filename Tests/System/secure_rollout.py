@@ -32,6 +32,7 @@ sys.dont_write_bytecode = True
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools/lib"))
 import private_network  # noqa: E402
+from skips import skip  # noqa: E402
 
 WEED = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/release/weed"))
 LOCAL, NEAR, FAR = "127.0.0.1", "192.0.2.1", "192.0.2.2"
@@ -357,7 +358,7 @@ def main():
     if set(sys.argv[1:]) - set(scenarios):
         sys.exit(__doc__)
     if not shutil.which("ip") or not private_network.enter():
-        return print("secure_rollout: skipped, it needs `ip` and network namespaces")
+        return skip("secure_rollout", "it needs `ip` and network namespaces")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     for name in sys.argv[1:] or scenarios:
         with tempfile.TemporaryDirectory(prefix="weed-tls-") as directory:

@@ -34,8 +34,15 @@ public enum GoOriginal {
         switch availability {
         case .installed(let path): return path
         case .missing(let reason):
-            print("SKIPPED \(test): \(reason)")
+            reportSkip("\(test): \(reason)")
             return nil
         }
+    }
+
+    /// Does what `tools/lib/skips.py` does, so that `tools/test` lists the test and CI fails.
+    private static func reportSkip(_ line: String) {
+        print("skipped \(line)")
+        guard let path = ProcessInfo.processInfo.environment["TEST_SKIPS"] else { return }
+        try? Files.write((Files.read(path) ?? []) + Array("\(line)\n".utf8), to: path)
     }
 }

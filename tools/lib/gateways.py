@@ -6,7 +6,8 @@ import time
 
 from cells import check, read, run
 from cluster import free_port
-from harness import LOOPBACK, Client, say, upload
+from harness import LOOPBACK, Client, upload
+from skips import skip
 
 
 def read_and_delete(client, files):
@@ -140,7 +141,7 @@ class Gateways:
         if shutil.which("aws"):
             self.cell("ours, Go S3 gateway, awscli", lambda: self.s3_tool(cluster, port), cluster)
         else:
-            say("skip  ours, Go S3 gateway, awscli: no aws on the path")
+            skip("ours, Go S3 gateway, awscli", "no aws on the path")
         self.stop("ours, Go S3 gateway", cluster)
 
     def s3_objects(self, port):
@@ -175,7 +176,7 @@ class Gateways:
             os.makedirs(os.path.dirname(path), exist_ok=True)
             with open(path, "wb") as file:
                 file.write(data)
-        aws = ["aws", "--no-sign-request", "--region", "us-east-1"]
+        aws = ["env", "AWS_EC2_METADATA_DISABLED=true", "aws", "--no-sign-request", "--region", "us-east-1"]
         aws += ["--endpoint-url", f"http://{LOOPBACK}:{port}", "s3"]
         run([*aws, "mb", "s3://tool"])
         run([*aws, "cp", "--quiet", "--recursive", source, "s3://tool/"], seconds=300)

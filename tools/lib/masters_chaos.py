@@ -5,6 +5,7 @@ import time
 from harness import fail, say
 from masters import Assigners, Growing, logs
 from masters_links import NETWORK, Links
+from skips import skip
 
 
 class Chaos:
@@ -14,7 +15,7 @@ class Chaos:
         """Each master is in a namespace of its own; clients reach it while its peers do not."""
         links = Links(3)
         if links.problem:
-            say(f"chaos: skipped, no network that can be cut: {links.problem}")
+            skip("chaos", f"no network that can be cut: {links.problem}")
             return
         base = self.base()
         peers = ",".join(f"{host}:9333" for host in links.hosts)

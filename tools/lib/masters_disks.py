@@ -7,6 +7,7 @@ import subprocess
 from disk_trouble import mount_tmpfs
 from harness import LOOPBACK, fail, say
 from masters import wait_until
+from skips import skip
 
 SMALL = 2 << 20
 
@@ -77,7 +78,7 @@ class Disks:
         os.rmdir(place)
         problem = mount_tmpfs(place, SMALL)
         if problem:
-            return say(f"full: skipped, no small disk: {problem}")
+            return skip("full", f"no small disk: {problem}")
         for master in masters:
             master.start()
         self.one_cluster(masters)

@@ -8,6 +8,7 @@ import time
 from harness import LOOPBACK, fail, say
 from masters import logs, the_leader, wait_until
 from masters_links import Links
+from skips import skip
 
 
 class Rescue:
@@ -30,7 +31,7 @@ class Rescue:
         """Each master is in a namespace of its own, and no member has heard of the second."""
         links = Links(2)
         if links.problem:
-            say(f"admit: skipped, no network of its own: {links.problem}")
+            skip("admit", f"no network of its own: {links.problem}")
             return
         base = self.base()
         first, second = [

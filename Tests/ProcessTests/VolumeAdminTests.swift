@@ -176,40 +176,4 @@ extension BlackBox {
             #expect(try cluster.run("collection delete -yes pics").code == 1)
         }
     }
-
-    @Suite("Command line: what is wrong with commands for a cluster") struct AdminUsageTests {
-        @Test(arguments: [
-            ("volume mark 3", "specify either -readonly or -writable"),
-            ("volume mark -readonly -writable 3", "specify either -readonly or -writable"),
-            ("volume mark -readonly", "Missing expected argument '<volumes> ...'"),
-            ("volume mark -readonly x", "\"x\" is not a volume id or range, such as 3 or 3-7"),
-            ("volume mark -readonly 7-3", "\"7-3\" is not a volume id or range, such as 3 or 3-7"),
-            ("volume list 1-4294967295", "at most 100000 volumes can be given at once"),
-            ("volume verify", "specify volumes or -all"),
-            ("volume verify -all 3", "specify volumes or -all"),
-            (
-                "volume replication 1 3",
-                "\"1\" is not a replication setting: use three digits, such as 001"
-            ),
-            ("volume replication 001", "specify either volumes or -collection"),
-            ("volume repair", "specify volumes or -all"),
-            ("volume merge -all 3", "specify volumes or -all"),
-            ("volume forget", "specify either volumes or -node"),
-            ("volume jobs -stop=1 3", "specify either volumes or -stop"),
-            ("volume grow -count=0", "-count must be from 1 to 10000"),
-            ("volume vacuum -garbage=2", "-garbage must be from 0 to 1"),
-            ("volume lst", "Unexpected argument 'lst'"),
-        ])
-        func wrong(line: String, expected: String) {
-            #expect(Line.message(line.split(separator: " ").map(String.init)) == expected)
-        }
-
-        @Test("numbers of volumes, read and written")
-        func numbers() throws {
-            let task = try Line.read(
-                VolumeAdmin.List.self, ["volume", "list", "9", "3-5", "4-6"])
-            #expect(try task.numbers.ids() == [3, 4, 5, 6, 9])
-            #expect(VolumeNumbers.text([9, 4, 3, 5]) == "3-5, 9")
-        }
-    }
 }

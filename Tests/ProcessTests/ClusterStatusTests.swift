@@ -37,26 +37,5 @@ extension BlackBox {
             #expect(silent.errors.hasPrefix("weed: cannot reach any master (127.0.0.1:"))
             #expect(try cluster.run("cluster status -o yaml").code == 2)
         }
-
-        @Test("what others wrote does not steer the terminal")
-        func line() {
-            #expect(Terminal.line("a\u{1b}[2J\r\nb\u{9b}c") == "a [2J  b c")
-            #expect(Terminal.line("größer\u{7f}") == "größer ")
-        }
-
-        @Test("columns are as wide as what is in them; what servers say stays on its line")
-        func table() {
-            var table = TextTable("NAME", "SIZE#", "STATE")
-            table.add("a", "1 bytes", "good")
-            table.add("longer", "12.5 GB", "")
-            table.add("b\nc", "", "two\twords")
-            #expect(
-                table.text == """
-                    NAME       SIZE  STATE
-                    a       1 bytes  good
-                    longer  12.5 GB
-                    b c              two words
-                    """)
-        }
     }
 }

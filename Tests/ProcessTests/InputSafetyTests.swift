@@ -2,9 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-@testable import weed
-
-@Suite("Settings and names that must not open access or harm other data")
+@Suite("Names that must not harm other data")
 struct InputSafetyTests {
     @Test func aCollectionIsDeletedOnlyByItsOwnBytes() async throws {
         try await onThread {
@@ -55,30 +53,6 @@ struct InputSafetyTests {
             #expect(Files.read("\(data)/77.dat") == nil)
             #expect(Files.read("\(data)/77.dat-\(fid)") == Array("content".utf8))
         }
-    }
-
-    @Test(arguments: [
-        ("inline; filename*=utf-8''..%2F%CC%88up", "\u{308}up"),
-        ("inline; filename=\"a\u{600}/b\"", "b"),
-        ("inline; filename*=utf-8''a%1B%5B2J%0Ab%C2%9B", "a_[2J_b_"),
-    ]) func aDownloadedNameIsOnePlainComponent(header: String, name: String) {
-        #expect(DispositionName.parse(header) == name)
-    }
-
-    @Test func aPipeIsReadToItsEndAndRemembered() throws {
-        let pipe = Pipe()
-        try pipe.fileHandleForWriting.write(contentsOf: Data("whiteList=10.0.0.1\n".utf8))
-        try pipe.fileHandleForWriting.close()
-        let path = "/dev/fd/\(pipe.fileHandleForReading.fileDescriptor)"
-        for _ in 0..<2 { #expect(try SettingsText.read(path) == "whiteList=10.0.0.1\n") }
-        withExtendedLifetime(pipe) {}
-    }
-
-    @Test func anEmptyAddressIsNotEveryAddress() throws {
-        let command = try Line.read(
-            ServerCommand.self, ["server", "-ip=127.0.0.1", "-ip.bind=", "-metricsIp="])
-        let settings = try ProcessSettings(command.process, idleTimeout: 1)
-        #expect([settings.bind, settings.metrics.host] == ["127.0.0.1", "127.0.0.1"])
     }
 
     private struct Assigned: Decodable {

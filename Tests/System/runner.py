@@ -1,0 +1,168 @@
+#!/usr/bin/env python3
+"""Tests `tools/test` itself: its exit codes, how it resumes, and that every check belongs to a suite."""
+
+import fcntl
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+LIBRARY = str(ROOT / "tools/lib")
+sys.dont_write_bytecode = True
+sys.path.insert(0, LIBRARY)
+import test_plan
+from test_runner import Step
+
+# These scripts build, generate, measure or serve users. Any other script in tools/ is a check.
+NO_CHECKS = {
+    "bench-compare", "cold-bench", "compact-volume", "generate-docs", "generate-messages", "image-bench", "inspect-index",
+    "package", "quickstart", "replication-bench", "run-weed", "screenshot", "test", "update-transcripts",
+}
+PROGRAM = """
+import sys, pathlib, test_command
+from test_runner import Step
+sys.exit(test_command.main(pathlib.Path.cwd(), dict.fromkeys(["quick", "full", "system"], {steps!r})))
+"""
+SKIP = f"{sys.executable} -c \"import skips; skips.skip('mounts', 'no root')\""
+
+
+class Command(unittest.TestCase):
+    def setUp(self):
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.root = Path(directory.name)
+        subprocess.run(["git", "init", "-q"], cwd=self.root, check=True)
+        (self.root / ".gitignore").write_text(".*\n")
+        (self.root / "source").write_text("1")
+
+    def start(self, steps, *words, **settings):
+        """Each step first adds its name to the file .ran."""
+        (self.root / ".ran").write_text("")
+        steps = [Step(**{**vars(step), "command": f"echo {step.name} >>.ran; {step.command}"}) for step in steps]
+        environment = {**os.environ, "TEST_STRICT": "", "PYTHONPATH": LIBRARY, "PYTHONDONTWRITEBYTECODE": "1", **settings}
+        return subprocess.Popen([sys.executable, "-c", PROGRAM.format(steps=steps), *words], cwd=self.root,
+                                env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+    def finish(self, process):
+        self.output = process.communicate(timeout=120)[0]
+        return process.returncode, (self.root / ".ran").read_text().split()
+
+    def run_steps(self, steps, *words, **settings):
+        return self.finish(self.start(steps, *words, **settings))
+
+    def wait_for(self, condition):
+        deadline = time.monotonic() + 60
+        while not condition():
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.01)
+
+    def assert_ends(self, pid_file):
+        def has_ended():
+            try:
+                return " Z " in Path(f"/proc/{int((self.root / pid_file).read_text())}/stat").read_text()
+            except OSError:
+                return True
+
+        self.wait_for(has_ended)
+
+    def test_a_failure_is_exit_code_1_and_only_the_quick_suite_stops_at_it(self):
+        steps = [Step("a", "echo the cause; false | cat"), Step("b", "true", ("a",)), Step("c", "true")]
+        self.assertEqual(self.run_steps(steps), (1, ["a"]))
+        for suite in ["full", "system"]:
+            self.assertEqual(self.run_steps(steps, suite), (1, ["a", "c"]))
+        self.assertRegex(self.output, r"(?s)\nthe cause\n.*\nb  not run: it needs a\nc  ok, \d+ s.*steps: 1 passed, 1 failed, 1 skipped\n$")
+
+    def test_a_background_step_runs_beside_the_others_and_its_failure_counts(self):
+        steps = [Step("a", "until [ -e .b ]; do sleep 0.01; done; kill -SEGV $$", background=True), Step("b", "touch .b")]
+        self.assertEqual(self.run_steps(steps)[0], 1)
+        self.assertRegex(self.output, r"\na  FAILED.*\nb  ok")
+
+    def test_an_interrupted_run_stops_its_processes_and_resumes_once(self):
+        steps = [Step("build", "true", prepares=True), Step("a", "true", ("build",)),
+                 Step("b", "[ -e .pid ] || sh -c 'echo $$ >.new; mv .new .pid; exec sleep 100'", ("build", "a"))]
+        for number in [signal.SIGINT, signal.SIGTERM]:
+            (self.root / ".pid").unlink(missing_ok=True)
+            process = self.start(steps)
+            self.wait_for((self.root / ".pid").exists)
+            process.send_signal(number)
+            self.assertEqual(self.finish(process), (130, ["build", "a", "b"]))
+            self.assert_ends(".pid")
+            self.assertEqual(self.run_steps(steps), (0, ["build", "b"]))
+
+    def test_nothing_is_resumed_after_a_change_or_in_ci(self):
+        steps = [Step("a", "true"), Step("b", "false")]
+        self.assertEqual(self.run_steps(steps), (1, ["a", "b"]))
+        self.assertEqual(self.run_steps(steps), (1, ["b"]))
+        self.assertEqual(self.run_steps(steps, "a"), (0, ["a"]))
+        self.assertEqual(self.run_steps(steps, "--restart"), (1, ["a", "b"]))
+        for name in ["source", "untracked"]:
+            (self.root / name).write_text("2")
+            self.assertEqual(self.run_steps(steps), (1, ["a", "b"]))
+        for content in "12":
+            (self.root / ".binary").write_text(content)
+            self.assertEqual(self.run_steps(steps, WEED_BINARY=str(self.root / ".binary")), (1, ["a", "b"]))
+        for _ in range(2):
+            self.assertEqual(self.run_steps(steps, TEST_STRICT="1"), (1, ["a", "b"]))
+
+    def test_a_step_that_saw_an_edit_is_not_resumed(self):
+        steps = [Step("a", "echo 2 >source"), Step("b", "printf 1 >source; false")]
+        for _ in range(2):
+            self.assertEqual(self.run_steps(steps), (1, ["a", "b"]))
+
+    def test_a_skip_is_listed_and_fails_in_ci(self):
+        self.assertEqual(self.run_steps([Step("a", SKIP)])[0], 0)
+        self.assertIn("\na  ok, but skipped: mounts: no root", self.output)
+        self.assertEqual(self.run_steps([Step("a", SKIP)], TEST_STRICT="1")[0], 1)
+        self.assertEqual(self.run_steps([Step("a", "true")], TEST_STRICT="1")[0], 0)
+
+    def test_a_step_has_a_time_limit_and_leaves_no_process(self):
+        steps = [Step("a", "sleep 100 & echo $! >.pid"), Step("b", "sleep 100", limit_seconds=0.2)]
+        self.assertEqual(self.run_steps(steps)[0], 1)
+        self.assertIn("\nb  FAILED: it reached its time limit", self.output)
+        self.assert_ends(".pid")
+
+    def test_names_select_steps_with_their_needs(self):
+        steps = [Step("a", "true"), Step("b", "true"), Step("c", "true", ("a",))]
+        self.assertEqual(self.run_steps(steps, "system", "c.py"), (0, ["a", "c"]))
+        self.assertEqual(self.run_steps(steps, "c", "d"), (2, []))
+
+    def test_a_suite_does_not_run_twice_at_once(self):
+        (self.root / ".build/test-steps/quick").mkdir(parents=True)
+        with open(self.root / ".build/test-steps/quick/lock", "w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            self.assertEqual(self.run_steps([Step("a", "true")]), (2, []))
+
+
+class Plan(unittest.TestCase):
+    suites = test_plan.suites()
+
+    def test_every_check_is_in_a_suite(self):
+        commands = " ".join(step.command for steps in self.suites.values() for step in steps)
+        scripts = {str(path.relative_to(ROOT)) for folder in ["tools", "Tests/System"] for path in (ROOT / folder).iterdir()
+                   if path.is_file() and os.access(path, os.X_OK) and path.name not in NO_CHECKS}
+        # `tools/build` is left out when WEED_BINARY names a binary.
+        self.assertEqual(scripts - {"tools/build"} - set(re.findall(r"[\w./-]+", commands)), set())
+
+    def test_every_test_target_has_a_step(self):
+        manifest = (ROOT / "Package.swift").read_text()
+        declared = set(re.findall(r'(?:\btests\(|\.testTarget\(\s*name:)\s*"(\w+)"', manifest))
+        self.assertIn("NeedlesTests", declared)
+        self.assertEqual(declared - {step.name for step in self.suites["quick"] + self.suites["full"]}, set())
+
+    def test_steps_have_their_own_names_and_follow_their_needs(self):
+        for steps in self.suites.values():
+            earlier = set()
+            for step in steps:
+                self.assertNotIn(step.name, earlier)
+                self.assertLessEqual(set(step.needs), earlier, step.name)
+                earlier.add(step.name)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,75 @@
+"""Installs what is missing and runs the tests.
+
+  tools/test           lint, build, API check, in-process tests, a few seeds of each simulator, one failover
+  tools/test full      the rest of CI: real processes, planted bugs, more seeds, the fuzzer
+  tools/test system    every long check, on a release build; run it before a release
+
+Names after the suite select steps: `tools/test NeedlesTests`, `tools/test system interop`.
+After a failure or an interruption, the same command skips the steps that have passed, unless a file has changed.
+A check that this machine cannot run is listed as skipped. With TEST_STRICT=1, as in CI, it fails and nothing is resumed.
+"""
+
+import argparse
+import fcntl
+import os
+import signal
+import sys
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+import test_plan
+from test_runner import Record, Runner, Step, with_needs
+
+
+def choose(suites: Mapping[str, Sequence[Step]], words: Sequence[str]) -> tuple[str, list[Step]]:
+    """The suite and the steps that the words name. Without a suite, it is the first one that has all the steps."""
+    candidates, names = ([words[0]], words[1:]) if words and words[0] in suites else (list(suites), words)
+    # The scripts in Tests/System may be named by their files.
+    names = [name.removesuffix(".py") for name in names]
+    for suite in candidates:
+        if set(names) <= {step.name for step in suites[suite]}:
+            return suite, with_needs(suites[suite], names) if names else list(suites[suite])
+    raise LookupError(f"{' and '.join(names)}: not among the steps of {' or '.join(candidates)}; "
+                      "`tools/test [full|system] --list` shows them")
+
+
+def main(root: Path, suites: Mapping[str, Sequence[Step]]) -> int:
+    parser = argparse.ArgumentParser("tools/test", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("words", nargs="*", metavar="[full|system] STEP")
+    parser.add_argument("--list", action="store_true", help="print the steps and their commands")
+    parser.add_argument("--restart", action="store_true", help="also run the steps that have passed")
+    options = parser.parse_intermixed_args()
+    try:
+        suite, steps = choose(suites, options.words)
+    except LookupError as error:
+        parser.error(str(error))
+    if options.list:
+        print(*(f"{step.name:24} {step.command}" for step in steps), sep="\n")
+        return 0
+
+    state = root / ".build/test-steps" / suite
+    state.mkdir(parents=True, exist_ok=True)
+    is_strict = os.environ.get("TEST_STRICT", "") not in ("", "0")
+    with open(state / "lock", "w") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            parser.error(f"the {suite} suite is already running in this checkout; wait for it or stop it")
+        # Steps that were asked for by name always run.
+        record = Record(state / "passed", root) if options.words in ([], [suite]) else None
+        if record and (options.restart or is_strict):
+            record.clear()
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            if number == signal.SIGINT or signal.getsignal(number) != signal.SIG_IGN:
+                signal.signal(number, signal.default_int_handler)
+        # The quick suite answers at the first failure. The long ones report all failures of one run.
+        runner = Runner(root, state, record, is_strict=is_strict, keeps_going=suite != "quick")
+        try:
+            return 0 if runner.run(steps) else 1
+        except KeyboardInterrupt:
+            print("Interrupted." + " The same command resumes." * bool(record and not is_strict), file=sys.stderr)
+            return 130
+
+
+if __name__ == "__main__":
+    sys.exit(main(test_plan.ROOT, test_plan.suites()))

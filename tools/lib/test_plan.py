@@ -1,0 +1,135 @@
+"""The steps of the three suites of `tools/test`. `Tests/System/runner.py` fails if a check is in none of them."""
+
+import os
+import random
+import re
+import shlex
+from pathlib import Path
+
+from test_runner import Step
+
+ROOT = Path(__file__).resolve().parents[2]
+
+# `tools/upgrade-check` starts from this release.
+EARLIER_RELEASE = "de21006"
+
+# These targets only compute, so they may get the processor as late as the background does.
+COMPUTING_TARGETS = {"BytesTests", "ClusterSimulationTests", "RaftTests", "SimulationTests"}
+# The tests of these targets wait for timers and for each other's work, which a slow machine has no time for in parallel.
+SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests"}
+
+# The quick suite leaves these Swift tests to steps of their own, and runs all others.
+SEED_TESTS = "/(seedsHold|mastersHold)"
+SIMULATOR_TESTS = "/(plantedBugsAreCaught|digestsHold|theSameSeedGivesTheSameRun)"
+SEAWEEDFS_TESTS = r"\.(GoMaster|GoPeers|GoVolumeServer)Tests/"
+PROCESS_TARGET = "ProcessTests"
+
+
+def targets() -> list[str]:
+    """The test targets that run in one process."""
+    return sorted(set(re.findall(r'"(\w+Tests)"', (ROOT / "Package.swift").read_text())) - {PROCESS_TARGET})
+
+
+def swift_tests(pattern: str, *flags: str, build: str = ".build") -> str:
+    """The command for the matching tests, which fails if there are none. `swift test` would lock the build directory."""
+    return shlex.join([f"{build}/debug/weedPackageTests.xctest", "--testing-library", "swift-testing", "--filter", pattern, *flags])
+
+
+def target_tests(target: str, build: str = ".build") -> str:
+    """The command for the tests of one target that are in the quick suite."""
+    order = ["--no-parallel"] * (target in SERIAL_TARGETS)
+    return swift_tests(rf"^{target}\.", "--skip", f"{SEED_TESTS}|{SIMULATOR_TESTS}|{SEAWEEDFS_TESTS}", *order, build=build)
+
+
+def process_checks(binary: str, needs: tuple[str, ...], commands: dict[str, str]) -> list[Step]:
+    """Steps that run real processes of a binary, or of the one that WEED_BINARY names."""
+    setting = "" if os.environ.get("WEED_BINARY") else f"WEED_BINARY=$PWD/{binary} "
+    return [Step(name, setting + command, needs) for name, command in commands.items()]
+
+
+def new_seed() -> int:
+    """A seed that no earlier run had, unless SIMULATION_SEED repeats one. The step's command shows it."""
+    return int(os.environ.get("SIMULATION_SEED") or random.randrange(1 << 30))
+
+
+SETUP = Step("setup", "tools/setup --test", prepares=True)
+BUILD = Step("build", "tools/lib/swift-build --build-tests --explicit-target-dependency-import-check error", ("setup",), prepares=True)
+SEAWEEDFS = Step("install-seaweedfs", "tools/go-original || echo 'SeaweedFS: it cannot be installed' >>$TEST_SKIPS", ("setup",), prepares=True)
+BUILT = ("build",)
+
+
+def quick() -> list[Step]:
+    return [
+        SETUP,
+        Step("tidy", "tools/tidy && tools/lint-python", ("setup",)),
+        BUILD,
+        Step("api", "tools/api-check", BUILT),
+        *process_checks(".build/debug/weed", BUILT, {"failover": "Tests/System/failover.py"}),
+        *(Step(target, target_tests(target), BUILT, background=target in COMPUTING_TARGETS) for target in targets()),
+        Step("seeds", f"SIMULATION_SEED={new_seed()} SIMULATION_COUNT=20 MASTERS_COUNT=20 CLUSTER_COUNT=10 "
+             + swift_tests(SEED_TESTS), BUILT, background=True),
+        Step("runner", "Tests/System/runner.py", ("setup",)),
+    ]
+
+
+def full() -> list[Step]:
+    return [
+        SETUP,
+        BUILD,
+        SEAWEEDFS,
+        Step("build-fuzzer", "tools/fuzz 0", ("setup",), background=True, prepares=True),
+        Step("planted-bugs", swift_tests(SIMULATOR_TESTS), BUILT, background=True),
+        Step("simulate-engine", f"tools/simulate {new_seed()} 500", BUILT, background=True),
+        # These seeds are the same for everyone, so what they find comes from the change under test.
+        Step("simulate-masters", "tools/simulate --masters 1 5000", ("setup",), background=True),
+        Step("simulate-cluster", "tools/simulate --cluster 1 200", BUILT, background=True),
+        *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {
+            PROCESS_TARGET: swift_tests(rf"^{PROCESS_TARGET}\."),
+            "seaweedfs-peers": swift_tests(SEAWEEDFS_TESTS, "--no-parallel"),
+        }),
+        *process_checks(".build/debug/weed", BUILT, {
+            "real-input": "tools/real-input --limit 400 --largest 4000000",
+            "kill-loop": "tools/kill-loop --rounds 3 --threads 4",
+            # The time of a restart says little about a debug build on a busy machine.
+            "memory-check": "tools/memory-check --needles 50000 --large-gb 0.2 --read-mb 4 --reads 4000 --writes 500 --restart-seconds 60",
+            "hostile-clients": "tools/hostile-clients --quick",
+            "masters-check": "tools/masters-check --rounds 1 --genesis 2 --kills 3 --stops 1 --minutes 0.1 --busy",
+            "crash-images": "tools/crash-images --lives 1 --images 25",
+            "cluster-check": "tools/cluster-check --only placement,loss,wipe --limit 300",
+            "move-check": "tools/move-check --only move,crash --moves 4 --crashes 3",
+            "cache-check": "tools/cache-check",
+            "metrics-check": "tools/metrics-check",
+            "docs": "Tests/System/docs.py",
+            "deploy": "Tests/System/deploy.py",
+            "images": "Tests/System/images.py",
+        }),
+        Step("fuzz", "tools/fuzz 3", ("build-fuzzer",)),
+    ]
+
+
+def system() -> list[Step]:
+    release = "true" if os.environ.get("WEED_BINARY") else "tools/build"
+    scripts = {path.stem: f"Tests/System/{path.name}" for path in sorted((ROOT / "Tests/System").glob("*.py"))}
+    for name in ["runner", "library", "thread_sanitizer"]:
+        del scripts[name]
+    tools = ["cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
+             "metrics-check", "move-check", "package-check", "real-input"]
+    return [
+        Step("setup", "tools/setup --system", prepares=True),
+        Step("release", release, ("setup",), prepares=True),
+        SEAWEEDFS,
+        Step("earlier-release", f"tools/build-release {EARLIER_RELEASE}", ("setup",), background=True, prepares=True),
+        Step("build-sanitized", "Tests/System/thread_sanitizer.py --build", ("setup",), background=True, prepares=True),
+        Step("mutants", "tools/mutants", ("setup",), background=True),
+        Step("library", "Tests/System/library.py", ("setup",), background=True),
+        Step("engine-check", "tools/engine-check", ("setup",), background=True),
+        *process_checks(".build/release/weed", ("release",), scripts | {name: f"tools/{name}" for name in tools}),
+        *process_checks(".build/release/weed", ("release", SEAWEEDFS.name), {"interop": "tools/interop", "takeover": "tools/takeover"}),
+        *process_checks(".build/release/weed", ("release", "earlier-release"), {
+            "upgrade-check": f"OLD_WEED=$(tools/build-release {EARLIER_RELEASE}) tools/upgrade-check"}),
+        Step("thread_sanitizer", "Tests/System/thread_sanitizer.py", ("build-sanitized",)),
+    ]
+
+
+def suites() -> dict[str, list[Step]]:
+    return {"quick": quick(), "full": full(), "system": system()}

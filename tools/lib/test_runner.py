@@ -1,0 +1,251 @@
+"""Runs the steps of `tools/test`: times each, keeps its log, and resumes an unfinished run."""
+
+import contextlib
+import dataclasses
+import enum
+import hashlib
+import os
+import re
+import signal
+import subprocess
+import time
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+import skips
+
+POLL_SECONDS = 0.05
+STOP_SECONDS = 10
+# Swift Testing prints two lines for each test. They stay in the log, and the terminal shows the rest.
+PROGRESS = re.compile(r"◇ |✔ (Suite|Test (?!run with))|↳ (Testing Library|Target Platform)|\[\d+/\d+\] ")
+# These variables choose binaries, seeds or sizes, so a step that passed with other values proves nothing.
+SETTINGS = re.compile(r"(WEED|SIMULATION|CLUSTER|MASTERS|RAFT)_\w+|\w+_WEED|SEED|TEST_STRICT")
+
+
+@dataclasses.dataclass(frozen=True)
+class Step:
+    """One shell command that passes by exiting with 0."""
+
+    name: str
+    command: str
+    # These steps must have passed first, and are run when only this one is asked for.
+    needs: tuple[str, ...] = ()
+    # A background step only computes. It gets the processor time that the other steps leave while they wait.
+    background: bool = False
+    # Other steps use what this one builds or installs, so a resumed run repeats it.
+    prepares: bool = False
+    # Background steps get four times as long, because they wait for the processor.
+    limit_seconds: float = 1800
+
+
+class Outcome(enum.Enum):
+    PASSED = "ok"
+    RESUMED = "passed earlier"
+    INCOMPLETE = "ok, but skipped"
+    FAILED = "FAILED"
+    NOT_RUN = "not run"
+
+
+@dataclasses.dataclass(frozen=True)
+class Result:
+    outcome: Outcome
+    seconds: float = 0
+    processor_seconds: float = 0
+    detail: str = ""
+
+    def __str__(self) -> str:
+        times = f"{self.seconds:.0f} s ({self.processor_seconds:.0f} s of processor time)" if self.seconds else ""
+        return ", ".join(filter(None, [self.outcome.value + (self.detail and f": {self.detail}"), times]))
+
+
+def fingerprint(root: Path, environment: Mapping[str, str]) -> str | None:
+    """A hash of the source files and of the settings that steps read; None outside a git checkout."""
+    try:
+        listed = subprocess.run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
+                                cwd=root, capture_output=True, check=True).stdout
+    except (OSError, subprocess.CalledProcessError):
+        return None
+    settings = sorted((name, value) for name, value in environment.items() if SETTINGS.fullmatch(name))
+    digest = hashlib.sha256(repr(settings).encode())
+    # A setting may name a binary, which can change under the same name.
+    for name in sorted({*map(os.fsdecode, listed.split(b"\0")), *(value for _, value in settings)}):
+        path = root / name
+        if os.path.islink(path):
+            digest.update(repr((name, os.readlink(path))).encode())
+        if os.path.isfile(path):
+            digest.update(repr((name, os.access(path, os.X_OK), hashlib.sha256(path.read_bytes()).digest())).encode())
+    return digest.hexdigest()
+
+
+class Record:
+    """The steps of an unfinished run that have passed, with the fingerprint of the tree that they tested."""
+
+    def __init__(self, path: Path, root: Path) -> None:
+        self.path, self.root = path, root
+        self.tree = fingerprint(root, os.environ)
+        lines = path.read_text(errors="replace").splitlines() if path.exists() else []
+        self.passed = {words[1] for words in map(str.split, lines) if len(words) == 3 and words[0] == self.tree}
+
+    def add(self, name: str, seconds: float) -> None:
+        # After an edit during the run, it is unknown which tree the step saw.
+        if self.tree and fingerprint(self.root, os.environ) == self.tree:
+            with self.path.open("a") as file:
+                file.write(f"{self.tree} {name} {seconds:.1f}\n")
+
+    def clear(self) -> None:
+        self.passed = set()
+        self.path.unlink(missing_ok=True)
+
+
+class RunningStep:
+    """A step's process group and its log."""
+
+    def __init__(self, step: Step, root: Path, logs: Path) -> None:
+        self.step, self.began = step, time.monotonic()
+        self.log, self.skips = logs / f"{step.name}.log", logs / f"{step.name}.skips"
+        self.skips.unlink(missing_ok=True)
+        self.shown = 0
+        with self.log.open("wb") as log:
+            self.process = subprocess.Popen(
+                ["bash", "-euo", "pipefail", "-c", step.command], cwd=root, preexec_fn=self.detach,
+                env={**os.environ, skips.VARIABLE: str(self.skips), "PYTHONUNBUFFERED": "1"},
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def detach(self) -> None:
+        # Linux shares the processors equally between sessions, so the idle policy works only within ours.
+        os.setpgid(0, 0)
+        if self.step.background:
+            with contextlib.suppress(OSError):
+                os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+
+    def show(self, is_final: bool = False) -> None:
+        """Prints the lines of the log that are new."""
+        with self.log.open("rb") as log:
+            log.seek(self.shown)
+            data = log.read()
+        if not is_final:
+            data = data[:data.rfind(b"\n") + 1]
+        self.shown += len(data)
+        for line in data.decode(errors="replace").splitlines():
+            if not PROGRESS.match(line):
+                print(line, flush=True)
+
+    def poll(self) -> Result | None:
+        """The result, once the step has ended or reached its limit."""
+        pid, status, usage = os.wait4(self.process.pid, os.WNOHANG)
+        seconds = time.monotonic() - self.began
+        if not pid and seconds < self.step.limit_seconds * (4 if self.step.background else 1):
+            return None
+        if not pid:
+            self.stop()
+            return Result(Outcome.FAILED, seconds, detail="it reached its time limit")
+        self.process.returncode = code = os.waitstatus_to_exitcode(status)
+        # A server that a check left behind would disturb the next step.
+        self.signal(signal.SIGKILL)
+        used = usage.ru_utime + usage.ru_stime
+        if code != 0:
+            return Result(Outcome.FAILED, seconds, used, f"exit code {code}")
+        if self.skips.exists():
+            return Result(Outcome.INCOMPLETE, seconds, used, "; ".join(self.skips.read_text().splitlines()))
+        return Result(Outcome.PASSED, seconds, used)
+
+    def signal(self, number: int) -> bool:
+        """Signals the step's processes; False if none is left."""
+        try:
+            os.killpg(self.process.pid, number)
+        except (ProcessLookupError, PermissionError):
+            return False
+        return True
+
+    def stop(self) -> None:
+        """Interrupts the step, so that it removes its servers, mounts and files, and kills what does not end."""
+        self.signal(signal.SIGINT)
+        deadline = time.monotonic() + STOP_SECONDS
+        while (self.process.poll() is None or self.signal(0)) and time.monotonic() < deadline:
+            time.sleep(POLL_SECONDS)
+        self.signal(signal.SIGKILL)
+        self.process.wait()
+
+
+def with_needs(steps: Sequence[Step], names: Sequence[str]) -> list[Step]:
+    """The named steps and all that they need, in the order of `steps`, where a step follows its needs."""
+    wanted = set(names)
+    for step in reversed(steps):
+        if step.name in wanted:
+            wanted.update(step.needs)
+    return [step for step in steps if step.name in wanted]
+
+
+class Runner:
+    """Runs steps in their order, at most one in the foreground and one in the background."""
+
+    def __init__(self, root: Path, logs: Path, record: Record | None, *, is_strict: bool, keeps_going: bool) -> None:
+        self.root, self.logs, self.record = root, logs, record
+        self.is_strict, self.keeps_going = is_strict, keeps_going
+        self.results: dict[str, Result] = {}
+        self.running: list[RunningStep] = []
+
+    def run(self, steps: Sequence[Step]) -> bool:
+        """Whether every step passed. Prints a table of the results, also after an interruption."""
+        self.logs.mkdir(parents=True, exist_ok=True)
+        began = time.monotonic()
+        passed = self.record.passed if self.record else set()
+        waiting = with_needs(steps, [step.name for step in steps if step.name not in passed])
+        waiting = [step for step in waiting if step.prepares or step.name not in passed]
+        self.results = {step.name: Result(Outcome.RESUMED) for step in steps if step not in waiting}
+        if self.results:
+            print(f"== resuming: {len(self.results)} steps have passed on these files; --restart runs them again")
+        try:
+            while (waiting or self.running) and (self.keeps_going or not self.names(Outcome.FAILED)):
+                waiting = [step for step in waiting if not self.try_to_start(step)]
+                time.sleep(POLL_SECONDS)
+                self.running = [running for running in self.running if not self.try_to_finish(running)]
+        finally:
+            for running in self.running:
+                running.stop()
+            self.results = {step.name: self.results.get(step.name, Result(Outcome.NOT_RUN)) for step in steps}
+            self.summarize(time.monotonic() - began)
+        is_green = not self.names(Outcome.FAILED, Outcome.NOT_RUN)
+        if is_green and self.record:
+            self.record.clear()
+        return is_green
+
+    def names(self, *outcomes: Outcome) -> list[str]:
+        return [name for name, result in self.results.items() if result.outcome in outcomes]
+
+    def try_to_start(self, step: Step) -> bool:
+        """Whether the step has left the queue."""
+        if missing := [name for name in step.needs if name in self.names(Outcome.FAILED, Outcome.NOT_RUN)]:
+            self.results[step.name] = Result(Outcome.NOT_RUN, detail=f"it needs {missing[0]}")
+            return True
+        if any(name not in self.results for name in step.needs):
+            return False
+        if any(running.step.background == step.background for running in self.running):
+            return False
+        print(f"== {step.name}{' (in the background)' * step.background}: {step.command}", flush=True)
+        self.running.append(RunningStep(step, self.root, self.logs))
+        return True
+
+    def try_to_finish(self, running: RunningStep) -> bool:
+        """Whether the step has ended. The output of a background step is shown only then, in one piece."""
+        step, result = running.step, running.poll()
+        if result or not step.background:
+            running.show(is_final=result is not None)
+        if not result:
+            return False
+        if result.outcome is Outcome.INCOMPLETE and self.is_strict:
+            result = dataclasses.replace(result, outcome=Outcome.FAILED, detail=f"skipped {result.detail}")
+        if result.outcome is Outcome.PASSED and self.record:
+            self.record.add(step.name, result.seconds)
+        self.results[step.name] = result
+        print(f"== {step.name}: {result}", flush=True)
+        return True
+
+    def summarize(self, seconds: float) -> None:
+        width = max(map(len, self.results))
+        print("", *(f"{name:{width}}  {result}" for name, result in self.results.items()), sep="\n")
+        for name in self.names(Outcome.FAILED):
+            print(f"The log of {name} is {self.logs / name}.log")
+        print(f"Total time: {seconds // 60:.0f} min {seconds % 60 // 1:.0f} s")
+        print(f"steps: {len(self.names(Outcome.PASSED, Outcome.RESUMED))} passed, {len(self.names(Outcome.FAILED))} failed, "
+              f"{len(self.names(Outcome.INCOMPLETE, Outcome.NOT_RUN))} skipped", flush=True)
