@@ -86,7 +86,8 @@ def check_the_sanitizer():
 
 
 def main():
-    commands = {target: test_plan.target_tests(target, BUILD.name)
+    # Instrumented tests are ten times slower, and would reach their time limits while they wait for each other.
+    commands = {target: test_plan.target_tests(target, is_serial=True, build=BUILD.name)
                 for target in test_plan.targets() if target not in test_plan.COMPUTING_TARGETS} | CLUSTERS
     if sys.argv[1:] == ["--build"]:
         return build()

@@ -35,9 +35,9 @@ def swift_tests(pattern: str, *flags: str, build: str = ".build") -> str:
     return shlex.join([f"{build}/debug/weedPackageTests.xctest", "--testing-library", "swift-testing", "--filter", pattern, *flags])
 
 
-def target_tests(target: str, build: str = ".build") -> str:
+def target_tests(target: str, is_serial: bool, build: str = ".build") -> str:
     """The command for the tests of one target that are in the quick suite."""
-    order = ["--no-parallel"] * (target in SERIAL_TARGETS)
+    order = ["--no-parallel"] * is_serial
     return swift_tests(rf"^{target}\.", "--skip", f"{SEED_TESTS}|{SIMULATOR_TESTS}|{SEAWEEDFS_TESTS}", *order, build=build)
 
 
@@ -65,7 +65,7 @@ def quick() -> list[Step]:
         BUILD,
         Step("api", "tools/api-check", BUILT),
         *process_checks(".build/debug/weed", BUILT, {"failover": "Tests/System/failover.py"}),
-        *(Step(target, target_tests(target), BUILT, background=target in COMPUTING_TARGETS) for target in targets()),
+        *(Step(target, target_tests(target, target in SERIAL_TARGETS), BUILT, background=target in COMPUTING_TARGETS) for target in targets()),
         Step("seeds", f"SIMULATION_SEED={new_seed()} SIMULATION_COUNT=20 MASTERS_COUNT=20 CLUSTER_COUNT=10 "
              + swift_tests(SEED_TESTS), BUILT, background=True),
         Step("runner", "Tests/System/runner.py", ("setup",)),
