@@ -24,6 +24,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
 import private_network  # noqa: E402
+import skips  # noqa: E402
 
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
 PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "tools/README.md"]
@@ -242,4 +243,4 @@ if __name__ == "__main__":
         if ports_in_use():
             sys.exit(f"docs: cannot create a network namespace, and these ports are in use: {ports_in_use()}")
         ENVIRONMENT["WEED_IP"] = "127.0.0.1"
-    unittest.main()
+    skips.run_unit_tests()

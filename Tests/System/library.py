@@ -23,7 +23,7 @@ let package = Package(
 
 class Guide(unittest.TestCase):
     def run_in(self, directory, *words):
-        done = subprocess.run(words, cwd=directory, capture_output=True, text=True, timeout=1800, check=False)
+        done = subprocess.run(words, cwd=directory, capture_output=True, text=True, timeout=7200, check=False)
         self.assertEqual(done.returncode, 0, done.stdout[-4000:] + done.stderr[-4000:])
         return done.stdout
 

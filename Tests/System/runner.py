@@ -86,12 +86,12 @@ class Command(unittest.TestCase):
     def test_an_interrupted_run_stops_its_processes_and_resumes_once(self):
         steps = [Step("build", "true", prepares=True), Step("a", "true", ("build",)),
                  Step("b", "[ -e .pid ] || sh -c 'echo $$ >.new; mv .new .pid; exec sleep 100'", ("build", "a"))]
-        for number in [signal.SIGINT, signal.SIGTERM]:
+        for number, code in [(signal.SIGINT, 130), (signal.SIGTERM, 130), (signal.SIGKILL, -signal.SIGKILL)]:
             (self.root / ".pid").unlink(missing_ok=True)
             process = self.start(steps)
             self.wait_for((self.root / ".pid").exists)
             process.send_signal(number)
-            self.assertEqual(self.finish(process), (130, ["build", "a", "b"]))
+            self.assertEqual(self.finish(process), (code, ["build", "a", "b"]))
             self.assert_ends(".pid")
             self.assertEqual(self.run_steps(steps), (0, ["build", "b"]))
 
@@ -104,6 +104,9 @@ class Command(unittest.TestCase):
         for name in ["source", "untracked"]:
             (self.root / name).write_text("2")
             self.assertEqual(self.run_steps(steps), (1, ["a", "b"]))
+        subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@localhost", "-c", "commit.gpgsign=false",
+                        "commit", "-qm.", "--allow-empty", "--no-verify"], cwd=self.root, check=True)
+        self.assertEqual(self.run_steps(steps), (1, ["a", "b"]))
         for content in "12":
             (self.root / ".binary").write_text(content)
             self.assertEqual(self.run_steps(steps, WEED_BINARY=str(self.root / ".binary")), (1, ["a", "b"]))
@@ -111,9 +114,25 @@ class Command(unittest.TestCase):
             self.assertEqual(self.run_steps(steps, TEST_STRICT="1"), (1, ["a", "b"]))
 
     def test_a_step_that_saw_an_edit_is_not_resumed(self):
-        steps = [Step("a", "echo 2 >source"), Step("b", "printf 1 >source; false")]
+        steps = [Step("a", "echo 2 >source; printf 1 >source"), Step("b", "true"), Step("c", "false")]
         for _ in range(2):
-            self.assertEqual(self.run_steps(steps), (1, ["a", "b"]))
+            self.assertEqual(self.run_steps(steps), (1, ["a", "b", "c"]))
+        self.assertIn("Files were changed during the run", self.output)
+
+    def test_a_step_that_failed_alone_is_not_resumed(self):
+        steps = [Step("a", "[ ! -e .broken ]"), Step("b", "[ -e .broken ]")]
+        self.assertEqual(self.run_steps(steps), (1, ["a", "b"]))
+        (self.root / ".broken").touch()
+        self.assertEqual(self.run_steps(steps, "a"), (1, ["a"]))
+        self.assertEqual(self.run_steps(steps), (1, ["a"]))
+
+    def test_the_seed_stays_until_the_suite_passes(self):
+        for command in ["false", "true", "true"]:
+            self.run_steps([Step("a", f"echo $TEST_SEED >>.seeds; {command}")], SIMULATION_SEED="")
+        failed, repeated, fresh = (self.root / ".seeds").read_text().split()
+        self.assertEqual(failed, repeated)
+        self.assertNotEqual(repeated, fresh)
+        self.assertIn(f"seed {fresh}", self.output)
 
     def test_a_skip_is_listed_and_fails_in_ci(self):
         self.assertEqual(self.run_steps([Step("a", SKIP)])[0], 0)

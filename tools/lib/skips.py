@@ -19,7 +19,8 @@ def skip(what: str, reason: str) -> None:
 
 def run_unit_tests(warnings: str | None = None) -> None:
     """Does what `unittest.main` does, and reports the tests that were skipped."""
-    result = unittest.main(exit=False, warnings=warnings).result
+    # An interruption lets the current test end, because only then does it stop its servers.
+    result = unittest.main(exit=False, catchbreak=True, warnings=warnings).result
     for test, reason in result.skipped:
         skip(test.id(), reason)
-    sys.exit(not result.wasSuccessful())
+    sys.exit(result.shouldStop or not result.wasSuccessful())

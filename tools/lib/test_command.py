@@ -12,13 +12,14 @@ A check that this machine cannot run is listed as skipped. With TEST_STRICT=1, a
 import argparse
 import fcntl
 import os
+import random
 import signal
 import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import test_plan
-from test_runner import Record, Runner, Step, with_needs
+from test_runner import STOP_SIGNALS, Record, Runner, Step, with_needs
 
 
 def choose(suites: Mapping[str, Sequence[Step]], words: Sequence[str]) -> tuple[str, list[Step]]:
@@ -31,6 +32,35 @@ def choose(suites: Mapping[str, Sequence[Step]], words: Sequence[str]) -> tuple[
             return suite, with_needs(suites[suite], names) if names else list(suites[suite])
     raise LookupError(f"{' and '.join(names)}: not among the steps of {' or '.join(candidates)}; "
                       "`tools/test [full|system] --list` shows them")
+
+
+def run(steps: Sequence[Step], root: Path, state: Path, *, is_whole: bool, restarts: bool) -> int:
+    """Runs a whole suite or some of its steps, and returns the exit code. `state` is the suite's directory."""
+    is_strict = os.environ.get("TEST_STRICT", "") not in ("", "0")
+    record = Record(state / "passed", root)
+    if restarts or is_strict:
+        record.save(set())
+    # The seed is new for each run, but stays until the suite passes, so that a repeated run cannot lose a failure.
+    seed = state / "seed"
+    if not seed.exists() or not seed.read_text().isdigit():
+        seed.write_text(str(random.randrange(1 << 30)))
+    os.environ["TEST_SEED"] = os.environ.get("SIMULATION_SEED") or seed.read_text()
+    if any("$TEST_SEED" in step.command for step in steps):
+        print(f"== seed {os.environ['TEST_SEED']}; SIMULATION_SEED repeats it", flush=True)
+    for number in STOP_SIGNALS:
+        # Under nohup, SIGHUP stays ignored.
+        if number == signal.SIGINT or signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, signal.default_int_handler)
+    # The quick suite answers at the first failure. The long ones report all failures of one run.
+    runner = Runner(root, state, record, resumes=is_whole, is_strict=is_strict, keeps_going=state.name != "quick")
+    try:
+        is_green = runner.run(steps)
+    except KeyboardInterrupt:
+        print("Interrupted." + " The same command resumes." * (is_whole and not is_strict), file=sys.stderr)
+        return 130
+    if is_green and is_whole:
+        seed.unlink()
+    return 0 if is_green else 1
 
 
 def main(root: Path, suites: Mapping[str, Sequence[Step]]) -> int:
@@ -49,26 +79,12 @@ def main(root: Path, suites: Mapping[str, Sequence[Step]]) -> int:
 
     state = root / ".build/test-steps" / suite
     state.mkdir(parents=True, exist_ok=True)
-    is_strict = os.environ.get("TEST_STRICT", "") not in ("", "0")
     with open(state / "lock", "w") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             parser.error(f"the {suite} suite is already running in this checkout; wait for it or stop it")
-        # Steps that were asked for by name always run.
-        record = Record(state / "passed", root) if options.words in ([], [suite]) else None
-        if record and (options.restart or is_strict):
-            record.clear()
-        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-            if number == signal.SIGINT or signal.getsignal(number) != signal.SIG_IGN:
-                signal.signal(number, signal.default_int_handler)
-        # The quick suite answers at the first failure. The long ones report all failures of one run.
-        runner = Runner(root, state, record, is_strict=is_strict, keeps_going=suite != "quick")
-        try:
-            return 0 if runner.run(steps) else 1
-        except KeyboardInterrupt:
-            print("Interrupted." + " The same command resumes." * bool(record and not is_strict), file=sys.stderr)
-            return 130
+        return run(steps, root, state, is_whole=options.words in ([], [suite]), restarts=options.restart)
 
 
 if __name__ == "__main__":

@@ -1,11 +1,11 @@
 """The steps of the three suites of `tools/test`. `Tests/System/runner.py` fails if a check is in none of them."""
 
 import os
-import random
 import re
 import shlex
 from pathlib import Path
 
+import skips
 from test_runner import Step
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -47,14 +47,13 @@ def process_checks(binary: str, needs: tuple[str, ...], commands: dict[str, str]
     return [Step(name, setting + command, needs) for name, command in commands.items()]
 
 
-def new_seed() -> int:
-    """A seed that no earlier run had, unless SIMULATION_SEED repeats one. The step's command shows it."""
-    return int(os.environ.get("SIMULATION_SEED") or random.randrange(1 << 30))
+def or_skip(condition: str, line: str) -> str:
+    return f'{condition} || echo {shlex.quote(line)} >>"${skips.VARIABLE}"'
 
 
 SETUP = Step("setup", "tools/setup --test", prepares=True)
 BUILD = Step("build", "tools/lib/swift-build --build-tests --explicit-target-dependency-import-check error", ("setup",), prepares=True)
-SEAWEEDFS = Step("install-seaweedfs", "tools/go-original || echo 'SeaweedFS: it cannot be installed' >>$TEST_SKIPS", ("setup",), prepares=True)
+SEAWEEDFS = Step("install-seaweedfs", or_skip("tools/go-original", "SeaweedFS: it cannot be installed"), ("setup",), prepares=True)
 BUILT = ("build",)
 
 
@@ -62,13 +61,15 @@ def quick() -> list[Step]:
     return [
         SETUP,
         Step("tidy", "tools/tidy && tools/lint-python", ("setup",)),
+        Step("runner", "Tests/System/runner.py", ("setup",), background=True),
         BUILD,
         Step("api", "tools/api-check", BUILT),
         *process_checks(".build/debug/weed", BUILT, {"failover": "Tests/System/failover.py"}),
         *(Step(target, target_tests(target, target in SERIAL_TARGETS), BUILT, background=target in COMPUTING_TARGETS) for target in targets()),
-        Step("seeds", f"SIMULATION_SEED={new_seed()} SIMULATION_COUNT=20 MASTERS_COUNT=20 CLUSTER_COUNT=10 "
+        Step("seeds", "SIMULATION_SEED=$TEST_SEED SIMULATION_COUNT=20 MASTERS_COUNT=20 CLUSTER_COUNT=10 "
              + swift_tests(SEED_TESTS), BUILT, background=True),
-        Step("runner", "Tests/System/runner.py", ("setup",)),
+        # Swift Testing leaves these tests out by itself, and tells no program about it.
+        Step("root", or_skip("[ $EUID = 0 ]", "the in-process tests that mount a file system: they need root")),
     ]
 
 
@@ -79,7 +80,7 @@ def full() -> list[Step]:
         SEAWEEDFS,
         Step("build-fuzzer", "tools/fuzz 0", ("setup",), background=True, prepares=True),
         Step("planted-bugs", swift_tests(SIMULATOR_TESTS), BUILT, background=True),
-        Step("simulate-engine", f"tools/simulate {new_seed()} 500", BUILT, background=True),
+        Step("simulate-engine", "tools/simulate $TEST_SEED 500", BUILT, background=True),
         # These seeds are the same for everyone, so what they find comes from the change under test.
         Step("simulate-masters", "tools/simulate --masters 1 5000", ("setup",), background=True),
         Step("simulate-cluster", "tools/simulate --cluster 1 200", BUILT, background=True),

@@ -9,7 +9,7 @@ import re
 import signal
 import subprocess
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 import skips
@@ -20,6 +20,9 @@ STOP_SECONDS = 10
 PROGRESS = re.compile(r"◇ |✔ (Suite|Test (?!run with))|↳ (Testing Library|Target Platform)|\[\d+/\d+\] ")
 # These variables choose binaries, seeds or sizes, so a step that passed with other values proves nothing.
 SETTINGS = re.compile(r"(WEED|SIMULATION|CLUSTER|MASTERS|RAFT)_\w+|\w+_WEED|SEED|TEST_STRICT")
+STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+# Each step starts with this. It interrupts the step when the runner closes its standard input, or is killed.
+WATCHDOG = "exec 3<&0 </dev/null; { read -ru 3 || kill -INT 0; } & exec 3<&-; "
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,27 +57,47 @@ class Result:
     detail: str = ""
 
     def __str__(self) -> str:
-        times = f"{self.seconds:.0f} s ({self.processor_seconds:.0f} s of processor time)" if self.seconds else ""
+        times = f"{self.seconds:.0f} s" if self.seconds else ""
+        if self.processor_seconds >= 1:
+            times += f" ({self.processor_seconds:.0f} s of processor time)"
         return ", ".join(filter(None, [self.outcome.value + (self.detail and f": {self.detail}"), times]))
 
 
-def fingerprint(root: Path, environment: Mapping[str, str]) -> str | None:
-    """A hash of the source files and of the settings that steps read; None outside a git checkout."""
+def git(root: Path, *words: str) -> bytes:
+    """What git prints; nothing if it fails, as it does outside a checkout."""
     try:
-        listed = subprocess.run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
-                                cwd=root, capture_output=True, check=True).stdout
+        return subprocess.run(["git", *words], cwd=root, capture_output=True, check=True).stdout
     except (OSError, subprocess.CalledProcessError):
-        return None
-    settings = sorted((name, value) for name, value in environment.items() if SETTINGS.fullmatch(name))
-    digest = hashlib.sha256(repr(settings).encode())
-    # A setting may name a binary, which can change under the same name.
-    for name in sorted({*map(os.fsdecode, listed.split(b"\0")), *(value for _, value in settings)}):
-        path = root / name
-        if os.path.islink(path):
-            digest.update(repr((name, os.readlink(path))).encode())
-        if os.path.isfile(path):
-            digest.update(repr((name, os.access(path, os.X_OK), hashlib.sha256(path.read_bytes()).digest())).encode())
-    return digest.hexdigest()
+        return b""
+
+
+class Tree:
+    """What a step's result depends on: the source files, the last commit, which some steps clone, and the settings."""
+
+    def __init__(self, root: Path) -> None:
+        listed = git(root, "ls-files", "-z", "--cached", "--others", "--exclude-standard")
+        self.is_known = bool(listed)
+        settings = sorted((name, value) for name, value in os.environ.items() if SETTINGS.fullmatch(name))
+        self.context = repr((git(root, "rev-parse", "HEAD"), settings))
+        # A setting may name a binary, which can change under the same name.
+        names = {*map(os.fsdecode, listed.split(b"\0")), *(value for _, value in settings)}
+        self.paths = [root / name for name in sorted(names) if os.path.isfile(root / name) or os.path.islink(root / name)]
+
+    def fingerprint(self) -> str:
+        """A hash of the contents."""
+        digest = hashlib.sha256(self.context.encode())
+        for path in self.paths:
+            link = path.is_symlink() and os.readlink(path)
+            content = path.is_file() and hashlib.sha256(path.read_bytes()).digest()
+            digest.update(repr((str(path), link, os.access(path, os.X_OK), content)).encode())
+        return digest.hexdigest()
+
+    def stamp(self) -> object:
+        """A value that also differs after an edit that was undone, which a build may have seen."""
+        try:
+            return self.context, [(path, path.lstat().st_mtime_ns) for path in self.paths]
+        except FileNotFoundError:
+            return object()
 
 
 class Record:
@@ -82,19 +105,18 @@ class Record:
 
     def __init__(self, path: Path, root: Path) -> None:
         self.path, self.root = path, root
-        self.tree = fingerprint(root, os.environ)
-        lines = path.read_text(errors="replace").splitlines() if path.exists() else []
-        self.passed = {words[1] for words in map(str.split, lines) if len(words) == 3 and words[0] == self.tree}
+        tree = Tree(root)
+        self.stamp, self.fingerprint = tree.stamp(), tree.fingerprint() if tree.is_known else None
+        first, *names = path.read_text(errors="replace").split("\n") if path.exists() else [""]
+        self.passed = set(filter(None, names)) if first == self.fingerprint else set()
 
-    def add(self, name: str, seconds: float) -> None:
-        # After an edit during the run, it is unknown which tree the step saw.
-        if self.tree and fingerprint(self.root, os.environ) == self.tree:
-            with self.path.open("a") as file:
-                file.write(f"{self.tree} {name} {seconds:.1f}\n")
+    @property
+    def is_tree_unchanged(self) -> bool:
+        return Tree(self.root).stamp() == self.stamp
 
-    def clear(self) -> None:
-        self.passed = set()
-        self.path.unlink(missing_ok=True)
+    def save(self, passed: set[str]) -> None:
+        self.passed = passed
+        self.path.write_text("\n".join([self.fingerprint or "", *sorted(passed)]))
 
 
 class RunningStep:
@@ -107,9 +129,9 @@ class RunningStep:
         self.shown = 0
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(
-                ["bash", "-euo", "pipefail", "-c", step.command], cwd=root, preexec_fn=self.detach,
+                ["bash", "-euo", "pipefail", "-c", WATCHDOG + step.command], cwd=root, preexec_fn=self.detach,
                 env={**os.environ, skips.VARIABLE: str(self.skips), "PYTHONUNBUFFERED": "1"},
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                stdin=subprocess.PIPE, stdout=log, stderr=log)
 
     def detach(self) -> None:
         # Linux shares the processors equally between sessions, so the idle policy works only within ours.
@@ -142,6 +164,7 @@ class RunningStep:
         self.process.returncode = code = os.waitstatus_to_exitcode(status)
         # A server that a check left behind would disturb the next step.
         self.signal(signal.SIGKILL)
+        self.interrupt()
         used = usage.ru_utime + usage.ru_stime
         if code != 0:
             return Result(Outcome.FAILED, seconds, used, f"exit code {code}")
@@ -157,9 +180,13 @@ class RunningStep:
             return False
         return True
 
+    def interrupt(self) -> None:
+        if self.process.stdin:
+            self.process.stdin.close()
+
     def stop(self) -> None:
         """Interrupts the step, so that it removes its servers, mounts and files, and kills what does not end."""
-        self.signal(signal.SIGINT)
+        self.interrupt()
         deadline = time.monotonic() + STOP_SECONDS
         while (self.process.poll() is None or self.signal(0)) and time.monotonic() < deadline:
             time.sleep(POLL_SECONDS)
@@ -179,9 +206,9 @@ def with_needs(steps: Sequence[Step], names: Sequence[str]) -> list[Step]:
 class Runner:
     """Runs steps in their order, at most one in the foreground and one in the background."""
 
-    def __init__(self, root: Path, logs: Path, record: Record | None, *, is_strict: bool, keeps_going: bool) -> None:
+    def __init__(self, root: Path, logs: Path, record: Record, *, resumes: bool, is_strict: bool, keeps_going: bool) -> None:
         self.root, self.logs, self.record = root, logs, record
-        self.is_strict, self.keeps_going = is_strict, keeps_going
+        self.resumes, self.is_strict, self.keeps_going = resumes, is_strict, keeps_going
         self.results: dict[str, Result] = {}
         self.running: list[RunningStep] = []
 
@@ -189,7 +216,7 @@ class Runner:
         """Whether every step passed. Prints a table of the results, also after an interruption."""
         self.logs.mkdir(parents=True, exist_ok=True)
         began = time.monotonic()
-        passed = self.record.passed if self.record else set()
+        passed = self.record.passed if self.resumes else set()
         waiting = with_needs(steps, [step.name for step in steps if step.name not in passed])
         waiting = [step for step in waiting if step.prepares or step.name not in passed]
         self.results = {step.name: Result(Outcome.RESUMED) for step in steps if step not in waiting}
@@ -201,14 +228,23 @@ class Runner:
                 time.sleep(POLL_SECONDS)
                 self.running = [running for running in self.running if not self.try_to_finish(running)]
         finally:
-            for running in self.running:
-                running.stop()
+            self.stop_all()
             self.results = {step.name: self.results.get(step.name, Result(Outcome.NOT_RUN)) for step in steps}
             self.summarize(time.monotonic() - began)
         is_green = not self.names(Outcome.FAILED, Outcome.NOT_RUN)
-        if is_green and self.record:
-            self.record.clear()
+        if is_green and self.resumes:
+            self.record.save(set())
         return is_green
+
+    def stop_all(self) -> None:
+        # A second Ctrl-C must not cut the cleanup short.
+        for number in STOP_SIGNALS:
+            signal.signal(number, signal.SIG_IGN)
+        for running in self.running:
+            running.interrupt()
+        for running in self.running:
+            running.stop()
+            self.results[running.step.name] = Result(Outcome.NOT_RUN, time.monotonic() - running.began, detail="it was stopped")
 
     def names(self, *outcomes: Outcome) -> list[str]:
         return [name for name, result in self.results.items() if result.outcome in outcomes]
@@ -223,6 +259,7 @@ class Runner:
         if any(running.step.background == step.background for running in self.running):
             return False
         print(f"== {step.name}{' (in the background)' * step.background}: {step.command}", flush=True)
+        self.record.save(self.record.passed - {step.name})
         self.running.append(RunningStep(step, self.root, self.logs))
         return True
 
@@ -235,8 +272,8 @@ class Runner:
             return False
         if result.outcome is Outcome.INCOMPLETE and self.is_strict:
             result = dataclasses.replace(result, outcome=Outcome.FAILED, detail=f"skipped {result.detail}")
-        if result.outcome is Outcome.PASSED and self.record:
-            self.record.add(step.name, result.seconds)
+        if result.outcome is Outcome.PASSED and self.resumes and self.record.is_tree_unchanged:
+            self.record.save(self.record.passed | {step.name})
         self.results[step.name] = result
         print(f"== {step.name}: {result}", flush=True)
         return True
@@ -246,6 +283,8 @@ class Runner:
         print("", *(f"{name:{width}}  {result}" for name, result in self.results.items()), sep="\n")
         for name in self.names(Outcome.FAILED):
             print(f"The log of {name} is {self.logs / name}.log")
+        if not self.record.is_tree_unchanged:
+            print("Files were changed during the run, so its results may not hold for them.")
         print(f"Total time: {seconds // 60:.0f} min {seconds % 60 // 1:.0f} s")
         print(f"steps: {len(self.names(Outcome.PASSED, Outcome.RESUMED))} passed, {len(self.names(Outcome.FAILED))} failed, "
               f"{len(self.names(Outcome.INCOMPLETE, Outcome.NOT_RUN))} skipped", flush=True)
