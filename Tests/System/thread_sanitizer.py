@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -23,14 +24,17 @@ from harness import fail, say
 
 BUILD = ROOT / ".build-tsan"
 REPORTS = BUILD / "reports"
-ANNOTATIONS = BUILD / "mutex_annotations.o"
+# These files prevent false reports where Swift's own libraries synchronize.
+ANNOTATIONS = {source: BUILD / f"{source.stem}.o" for source in sorted((ROOT / "tools/lib").glob("*_annotations.*"))}
+LINK = [word for output in ANNOTATIONS.values() for word in ("-Xlinker", output)]
 CLUSTERS = {
     "failover": "Tests/System/failover.py",
     "kill-loop": "tools/kill-loop --rounds 3 --threads 4",
     "cluster-check": "tools/cluster-check --only placement,loss,wipe --limit 300",
     "move-check": "tools/move-check --only move,crash --moves 4 --crashes 3",
 }
-# Four threads count under a contended Mutex, or without it if there is an argument.
+# Four threads count under a contended Mutex, or without it if there is an argument. Then a thread counts and resumes
+# a continuation, once before its task has suspended and once after.
 PROBE = """
 import Glibc
 import Synchronization
@@ -47,42 +51,73 @@ for index in threads.indices {
     }, nil)
 }
 for thread in threads { pthread_join(thread, nil) }
+
+nonisolated(unsafe) var waiting: CheckedContinuation<Void, Never>?
+@concurrent func handOver(pause: UInt32) async {
+    await withCheckedContinuation { continuation in
+        waiting = continuation
+        var thread = pthread_t()
+        pthread_create(&thread, nil, { _ in
+            usleep(20_000)
+            count += 1
+            waiting?.resume()
+            return nil
+        }, nil)
+        pthread_detach(thread)
+        usleep(pause)
+    }
+    count += 1
+}
+await handOver(pause: 200_000)
+await handOver(pause: 0)
 """
 
 
 def build():
     BUILD.mkdir(exist_ok=True)
-    source = ROOT / "tools/lib/mutex_annotations.c"
-    if not ANNOTATIONS.exists() or ANNOTATIONS.stat().st_mtime < source.stat().st_mtime:
-        # Only Clang knows Swift's calling convention, and the toolchain has one.
-        clang = Path(shutil.which("swiftc")).resolve().with_name("clang")
-        subprocess.run([clang if clang.exists() else "clang", "-c", "-O1", "-fPIC", source, "-o", ANNOTATIONS], check=True)
-        # The package manager does not know that the programs depend on this file.
-        for name in ["weed", "weedPackageTests.xctest"]:
-            (BUILD / "debug" / name).unlink(missing_ok=True)
-    subprocess.run(["tools/lib/swift-build", "--build-tests", "--sanitize=thread", "--scratch-path", BUILD, "-Xlinker", ANNOTATIONS,
+    # Only Clang knows Swift's calling convention, and the toolchain has one.
+    clang = Path(shutil.which("swiftc")).resolve().with_name("clang")
+    compilers = {".c": [clang if clang.exists() else "clang", "-fPIC"], ".swift": ["swiftc", "-parse-as-library"]}
+    for source, output in ANNOTATIONS.items():
+        if not output.exists() or output.stat().st_mtime < source.stat().st_mtime:
+            subprocess.run([*compilers[source.suffix], "-c", source, "-o", output], check=True)
+            # The package manager does not know that the programs depend on this file.
+            for name in ["weed", "weedPackageTests.xctest"]:
+                (BUILD / "debug" / name).unlink(missing_ok=True)
+    subprocess.run(["tools/lib/swift-build", "--build-tests", "--sanitize=thread", "--scratch-path", BUILD, *LINK,
                     "-debug-info-format", "none", "-Xswiftc", "-gline-tables-only"], cwd=ROOT, check=True)
 
 
 def run(name, command):
-    """The exit code of a command, and the reports of all its processes."""
+    """The exit code and output of a command, and the reports of all its processes."""
     # weed has its own handler for SIGBUS, which tests provoke.
     options = f"log_path='{REPORTS / name}' exitcode=0 handle_sigbus=0"
     environment = {**os.environ, "TSAN_OPTIONS": options, "WEED_BINARY": str(BUILD / "debug/weed")}
-    code = subprocess.run(command, shell=True, cwd=ROOT, env=environment, check=False).returncode
-    return code, "".join(path.read_text(errors="replace") for path in sorted(REPORTS.glob(f"{name}.*")))
+    done = subprocess.run(command, shell=True, cwd=ROOT, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, errors="replace", check=False)
+    return done.returncode, done.stdout, "".join(path.read_text(errors="replace") for path in sorted(REPORTS.glob(f"{name}.*")))
 
 
 def check_the_sanitizer():
     """A silent run proves something only if a planted race is reported."""
     with tempfile.TemporaryDirectory() as directory:
-        subprocess.run(["swiftc", "-sanitize=thread", "-Xlinker", ANNOTATIONS, "-o", f"{directory}/probe", "-"],
+        subprocess.run(["swiftc", "-sanitize=thread", *LINK, "-o", f"{directory}/probe", "-"],
                        input=PROBE, text=True, check=True)
-        if (locked := run("probe-locked", f"{directory}/probe")) != (0, ""):
-            fail(f"a correct use of Mutex is reported; tools/lib/mutex_annotations.c may not fit this toolchain: {locked}")
-        code, reports = run("probe-racing", f"{directory}/probe race")
+        if (locked := run("probe-locked", f"{directory}/probe")) != (0, "", ""):
+            fail(f"correct synchronization is reported; the annotations in tools/lib may not fit this toolchain: {locked}")
+        code, _, reports = run("probe-racing", f"{directory}/probe race")
         if code != 0 or not reports:
             fail("a planted race is not reported")
+
+
+def check(name, command):
+    """Whether a command passes without a report."""
+    began = time.monotonic()
+    code, output, reports = run(name, command)
+    if reports:
+        output += subprocess.run(["swift", "demangle", "--simplified"], input=reports[:20_000], capture_output=True, text=True, check=False).stdout
+    say(f"{output}thread sanitizer: {name}: exit code {code}, {reports.count('SUMMARY:')} reports, {time.monotonic() - began:.0f} s")
+    return code == 0 and not reports
 
 
 def main():
@@ -97,17 +132,11 @@ def main():
     shutil.rmtree(REPORTS, ignore_errors=True)
     REPORTS.mkdir()
     check_the_sanitizer()
-    failed = []
-    for name in sys.argv[1:] or commands:
-        began = time.monotonic()
-        code, reports = run(name, commands[name])
-        if reports:
-            subprocess.run(["swift", "demangle", "--simplified"], input=reports[:20_000], text=True, check=False)
-        if code != 0 or reports:
-            failed.append(name)
-        say(f"thread sanitizer: {name}: exit code {code}, {reports.count('SUMMARY:')} reports, {time.monotonic() - began:.0f} s")
-    if failed:
-        fail(f"{', '.join(failed)}; the reports are in {REPORTS}")
+    names = sys.argv[1:] or list(commands)
+    with ThreadPoolExecutor(2) as pool:
+        passes = list(pool.map(lambda name: check(name, commands[name]), names))
+    if not all(passes):
+        fail(f"{', '.join(name for name, passed in zip(names, passes, strict=True) if not passed)}; the reports are in {REPORTS}")
 
 
 if __name__ == "__main__":
