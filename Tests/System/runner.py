@@ -17,7 +17,7 @@ LIBRARY = str(ROOT / "tools/lib")
 sys.dont_write_bytecode = True
 sys.path.insert(0, LIBRARY)
 import test_plan
-from test_runner import Step
+from test_runner import Lane, Step
 
 # These scripts build, generate, measure or serve users. Any other script in tools/ is a check.
 NO_CHECKS = {
@@ -26,8 +26,8 @@ NO_CHECKS = {
 }
 PROGRAM = """
 import sys, pathlib, test_command
-from test_runner import Step
-sys.exit(test_command.main(pathlib.Path.cwd(), dict.fromkeys(["quick", "full", "system"], {steps!r})))
+from test_runner import Lane, Step
+sys.exit(test_command.main(pathlib.Path.cwd(), dict.fromkeys(["quick", "full", "system"], {steps})))
 """
 SKIP = f"{sys.executable} -c \"import skips; skips.skip('mounts', 'no root')\""
 
@@ -45,8 +45,9 @@ class Command(unittest.TestCase):
         """Each step first adds its name to the file .ran."""
         (self.root / ".ran").write_text("")
         steps = [Step(**{**vars(step), "command": f"echo {step.name} >>.ran; {step.command}"}) for step in steps]
+        source = re.sub(r"<(Lane\.\w+): '\w+'>", r"\1", repr(steps))
         environment = {**os.environ, "TEST_STRICT": "", "PYTHONPATH": LIBRARY, "PYTHONDONTWRITEBYTECODE": "1", **settings}
-        return subprocess.Popen([sys.executable, "-c", PROGRAM.format(steps=steps), *words], cwd=self.root,
+        return subprocess.Popen([sys.executable, "-c", PROGRAM.format(steps=source), *words], cwd=self.root,
                                 env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def finish(self, process):
@@ -79,7 +80,7 @@ class Command(unittest.TestCase):
         self.assertRegex(self.output, r"(?s)\nthe cause\n.*\nb  not run: it needs a\nc  ok, \d+ s.*steps: 1 passed, 1 failed, 1 skipped\n$")
 
     def test_a_background_step_runs_beside_the_others_and_its_failure_counts(self):
-        steps = [Step("a", "until [ -e .b ]; do sleep 0.01; done; kill -SEGV $$", background=True), Step("b", "touch .b")]
+        steps = [Step("a", "until [ -e .b ]; do sleep 0.01; done; kill -SEGV $$", lane=Lane.BACKGROUND), Step("b", "touch .b")]
         self.assertEqual(self.run_steps(steps)[0], 1)
         self.assertRegex(self.output, r"\na  FAILED.*\nb  ok")
 

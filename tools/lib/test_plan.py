@@ -6,7 +6,7 @@ import shlex
 from pathlib import Path
 
 import skips
-from test_runner import Step
+from test_runner import Lane, Step
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -15,6 +15,8 @@ EARLIER_RELEASE = "de21006"
 
 # These targets only compute, so they may get the processor as late as the background does.
 COMPUTING_TARGETS = {"BytesTests", "ClusterSimulationTests", "RaftTests", "SimulationTests"}
+# These targets use the processor for a fraction of their time.
+WAITING_TARGETS = {"HTTPClientTests", "RaftNodeTests", "RPCTests"}
 # The tests of these targets wait for timers and for each other's work, which a slow machine has no time for in parallel.
 SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests"}
 
@@ -28,6 +30,10 @@ PROCESS_TARGET = "ProcessTests"
 def targets() -> list[str]:
     """The test targets that run in one process."""
     return sorted(set(re.findall(r'"(\w+Tests)"', (ROOT / "Package.swift").read_text())) - {PROCESS_TARGET})
+
+
+def lane_of(target: str) -> Lane:
+    return Lane.BACKGROUND if target in COMPUTING_TARGETS else Lane.SIDE if target in WAITING_TARGETS else Lane.MAIN
 
 
 def swift_tests(pattern: str, *flags: str, build: str = ".build") -> str:
@@ -60,14 +66,14 @@ BUILT = ("build",)
 def quick() -> list[Step]:
     return [
         SETUP,
-        Step("tidy", "tools/tidy && tools/lint-python", ("setup",)),
-        Step("runner", "Tests/System/runner.py", ("setup",), background=True),
+        Step("tidy", "tools/tidy && tools/lint-python", ("setup",), Lane.SIDE),
+        Step("runner", "Tests/System/runner.py", ("setup",), Lane.SIDE),
         BUILD,
         Step("api", "tools/api-check", BUILT),
         *process_checks(".build/debug/weed", BUILT, {"failover": "Tests/System/failover.py"}),
-        *(Step(target, target_tests(target, target in SERIAL_TARGETS), BUILT, background=target in COMPUTING_TARGETS) for target in targets()),
+        *(Step(target, target_tests(target, target in SERIAL_TARGETS), BUILT, lane_of(target)) for target in targets()),
         Step("seeds", "SIMULATION_SEED=$TEST_SEED SIMULATION_COUNT=20 MASTERS_COUNT=20 CLUSTER_COUNT=10 "
-             + swift_tests(SEED_TESTS), BUILT, background=True),
+             + swift_tests(SEED_TESTS), BUILT, Lane.BACKGROUND),
         # Swift Testing leaves these tests out by itself, and tells no program about it.
         Step("root", or_skip("[ $EUID = 0 ]", "the in-process tests that mount a file system: they need root")),
     ]
@@ -78,12 +84,12 @@ def full() -> list[Step]:
         SETUP,
         BUILD,
         SEAWEEDFS,
-        Step("build-fuzzer", "tools/fuzz 0", ("setup",), background=True, prepares=True),
-        Step("planted-bugs", swift_tests(SIMULATOR_TESTS), BUILT, background=True),
-        Step("simulate-engine", "tools/simulate $TEST_SEED 500", BUILT, background=True),
+        Step("build-fuzzer", "tools/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
+        Step("planted-bugs", swift_tests(SIMULATOR_TESTS), BUILT, Lane.BACKGROUND),
+        Step("simulate-engine", "tools/simulate $TEST_SEED 500", BUILT, Lane.BACKGROUND),
         # These seeds are the same for everyone, so what they find comes from the change under test.
-        Step("simulate-masters", "tools/simulate --masters 1 5000", ("setup",), background=True),
-        Step("simulate-cluster", "tools/simulate --cluster 1 200", BUILT, background=True),
+        Step("simulate-masters", "tools/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
+        Step("simulate-cluster", "tools/simulate --cluster 1 200", BUILT, Lane.BACKGROUND),
         *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {
             PROCESS_TARGET: swift_tests(rf"^{PROCESS_TARGET}\."),
             "seaweedfs-peers": swift_tests(SEAWEEDFS_TESTS, "--no-parallel"),
@@ -119,11 +125,11 @@ def system() -> list[Step]:
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),
         SEAWEEDFS,
-        Step("earlier-release", f"tools/build-release {EARLIER_RELEASE}", ("setup",), background=True, prepares=True),
-        Step("build-sanitized", "Tests/System/thread_sanitizer.py --build", ("setup",), background=True, prepares=True),
-        Step("mutants", "tools/mutants", ("setup",), background=True),
-        Step("library", "Tests/System/library.py", ("setup",), background=True),
-        Step("engine-check", "tools/engine-check", ("setup",), background=True),
+        Step("earlier-release", f"tools/build-release {EARLIER_RELEASE}", ("setup",), Lane.BACKGROUND, prepares=True),
+        Step("build-sanitized", "Tests/System/thread_sanitizer.py --build", ("setup",), Lane.BACKGROUND, prepares=True),
+        Step("mutants", "tools/mutants", ("setup",), Lane.BACKGROUND),
+        Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
+        Step("engine-check", "tools/engine-check", ("setup",), Lane.BACKGROUND),
         *process_checks(".build/release/weed", ("release",), scripts | {name: f"tools/{name}" for name in tools}),
         *process_checks(".build/release/weed", ("release", SEAWEEDFS.name), {"interop": "tools/interop", "takeover": "tools/takeover"}),
         *process_checks(".build/release/weed", ("release", "earlier-release"), {

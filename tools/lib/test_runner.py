@@ -25,6 +25,17 @@ STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 WATCHDOG = "exec 3<&0 </dev/null; { read -ru 3 || kill -INT 0; } & exec 3<&-; "
 
 
+class Lane(enum.Enum):
+    """Each lane runs one step at a time, beside those of the other lanes."""
+
+    # Only this lane shows its output at once. The others show it in one piece when a step ends.
+    MAIN = "main"
+    # These steps mostly wait for timers, or are short, so they hardly disturb the main lane.
+    SIDE = "side"
+    # These steps only compute. They get the processor time that the other lanes leave.
+    BACKGROUND = "background"
+
+
 @dataclasses.dataclass(frozen=True)
 class Step:
     """One shell command that passes by exiting with 0."""
@@ -33,8 +44,7 @@ class Step:
     command: str
     # These steps must have passed first, and are run when only this one is asked for.
     needs: tuple[str, ...] = ()
-    # A background step only computes. It gets the processor time that the other steps leave while they wait.
-    background: bool = False
+    lane: Lane = Lane.MAIN
     # Other steps use what this one builds or installs, so a resumed run repeats it.
     prepares: bool = False
     # Background steps get four times as long, because they wait for the processor.
@@ -136,7 +146,7 @@ class RunningStep:
     def detach(self) -> None:
         # Linux shares the processors equally between sessions, so the idle policy works only within ours.
         os.setpgid(0, 0)
-        if self.step.background:
+        if self.step.lane is Lane.BACKGROUND:
             with contextlib.suppress(OSError):
                 os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
 
@@ -156,7 +166,7 @@ class RunningStep:
         """The result, once the step has ended or reached its limit."""
         pid, status, usage = os.wait4(self.process.pid, os.WNOHANG)
         seconds = time.monotonic() - self.began
-        if not pid and seconds < self.step.limit_seconds * (4 if self.step.background else 1):
+        if not pid and seconds < self.step.limit_seconds * (4 if self.step.lane is Lane.BACKGROUND else 1):
             return None
         if not pid:
             self.stop()
@@ -204,7 +214,7 @@ def with_needs(steps: Sequence[Step], names: Sequence[str]) -> list[Step]:
 
 
 class Runner:
-    """Runs steps in their order, at most one in the foreground and one in the background."""
+    """Runs each step when its needs have passed and its lane is free; earlier steps go first."""
 
     def __init__(self, root: Path, logs: Path, record: Record, *, resumes: bool, is_strict: bool, keeps_going: bool) -> None:
         self.root, self.logs, self.record = root, logs, record
@@ -256,17 +266,17 @@ class Runner:
             return True
         if any(name not in self.results for name in step.needs):
             return False
-        if any(running.step.background == step.background for running in self.running):
+        if any(running.step.lane is step.lane for running in self.running):
             return False
-        print(f"== {step.name}{' (in the background)' * step.background}: {step.command}", flush=True)
+        print(f"== {step.name}{f' ({step.lane.value} lane)' * (step.lane is not Lane.MAIN)}: {step.command}", flush=True)
         self.record.save(self.record.passed - {step.name})
         self.running.append(RunningStep(step, self.root, self.logs))
         return True
 
     def try_to_finish(self, running: RunningStep) -> bool:
-        """Whether the step has ended. The output of a background step is shown only then, in one piece."""
+        """Whether the step has ended."""
         step, result = running.step, running.poll()
-        if result or not step.background:
+        if result or step.lane is Lane.MAIN:
             running.show(is_final=result is not None)
         if not result:
             return False
