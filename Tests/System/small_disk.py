@@ -214,12 +214,19 @@ class Disks(DiskTest):
         self.assertFalse(directory.exists())
 
         directory.mkdir()
-        self.start_volume(directory)
+        server = self.start_volume(directory)
         self.check(self.store_some(1, 5000))
         self.assertGreaterEqual(request("GET", f"{VOLUME}/{fid}")[0], 500)
-        self.eventually(lambda: "missing-volumes" in self.status().stdout, "a report")
+        volume = fid.split(",")[0]
+        self.eventually(lambda: f"`weed volume forget {volume} " in self.status().stdout, "a report")
         self.assertEqual(self.status().returncode, 1)
+        # The masters' catalog still has the volume, so the server's list alone does not settle the loss.
         (directory / "missing-volumes").unlink()
+        stop(server)
+        self.start_volume(directory)
+        self.assertIn(f"`weed volume forget {volume} ", self.status().stdout)
+        forgotten = self.weed("volume", "forget", f"-master={MASTER}", volume)
+        self.assertEqual(forgotten.returncode, 0, forgotten.stderr)
         self.eventually(lambda: self.status().returncode == 0, "a healthy cluster")
 
 

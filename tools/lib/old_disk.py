@@ -73,6 +73,8 @@ class OldDisk:
         for process, _ in others:
             process.start()
         self.cluster.volumes += others
+        # Lookups name the members from the catalog, before their servers listen.
+        self.cluster.wait("the other servers", lambda: all(self.cluster.knows(port) for _, port in others))
         self.cluster.wait("the volume", self.is_repaired)
 
     def watch(self, holders, seconds):
