@@ -22,7 +22,9 @@ final class Child {
         process.executableURL =
             URL(filePath: program ?? Repository.weed)
         process.arguments = arguments
-        process.environment = ProcessInfo.processInfo.environment.merging(environment) { $1 }
+        // weed would take the variables that steer the tests for its own settings, and warn of them.
+        let inherited = ProcessInfo.processInfo.environment.filter { !$0.key.hasPrefix("WEED_") }
+        process.environment = inherited.merging(environment) { $1 }
         process.standardOutput = try FileHandle(forWritingTo: outputPath)
         process.standardError = try FileHandle(forWritingTo: errorPath)
         process.standardInput = holdsInput ? input : FileHandle.nullDevice
