@@ -2,7 +2,6 @@
 """Runs the tests and real clusters under the thread sanitizer, and fails if it reports anything.
 
     Tests/System/thread_sanitizer.py [NAME...]   build into .build-tsan, then run all, or the named targets and checks
-    Tests/System/thread_sanitizer.py --build     only build
 
 Every process writes its reports to .build-tsan/reports, so a race also counts in a server that a check kills.
 """
@@ -124,8 +123,6 @@ def main():
     # Instrumented tests are ten times slower, and would reach their time limits while they wait for each other.
     commands = {target: test_plan.target_tests(target, is_serial=True, build=BUILD.name)
                 for target in test_plan.targets() if target not in test_plan.COMPUTING_TARGETS} | CLUSTERS
-    if sys.argv[1:] == ["--build"]:
-        return build()
     if set(sys.argv[1:]) - set(commands):
         sys.exit(f"{__doc__}\nThe names are: {' '.join(commands)}")
     build()

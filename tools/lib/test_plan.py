@@ -47,10 +47,10 @@ def target_tests(target: str, is_serial: bool, build: str = ".build") -> str:
     return swift_tests(rf"^{target}\.", "--skip", f"{SEED_TESTS}|{SIMULATOR_TESTS}|{SEAWEEDFS_TESTS}", *order, build=build)
 
 
-def process_checks(binary: str, needs: tuple[str, ...], commands: dict[str, str]) -> list[Step]:
+def process_checks(binary: str, needs: tuple[str, ...], commands: dict[str, str], lane: Lane = Lane.MAIN) -> list[Step]:
     """Steps that run real processes of a binary, or of the one that WEED_BINARY names."""
     setting = "" if os.environ.get("WEED_BINARY") else f"WEED_BINARY=$PWD/{binary} "
-    return [Step(name, setting + command, needs) for name, command in commands.items()]
+    return [Step(name, setting + command, needs, lane) for name, command in commands.items()]
 
 
 def or_skip(condition: str, line: str) -> str:
@@ -116,25 +116,28 @@ def full() -> list[Step]:
 
 def system() -> list[Step]:
     release = "true" if os.environ.get("WEED_BINARY") else "tools/build"
-    scripts = {path.stem: f"Tests/System/{path.name}" for path in sorted((ROOT / "Tests/System").glob("*.py"))}
-    for name in ["runner", "library", "thread_sanitizer"]:
-        del scripts[name]
-    tools = ["cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
-             "metrics-check", "move-check", "package-check", "real-input"]
+    binary = ".build/release/weed"
+    checks = {path.stem: f"Tests/System/{path.name}" for path in sorted((ROOT / "Tests/System").glob("*.py"))
+              if path.stem not in ("runner", "library", "thread_sanitizer")}
+    checks |= {name: f"tools/{name}" for name in [
+        "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
+        "metrics-check", "move-check", "package-check", "real-input"]}
+    waiting = ["access", "cluster-check", "deploy", "package-check", "peers", "small_disk", "stalled_disk"]
     return [
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),
         SEAWEEDFS,
         Step("earlier-release", f"tools/build-release {EARLIER_RELEASE}", ("setup",), Lane.BACKGROUND, prepares=True),
-        Step("build-sanitized", "Tests/System/thread_sanitizer.py --build", ("setup",), Lane.BACKGROUND, prepares=True),
         Step("mutants", "tools/mutants", ("setup",), Lane.BACKGROUND),
         Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
         Step("engine-check", "tools/engine-check", ("setup",), Lane.BACKGROUND),
-        *process_checks(".build/release/weed", ("release",), scripts | {name: f"tools/{name}" for name in tools}),
-        *process_checks(".build/release/weed", ("release", SEAWEEDFS.name), {"interop": "tools/interop", "takeover": "tools/takeover"}),
-        *process_checks(".build/release/weed", ("release", "earlier-release"), {
+        # These long checks tolerate a busy machine. They go first, while the side lane is in use.
+        *process_checks(binary, ("release", SEAWEEDFS.name), {"interop": "tools/interop", "takeover": "tools/takeover"}),
+        *process_checks(binary, ("release", "earlier-release"), {
             "upgrade-check": f"OLD_WEED=$(tools/build-release {EARLIER_RELEASE}) tools/upgrade-check"}),
-        Step("thread_sanitizer", "Tests/System/thread_sanitizer.py", ("build-sanitized",)),
+        Step("thread_sanitizer", "Tests/System/thread_sanitizer.py", ("setup",), limit_seconds=5400),
+        *process_checks(binary, ("release",), {name: checks[name] for name in waiting}, Lane.SIDE),
+        *process_checks(binary, ("release",), {name: checks[name] for name in checks if name not in waiting}),
     ]
 
 
