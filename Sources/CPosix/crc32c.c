@@ -1,11 +1,12 @@
 #include "CPosix.h"
 
+#include <pthread.h>
 #include <string.h>
 
 // Table-driven, eight bytes a step (the "slicing by 8" of Kounavis and Berry, 2005), for machines without
-// the instruction. The tables are made on first use; making them twice at once writes the same values.
+// the instruction. The tables are made on first use.
 static uint32_t table[8][256];
-static volatile int table_ready;
+static pthread_once_t table_once = PTHREAD_ONCE_INIT;
 
 static void make_table(void) {
     for (uint32_t i = 0; i < 256; i++) {
@@ -16,12 +17,10 @@ static void make_table(void) {
     for (uint32_t i = 0; i < 256; i++) {
         for (int t = 1; t < 8; t++) table[t][i] = (table[t - 1][i] >> 8) ^ table[0][table[t - 1][i] & 255];
     }
-    __sync_synchronize();
-    table_ready = 1;
 }
 
 static uint32_t software(uint32_t crc, const unsigned char *p, size_t n) {
-    if (!table_ready) make_table();
+    pthread_once(&table_once, make_table);
     while (n >= 8) {
         uint32_t low, high;
         memcpy(&low, p, 4);
@@ -41,10 +40,10 @@ static uint32_t software(uint32_t crc, const unsigned char *p, size_t n) {
 // in its bits and therefore four look-ups.
 #define STRETCH 4096
 static uint32_t advance_table[4][256];
-static volatile int advance_ready;
+static pthread_once_t advance_once = PTHREAD_ONCE_INIT;
 
 static void make_advance_table(void) {
-    if (!table_ready) make_table();
+    pthread_once(&table_once, make_table);
     uint32_t bits[32];
     for (int i = 0; i < 32; i++) {
         uint32_t c = 1u << i;
@@ -60,8 +59,6 @@ static void make_advance_table(void) {
             advance_table[byte][value] = c;
         }
     }
-    __sync_synchronize();
-    advance_ready = 1;
 }
 
 static inline uint32_t advance(uint32_t c) {
@@ -89,7 +86,7 @@ static int has_hardware(void) { return 0; }
 #endif
 
 HARDWARE static uint32_t hardware(uint32_t c, const unsigned char *p, size_t n) {
-    if (n >= 3 * STRETCH && !advance_ready) make_advance_table();
+    if (n >= 3 * STRETCH) pthread_once(&advance_once, make_advance_table);
     while (n >= 3 * STRETCH) {
         uint32_t second = 0, third = 0;
         for (size_t i = 0; i < STRETCH; i += 8) {
