@@ -3,6 +3,10 @@ import Platform
 import Synchronization
 import Testing
 
+// Glibc's module leaves this GNU extension out.
+@_silgen_name("pthread_getattr_np")
+private func getAttributes(_: pthread_t, _: UnsafeMutablePointer<pthread_attr_t>) -> CInt
+
 @Suite struct WorkerPoolTests {
     @Test(.timeLimit(.minutes(1))) func growsToItsLimitAndRefusesBeyondItsQueue() async throws {
         let pool = WorkerPool(name: "test", upTo: 2, waitingLimit: 3)
@@ -52,17 +56,23 @@ import Testing
 
     @Test(.timeLimit(.minutes(1))) func aDroppedPoolLeavesNoThreadToBeJoined() async {
         let isDropped = Atomic(false)
-        let result = await withCheckedContinuation { continuation in
+        let state = await withCheckedContinuation { continuation in
             var pool: WorkerPool? = WorkerPool(name: "test", count: 1)
             pool?.submit {
                 while !isDropped.load(ordering: .acquiring) { usleep(1000) }
-                // Joining oneself fails either way, with EINVAL only if the thread is detached.
-                continuation.resume(returning: pthread_join(pthread_self(), nil))
+                let attributes = UnsafeMutablePointer<pthread_attr_t>.allocate(capacity: 1)
+                defer { unsafe attributes.deallocate() }
+                var state: CInt = -1
+                if unsafe getAttributes(pthread_self(), attributes) == 0 {
+                    unsafe pthread_attr_getdetachstate(attributes, &state)
+                    unsafe pthread_attr_destroy(attributes)
+                }
+                continuation.resume(returning: state)
             }
             pool = nil
             isDropped.store(true, ordering: .releasing)
         }
-        #expect(result == EINVAL)
+        #expect(state == CInt(PTHREAD_CREATE_DETACHED))
     }
 
     @Test func jobsMaySubmitJobs() {

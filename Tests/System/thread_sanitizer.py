@@ -115,7 +115,7 @@ def check(name, command):
     code, output, reports = run(name, command)
     if reports:
         output += subprocess.run(["swift", "demangle", "--simplified"], input=reports[:20_000], capture_output=True, text=True, check=False).stdout
-    say(f"{output}thread sanitizer: {name}: exit code {code}, {reports.count('SUMMARY:')} reports, {time.monotonic() - began:.0f} s")
+    say(f"{output}thread sanitizer: {name}: exit code {code}, {'reports' if reports else 'no report'}, {time.monotonic() - began:.0f} s")
     return code == 0 and not reports
 
 
