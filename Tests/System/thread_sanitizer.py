@@ -91,7 +91,7 @@ def run(name, command):
     """The exit code and output of a command, and the reports of all its processes."""
     # weed has its own handler for SIGBUS, which tests provoke.
     options = f"log_path='{REPORTS / name}' exitcode=0 handle_sigbus=0"
-    environment = {**os.environ, "TSAN_OPTIONS": options, "WEED_BINARY": str(BUILD / "debug/weed")}
+    environment = {**os.environ, "TSAN_OPTIONS": options, "NO_COLOR": "1", "WEED_BINARY": str(BUILD / "debug/weed")}
     done = subprocess.run(command, shell=True, cwd=ROOT, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, errors="replace", check=False)
     return done.returncode, done.stdout, "".join(path.read_text(errors="replace") for path in sorted(REPORTS.glob(f"{name}.*")))
