@@ -221,13 +221,17 @@ struct CopiesHolderTests {
         #expect(Set(hintLog.hints.keys) == [Hint(ids[3])])
         await owe(hintLog, ids[0])
         #expect(Set(try open().hints.keys) == [Hint(ids[0]), Hint(ids[3])])
-        // Paid hints do not make the file grow for ever.
+        // Replayed hints do not make the file grow forever. The writer waits for the end of the loop, because
+        // a rewrite in the middle would leave a number of later records that depends on timing.
+        let loopEnded = DispatchSemaphore(value: 0)
+        pool.submit { loopEnded.wait() }
         for key in 1000..<3200 {
             let id = FileID(volume: 4, key: NeedleKey(key), cookie: 1)
             hintLog.owe(id) {}
             let mending = try #require(hintLog.beginReplay(Hint(id)))
             #expect(hintLog.endReplay(Hint(id), mending, isEqual: true))
         }
+        loopEnded.signal()
         for key in 1...2 {
             await owe(hintLog, FileID(volume: 5, key: NeedleKey(key), cookie: 1))
         }
