@@ -28,6 +28,16 @@ public struct ByteBufferView: Sendable {
         }
     }
 
+    /// Whether every byte is 0.
+    ///
+    /// `allSatisfy` is far slower, and a recovery looks at megabytes of zeros in each volume.
+    package var isAllZero: Bool {
+        unsafe withUnsafeBytes { bytes in
+            guard let first = bytes.baseAddress, bytes.count > 0 else { return true }
+            return unsafe bytes[0] == 0 && memcmp(first, first + 1, bytes.count - 1) == 0
+        }
+    }
+
     /// Lends the bytes to `body`.
     @inlinable
     public func withUnsafeBytes<R, E: Error>(

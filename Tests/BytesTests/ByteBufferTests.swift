@@ -195,6 +195,18 @@ struct ByteBufferTests {
         #expect(buffer.readerIndex == 3 && String(buffer: buffer) == "head data")
     }
 
+    @Test(arguments: [0, 1, 2, 100])
+    func aViewIsAllZeroUnlessAnyOfItsBytesIsSet(count: Int) {
+        func view(_ bytes: [UInt8]) -> ByteBufferView {
+            var buffer = ByteBuffer(bytes: [7] + bytes)
+            buffer.moveReaderIndex(forwardBy: 1)
+            return buffer.readableBytesView
+        }
+        #expect(view([UInt8](repeating: 0, count: count)).isAllZero)
+        #expect(view([UInt8](repeating: 1, count: count)).isAllZero == (count == 0))
+        for place in 0..<count { #expect(!view((0..<count).map { $0 == place ? 1 : 0 }).isAllZero) }
+    }
+
     @Test("Views keep the buffer's indices, equality looks at bytes only")
     func views() {
         var buffer = ByteBuffer(string: "GET / HTTP")

@@ -102,7 +102,7 @@ final class DataFile: Sendable {
             let count = Int(min(64 << 10, end - position))
             let piece = try readBuffer(file, at: position, count: count)
             guard piece.readableBytes > 0 else { return true }
-            guard piece.readableBytesView.allSatisfy({ $0 == 0 }) else { return false }
+            guard piece.readableBytesView.isAllZero else { return false }
             position += UInt64(piece.readableBytes)
         }
         return true

@@ -256,6 +256,6 @@ extension RecordScanner {
         guard let index = try load(range.lowerBound, range.count),
             let bytes = buffer.getSlice(at: index, length: range.count)
         else { return true }
-        return bytes.readableBytesView.allSatisfy { $0 == 0 }
+        return bytes.readableBytesView.isAllZero
     }
 }
