@@ -77,6 +77,9 @@ let package = Package(
             ], swiftSettings: strict),
         library("Replication", ["Model", "Needles", "ReplicaControl"]),
         library("Cluster", ["Allocation", "Model", "ReplicaControl"]),
+        library(
+            "ClusterClient",
+            ["Bytes", "Model", "Needles", "Platform", "RPC", "Wire", "WireMessages"]),
         library("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library("RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
         .target(
@@ -85,7 +88,7 @@ let package = Package(
                 "Access", "HTTPServer", "HTTPClient", "RPC", "Wire", "WireMessages", "Metrics",
                 "Model",
                 "Raft", "RaftLog", "RaftNode", "Allocation", "Platform", "Sockets", "Bytes", "Log",
-                "Pages", "Cluster", "ReplicaControl",
+                "Pages", "Cluster", "ClusterClient", "ReplicaControl",
             ], swiftSettings: strict),
         .executableTarget(
             name: "weed",
@@ -94,7 +97,7 @@ let package = Package(
                 "Model",
                 "Needles",
                 "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "Sockets", "Volume", "Wire",
-                "WireMessages", "Security", "Images",
+                "WireMessages", "Security", "Images", "Cluster", "ClusterClient", "ReplicaControl",
             ],
             swiftSettings: strict),
 
@@ -180,7 +183,7 @@ let package = Package(
             "WeedTests",
             [
                 "weed", "Access", "Bytes", "Flags", "Log", "Model", "Platform", "RPC", "Raft",
-                "Security", "Sockets", "TestSupport",
+                "Security", "Sockets", "TestSupport", "ClusterClient",
             ]),
         tests(
             "ProcessTests",

@@ -48,20 +48,38 @@ package enum ServerCall: Sendable, Hashable {
     /// Copies a volume from another server. A joining copy opens inactive, and may lack the latest changes.
     case copy(VolumeID, from: PeerAddress, isJoining: Bool)
     /// A volume that is not there is ``StepError/Kind/notFound``.
-    case delete(VolumeID, onlyEmpty: Bool)
+    case delete(VolumeID, DeletionScope)
     case configure(VolumeID, ReplicaPlacement)
     /// Ends the hold of an earlier release's move.
     case resume(VolumeID)
-    /// Counts the files that none of the other replicas has, by their `.idx`.
-    case countUniqueFiles(VolumeID, collection: String, others: [PeerAddress])
+    case countUniqueFiles(LegacyComparison)
     case measureGarbage(VolumeID)
     case compact(VolumeID)
     case commitCompaction(VolumeID)
     case discardCompaction(VolumeID)
 }
 
+/// What a server deletes of a volume that it may have in more than one directory.
+package enum DeletionScope: Sendable, Hashable {
+    /// The open replica, if it has no files.
+    case emptyReplica
+    /// The open replica; the server then opens a second copy, if it has one.
+    case replica
+    case allCopies
+}
+
+/// Counts the files and deletes of a replica that none of the others has, without fingerprints.
+package struct LegacyComparison: Sendable, Hashable {
+    package let volume: VolumeName
+    package let others: [PeerAddress]
+    /// A member should equal the others; any other replica is expected to have older versions.
+    package let isMember: Bool
+    /// Whether checksums are compared; otherwise files of the same size count as equal.
+    package let isThorough: Bool
+}
+
 package struct CallResult: Sendable, Hashable {
-    /// What ``ServerCall/countUniqueFiles(_:collection:others:)`` found.
+    /// What ``ServerCall/countUniqueFiles(_:)`` found.
     package var files: UInt64
     /// What ``ServerCall/measureGarbage(_:)`` found, 0 to 1.
     package var garbage: Double

@@ -39,9 +39,6 @@ package struct DirectoryRecord: Sendable, Equatable {
     package var server = ""
     /// Ids of earlier directories at this path whose loss has been handled, each with `@` and its ``time``.
     package var replaced: [String] = []
-
-    /// How a volume server's report of a directory that it cannot open begins.
-    package static let unusablePrefix = "not used"
     /// Ascending by id.
     package var volumes: [Volume]
 

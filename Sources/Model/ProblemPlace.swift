@@ -5,4 +5,12 @@ public enum ProblemPlace {
 
     /// Whether a name is one of ``volumes(in:)``.
     public static func isVolumes(_ place: String) -> Bool { place.hasPrefix(volumes(in: "")) }
+
+    /// What stands for the second copies of volumes in a directory.
+    package static func duplicates(in directory: String) -> String { "duplicates in \(directory)" }
+
+    /// Whether a name is one of ``duplicates(in:)``.
+    package static func isDuplicates(_ place: String) -> Bool {
+        place.hasPrefix(duplicates(in: ""))
+    }
 }

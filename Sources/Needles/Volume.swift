@@ -156,6 +156,7 @@ public final class Volume: Sendable {
     let admission = WriteAdmission()
     /// See ``hold``.
     let held = Atomic(VolumeHold.none.rawValue)
+    let replicaFileStore = ReplicaFileStore()
     /// Whether ``damagedFiles`` may have entries; spares reads a lock.
     let mayListDamage: Atomic<Bool>
     /// See ``scrubStatus``.

@@ -5,7 +5,7 @@ internal import WireMessages
 /// A volume server elsewhere, as a master sees it.
 public struct GRPCVolumeServerPeer: VolumeServerPeer {
     /// How long creating or deleting a volume may take.
-    static let changeTimeout = Duration.seconds(60)
+    package static let changeTimeout = Duration.seconds(60)
     /// How long a question may take.
     static let questionTimeout = Duration.seconds(10)
     /// How long a whole compaction may take.

@@ -101,7 +101,7 @@ public struct RemoteMaster: MasterPeer {
                 let found = answer.volumeIDLocations.first { $0.volumeOrFileID == "\(volume)" }
                 // A new leader does not know yet, or the volume's servers are down: not "no such volume".
                 if let found, found.locations.isEmpty,
-                    ["warming up", "temporarily unavailable"].contains(where: found.error.contains)
+                    LegacyError.isTemporaryLookupFailure(found.error)
                 {
                     throw PeerError(.failed, "\(master): \(found.error)")
                 }

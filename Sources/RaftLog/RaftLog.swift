@@ -139,6 +139,11 @@ extension RaftLog {
         return slash == path.startIndex ? "/" : String(path[..<slash])
     }
 
+    /// Whether a master has kept its state in this `-mdir`.
+    package static func hasState(in masterDirectory: String) -> Bool {
+        holdsMaster(masterDirectory + "/raft", PosixDisk())
+    }
+
     /// Whether a master ever ran in a directory.
     static func holdsMaster(_ directory: String, _ disk: PosixDisk) -> Bool {
         ["/data.mdb", "/" + Identity.fileName].contains { disk.exists(directory + $0) }

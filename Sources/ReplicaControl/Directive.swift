@@ -11,6 +11,8 @@ package struct Directive: Sendable, Hashable {
         /// `resetsChanges` clears ``ReplicaStatus/hasUnreplicatedChanges``: the leader is about to take the
         /// replica's content as it is.
         case fence(resetsChanges: Bool)
+        /// Store durably that it has the content of this epoch. Needs the fence of the same epoch.
+        case storeEpoch
         /// Take changes. Needs the fence of the same epoch, except in compatibility mode.
         case activate(Activation)
         /// Take no changes, and answer reads as the notice says.
@@ -22,8 +24,10 @@ package struct Directive: Sendable, Hashable {
         /// Replace files that are known to be damaged with intact records of these replicas; with `readsAll`,
         /// read every record from disk first. In any epoch.
         case heal(from: [ReplicaPeer], readsAll: Bool)
-        /// Count the live files that none of these replicas has with the same content. In any epoch.
-        case compare(with: [ReplicaPeer])
+        /// Count the files and deletes that none of these replicas has. In any epoch.
+        ///
+        /// `onlyUnhealed` counts only files whose record on every one of them is too damaged to tell its version.
+        case compare(with: [ReplicaPeer], onlyUnhealed: Bool = false)
         /// Reply with the digest, and count files that these other members lack or have in another version,
         /// although nothing explains it. With peers, all must be active, or fenced witnesses, in the same epoch.
         case audit(with: [ReplicaPeer])
@@ -35,7 +39,7 @@ package struct Directive: Sendable, Hashable {
             switch self {
             case .reconcile, .prepare, .heal, .compare, .remove: true
             case .audit(let peers): !peers.isEmpty
-            case .fence, .activate, .standBy: false
+            case .fence, .storeEpoch, .activate, .standBy: false
             }
         }
     }

@@ -54,6 +54,15 @@ package struct ReplicaStatus: Sendable, Hashable {
     /// Some record was not read within its server's scrub period.
     package var isScrubOverdue = false
 
+    // The rest comes from the replica file, and is no part of a list's digest: masters of 0.2 do not read it.
+
+    /// It was allowed to take changes from clients at some time.
+    package var wasActive = false
+    /// The masters' authority plus the last epoch in which it was known to be current; 0 for none.
+    package var storedEpoch: UInt64 = 0
+    /// The checksum of the id of the directory that its files came from; 0 if they were made where they are.
+    package var movedFrom: UInt64 = 0
+
     package init(openID: OpenID) { self.openID = openID }
 }
 

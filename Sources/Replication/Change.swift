@@ -24,6 +24,9 @@ package protocol Change: Sendable {
     func send(
         to peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
     )
+    /// Asks the member at `peer` whether it would take a change with this stamp, and changes nothing.
+    func probe(
+        _ peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void)
 }
 
 /// What orders a change between members.

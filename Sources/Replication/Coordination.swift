@@ -27,6 +27,8 @@ final class Coordination<C: Change>: Sendable {
         var partialEpoch: UInt64?
         var lastFailure = ""
         var hasTurn = false
+        /// When the try under way began, by the wall clock.
+        var triedAt: UInt64 = 0
 
         var pending = 0
         var local: ReceivedChange<C.Receipt>?
@@ -35,6 +37,9 @@ final class Coordination<C: Change>: Sendable {
 
     /// How long after a member has refused a change it is asked before the others.
     private static var refusalTime: Duration { .seconds(600) }
+
+    /// Nanoseconds after which the members are probed again before a change.
+    private static var confirmationTime: UInt64 { 1_000_000_000 }
 
     private let host: ReplicaHost
     private let replica: Replica
@@ -122,7 +127,12 @@ final class Coordination<C: Change>: Sendable {
             epoch: epoch, version: host.versions.withLock { $0.next(wallClock: wallClock) })
         let isRepeated = progress.withLock { progress in
             (progress.pending, progress.local, progress.replies) = (peers.count + 1, nil, [])
+            progress.triedAt = wallClock
             return progress.isRepeated
+        }
+        let age = Int64(bitPattern: wallClock &- replica.confirmedAt.load(ordering: .relaxed))
+        guard age.magnitude < Self.confirmationTime || peers.isEmpty else {
+            return probe(peers, stamp)
         }
         guard let first, !change.isConditional else {
             return apply(stamp, isRepeated: isRepeated, with: peers)
@@ -134,6 +144,28 @@ final class Coordination<C: Change>: Sendable {
             }
             count(1, epoch) { $0.replies.append((first, reply)) }
             apply(stamp, isRepeated: isRepeated, with: peers.filter { $0 != first })
+        }
+    }
+
+    /// Asks members that have been quiet whether they take changes, so that one which is certain to fail is not begun.
+    private func probe(_ peers: [String], _ stamp: ChangeStamp) {
+        for peer in peers {
+            change.probe(peer, stamp) { [self] reply in
+                let replies = progress.withLock { progress in
+                    progress.replies.append((peer, reply))
+                    return progress.replies
+                }
+                guard replies.count == peers.count else { return }
+                var tally = Tally(ReceivedChange<C.Receipt>?.none, replies)
+                tally.mayHaveEffect = false
+                // The client of a read-only volume is told so by the local replica.
+                if replica.volume.isReadOnly { tally.refuser = nil }
+                guard tally.refuser == nil, !tally.endsEpoch else {
+                    return recover(tally, in: stamp.epoch)
+                }
+                replica.confirmedAt.store(host.environment.wallClock, ordering: .relaxed)
+                start()
+            }
         }
     }
 
@@ -172,6 +204,7 @@ final class Coordination<C: Change>: Sendable {
         guard let all, let local = all.local else { return }
         if case .applied(let receipt) = local, all.replies.allSatisfy({ $0.reply == .applied }) {
             progress.withLock { $0.partialEpoch = nil }
+            replica.confirmedAt.store(all.triedAt, ordering: .relaxed)
             return finish(.acknowledged(receipt))
         }
         recover(Tally(local, all.replies), in: epoch)
@@ -184,6 +217,7 @@ final class Coordination<C: Change>: Sendable {
             if !tally.text.isEmpty { progress.lastFailure = tally.text }
             progress.repetitions += 1
         }
+        for peer in tally.failedPeers { host.monitor.suspect(peer) { [host] in host.isPeer(peer) } }
         if let newest = tally.newest { host.versions.withLock { $0.learn(newest) } }
         if let error = tally.localError {
             // A newer change replaced the earlier try here, and replaces it everywhere or ends the epoch itself.
@@ -252,13 +286,18 @@ private struct Tally {
     var endsEpoch = false
     /// A member that refused it.
     var refuser: String?
+    /// The members that refused it or did not answer.
+    var failedPeers: [String] = []
     var localError: NeedleError?
     /// The version that the next try has to exceed.
     var newest: UInt64?
     var text = ""
 
-    init<Receipt>(_ local: ReceivedChange<Receipt>, _ replies: [(peer: String, reply: PeerReply)]) {
+    /// `local` is `nil` for a probe.
+    init<Receipt>(_ local: ReceivedChange<Receipt>?, _ replies: [(peer: String, reply: PeerReply)])
+    {
         switch local {
+        case nil: break
         case .applied: mayHaveEffect = true
         case .outrun(let version): newest = version
         case .wrongEpoch: endsEpoch = true
@@ -275,9 +314,11 @@ private struct Tally {
                 lines.append("\(peer): its replica is not active")
             case .refused(let reason):
                 refuser = peer
+                failedPeers.append(peer)
                 lines.append("\(peer): \(reason)")
             case .failed(let reason):
                 (mayHaveEffect, endsEpoch) = (true, true)
+                failedPeers.append(peer)
                 lines.append("\(peer): \(reason)")
             }
         }

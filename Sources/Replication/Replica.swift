@@ -5,7 +5,7 @@ internal import Synchronization
 
 /// The gate in front of one open volume: which changes it takes, and how many are under way.
 ///
-/// All of it is in memory. That is what makes an activated replica a witness: had its disk been swapped, the
+/// Its state is in memory. That is what makes an activated replica a witness: had its disk been swapped, the
 /// volume would have been opened again.
 final class Replica: Sendable {
     /// Requests that may wait for one replica to become active.
@@ -52,6 +52,8 @@ final class Replica: Sendable {
     let volume: Volume
     let openedAt: Duration
     let state: Mutex<State>
+    /// When all members last showed that they take changes, by the wall clock.
+    let confirmedAt = Atomic<UInt64>(0)
 
     init(_ volume: Volume, openID: OpenID, masters: ReplicaHost.Masters, now: Duration) {
         self.volume = volume

@@ -8,7 +8,9 @@ package import ReplicaControl
 package protocol ReplicaEnvironment: Sendable {
     /// The volume, if it is open here.
     func volume(_ id: VolumeID) -> Volume?
-    /// Deletes a volume and its files. Blocks.
+    /// The lasting id of the directory that has a volume.
+    func directoryID(of volume: Volume) -> String
+    /// Deletes the open replica of a volume, and no second copy of it. Blocks.
     func delete(_ id: VolumeID) throws
     /// How many hints of a volume wait for replay.
     func hints(of id: VolumeID) -> Int
@@ -25,6 +27,8 @@ package protocol ReplicaEnvironment: Sendable {
     func after(_ delay: Duration, _ work: @escaping @Sendable () -> Void)
     /// Reads from another replica.
     func read(_ read: PeerRead, from address: PeerAddress) async throws(StepError) -> PeerReadReply
+    /// Asks whether the server at `peer` would take changes from this one; `completion` gets the reason if not.
+    func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void)
     /// Whether two files have the same bytes once they are decompressed; `false` if that cannot be told.
     ///
     /// Blocks.

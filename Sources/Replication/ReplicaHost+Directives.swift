@@ -15,8 +15,11 @@ extension ReplicaHost {
         switch directive.action {
         case .fence(let resetsChanges):
             reply.digest = try await fence(replica, directive, resetsChanges: resetsChanges)
+        case .storeEpoch:
+            let (recorder, epoch) = (recorder(replica), storedEpoch(of: directive, replica))
+            try await whileFenced(replica, directive) { try recorder.storeEpoch(epoch) }
         case .activate(let activation): try await activate(replica, directive, activation)
-        case .standBy(let standby): try standBy(replica, directive, standby)
+        case .standBy(let standby): try await standBy(replica, directive, standby)
         case .reconcile(let reconciliation):
             try replica.state.withLock { state throws(StepError) in
                 guard state.isFenced(directive.openID, in: directive.epoch) else {
@@ -33,8 +36,9 @@ extension ReplicaHost {
         case .heal(let peers, let readsAll):
             (reply.files, reply.unresolved) = try await reconciler(replica, fencedBy: nil)
                 .heal(from: peers, readsAll: readsAll)
-        case .compare(let peers):
-            reply.files = try await reconciler(replica, fencedBy: nil).compare(with: peers)
+        case .compare(let peers, let onlyUnhealed):
+            reply.files = try await reconciler(replica, fencedBy: nil).compare(
+                with: peers, onlyUnhealed: onlyUnhealed)
         case .audit(let peers):
             reply.digest = replica.volume.digest.map { ReplicaDigest(sum: $0.sum, files: $0.files) }
             reply.files = try await audit(replica, against: peers, in: directive.epoch)
@@ -125,8 +129,11 @@ extension ReplicaHost {
             return state.status.epoch == directive.epoch && state.status.phase.isServing
         }
         guard !isDone else { return }
-        let volume = replica.volume
+        let (volume, recorder) = (replica.volume, recorder(replica))
+        let epoch = activation.mode == .compatibility ? nil : storedEpoch(of: directive, replica)
         try await whileFenced(replica, directive) {
+            // A directory that is full or cannot be written must not keep its replicas from serving.
+            try? recorder.activate(epoch: epoch, peers: activation.peers)
             if let wanted = activation.replication, wanted != volume.replication {
                 if wanted.copies == 1, activation.mode == .epochs { try volume.mark() }
                 try volume.configure(wanted)
@@ -145,11 +152,21 @@ extension ReplicaHost {
             }
             state.activate(activation)
         }
+        replica.confirmedAt.store(environment.wallClock, ordering: .relaxed)
+        for peer in activation.peers { monitor.check(peer) { [self] in isPeer(peer) } }
+    }
+
+    private func recorder(_ replica: Replica) -> ReplicaRecorder {
+        ReplicaRecorder(replica.volume, environment)
+    }
+
+    private func storedEpoch(of directive: Directive, _ replica: Replica) -> UInt64 {
+        replica.state.withLock { $0.authority } &+ directive.epoch
     }
 
     private func standBy(
         _ replica: Replica, _ directive: Directive, _ standby: Standby
-    ) throws(StepError) {
+    ) async throws(StepError) {
         try replica.update { state throws(StepError) in
             guard state.status.openID == directive.openID, directive.epoch >= state.status.epoch
             else { throw state.refusal(directive) }
@@ -161,8 +178,19 @@ extension ReplicaHost {
                 }
                 (state.status.epoch, state.status.phase) = (directive.epoch, .inactive)
             }
-            if !standby.isMember { state.status.isWitness = false }
             state.standby = standby
+            guard !standby.isMember else { return }
+            state.status.isWitness = false
+            // A newer fence waits for the admission, so that the mark cannot follow an activation.
+            state.admitted += 1
+        }
+        guard !standby.isMember else { return }
+        defer { replica.leave() }
+        environment.statusChanged()
+        let recorder = recorder(replica)
+        // The notice holds in memory even if the disk does not take it.
+        try? await environment.run(for: replica.volume.id, isLong: false) {
+            try recorder.exclude(members: standby.witnesses)
         }
     }
 

@@ -18,6 +18,12 @@ extension ReplicaHost {
         }
     }
 
+    /// Whether a replica was last activated in an epoch, in which no SeaweedFS server coordinates changes.
+    package func usesEpochs(_ volume: Volume) -> Bool {
+        ![.single, .compatibility].contains(phase(of: volume))
+            && volume.replicaFile?.peers.isEmpty == false
+    }
+
     /// Whether a replica is known to be a member of its volume.
     package func isMember(_ volume: Volume) -> Bool {
         replica(volume)?.state.withLock { state in

@@ -30,6 +30,7 @@ package final class ReplicaHost: Sendable {
     let versions: Mutex<VersionTable>
     /// Orders the changes of a key that this server coordinates, so that they do not outrun each other.
     let coordinated = KeyQueues()
+    let monitor: PeerMonitor
     /// Orders the changes of a key on their way from the version check to the disk.
     private let applying = KeyQueues()
     private let table: Mutex<Table>
@@ -41,6 +42,7 @@ package final class ReplicaHost: Sendable {
     ) {
         self.environment = environment
         table = Mutex(Table(masters: masters))
+        monitor = PeerMonitor(environment)
         versions = Mutex(VersionTable(limit: rememberedVersions))
     }
 
@@ -77,6 +79,29 @@ package final class ReplicaHost: Sendable {
         }
         for id in others.sorted() { forgetIfClosed(id) }
         return statuses
+    }
+
+    /// Why this server cannot send changes to other members, by `host:port`.
+    package var peerFailures: [String: String] { monitor.failures }
+
+    /// Whether a server has a member of one of the volumes here.
+    func isPeer(_ url: String) -> Bool {
+        !isStopping.load(ordering: .sequentiallyConsistent)
+            && table.withLock { $0.replicas }.values.contains { replica in
+                replica.state.withLock {
+                    $0.status.isWitness && !$0.isUnmanaged && $0.peers.contains(url)
+                }
+            }
+    }
+
+    /// Gives a volume with one replica its replica file, which others get when they are activated.
+    ///
+    /// Blocks, unless the volume has the file.
+    package func claim(_ volume: Volume) {
+        guard masters != .withoutCatalog, volume.replicaFile?.directory ?? 0 == 0,
+            Replica.isAlone(volume)
+        else { return }
+        try? ReplicaRecorder(volume, environment).claim()
     }
 
     /// `VolumeConfigure` is about to change a replica's setting.
@@ -259,7 +284,7 @@ package final class ReplicaHost: Sendable {
         let waits = wait(for: replica, since: generation, until: deadline) { [self] in
             awaitReadRule(of: volume, completion)
         }
-        if !waits { completion(.unconfirmed) }
+        if !waits { completion(ReplicaHost.ruleWithoutLeader(volume)) }
     }
 
     private func readRule(_ replica: Replica) -> (rule: ReadRule, generation: UInt64) {
@@ -273,7 +298,13 @@ package final class ReplicaHost: Sendable {
         }
         let isLate =
             rule == .pending && environment.now >= replica.openedAt + ReplicaHost.readTimeout
-        return (isLate ? .unconfirmed : rule, generation)
+        return (isLate ? ReplicaHost.ruleWithoutLeader(replica.volume) : rule, generation)
+    }
+
+    /// A replica that no leader has spoken to may have been excluded, so the members that it remembers go first.
+    private static func ruleWithoutLeader(_ volume: Volume) -> ReadRule {
+        guard let peers = volume.replicaFile?.peers, !peers.isEmpty else { return .unconfirmed }
+        return .witnesses(peers, isMember: true)
     }
 
     // MARK: The table
@@ -325,6 +356,12 @@ package final class ReplicaHost: Sendable {
         status.damagedFiles = UInt32(clamping: volume.damagedFileCount)
         let scrub = volume.scrubStatus
         (status.scrubbedAt, status.isScrubOverdue) = (scrub.scrubbedAt ?? 0, scrub.isOverdue)
+        if let file = volume.replicaFile {
+            (status.wasActive, status.storedEpoch) = (file.wasActive, file.epoch)
+            if file.directory != environment.directoryID(of: volume).stableHash {
+                status.movedFrom = file.directory
+            }
+        }
         status.hints = UInt32(clamping: environment.hints(of: volume.id))
         return status
     }

@@ -1,15 +1,22 @@
 import Model
 import Needles
 import Platform
+import Replication
 import Sockets
 import Synchronization
 import Wire
 
 extension VolumeService {
     /// Reports open volumes whose data file has been removed: they work until they are closed, and are gone then.
+    ///
+    /// The same look at each directory finds second copies that were taken away, and gives volumes their replica files.
     func checkDataFiles() async {
         for (number, queues) in directories.all.enumerated() where queues.stall == nil {
             await unlessStalled([queues]) { [self] in
+                try? await queues.admin.run { [self] in
+                    store.forgetRemovedDuplicates(in: number)
+                    for volume in store.volumes(inDirectory: number) { replicas.claim(volume) }
+                }
                 guard
                     let lines = try? await queues.admin.run({ self.removedDataFiles(in: number) }),
                     let reporter = state.withLock({ $0.reporter })

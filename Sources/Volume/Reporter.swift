@@ -74,6 +74,7 @@ extension VolumeService {
     func makeReport(now: UInt64 = Expiry.now()) -> ServerReport {
         let port = self.port
         var problems = store.unservedProblems.merging(damagedVolumes) { "\($0); \($1)" }
+        problems.merge(store.duplicateProblems) { "\($0); \($1)" }
         problems.merge(store.missingVolumeProblems) { "\($0); \($1)" }
         let findings = state.withLock { $0.reporter }?.findings.withLock { $0 }
         problems.merge(findings ?? [:]) { "\($0); \($1)" }
@@ -136,6 +137,7 @@ extension VolumeService {
         report.absences = absences
         report.markedReadOnly = Set(census.open.lazy.filter(\.isMarkedReadOnly).map(\.id))
         report.takesDirectives = true
+        report.peerFailures = replicas.peerFailures
     }
 
     /// The bytes of each disk type; a file system counts once, however many directories it has.

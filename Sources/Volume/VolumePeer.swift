@@ -2,6 +2,7 @@ import Log
 public import Model
 import Needles
 import Platform
+import Replication
 public import Wire
 
 /// What a master may ask of a volume server, carried out on threads that may wait for the disk.
@@ -14,9 +15,10 @@ public struct VolumePeer: VolumeServerPeer {
     /// Creates an empty volume; durable, directory entry included, when it returns.
     public func allocateVolume(_ request: AllocateVolume) async throws(PeerError) {
         try await run { store in
-            _ = try store.create(
+            let volume = try store.create(
                 request.id, collection: request.collection, replication: request.replication,
                 ttl: request.ttl, diskType: request.diskType, preallocate: request.preallocate)
+            service.replicas.claim(volume)
         }
     }
 

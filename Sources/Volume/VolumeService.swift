@@ -153,7 +153,8 @@ public final class VolumeService: Sendable {
             X-Content-Type-Options: nosniff\r\n
             """.utf8)
         replicaEnvironment = ServerEnvironment(
-            store: store, copies: copies, directories: directories, loops: loops)
+            store: store, copies: copies, directories: directories, loops: loops,
+            access: configuration.access)
         replicas = ReplicaHost(
             replicaEnvironment, masters: master == nil ? .withoutCatalog : .unknown)
         let elsewhere = ElsewhereReader(

@@ -49,6 +49,8 @@ public struct ServerReport: Sendable, Hashable {
     package var absences: [VolumeID: Absence] = [:]
     /// The volumes that an operator or a tool marked read-only.
     package var markedReadOnly: Set<VolumeID> = []
+    /// Why it cannot send changes to other members of its volumes, by their `host:port`.
+    package var peerFailures: [String: String] = [:]
 
     /// A report.
     public init(

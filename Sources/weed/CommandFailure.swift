@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Glibc
 internal import Needles
 
@@ -30,6 +31,17 @@ extension CommandFailure {
     init(outputError code: CInt) {
         let reason = unsafe String(cString: strerror(code))
         self.init("cannot write to standard output: \(reason)")
+    }
+
+    /// Runs work of the library, and makes its failure the command's.
+    static func wrapping<Value>(_ work: () throws(ClientFailure) -> Value) throws(CommandFailure)
+        -> Value
+    {
+        do {
+            return try work()
+        } catch {
+            throw CommandFailure(error.description)
+        }
     }
 
     /// A failure of the storage engine; what somebody has to change on disk first exits with 78.

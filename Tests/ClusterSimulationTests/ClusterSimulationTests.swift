@@ -79,7 +79,7 @@ import Testing
         }
     }
 
-    @Test(arguments: Plant.allCases)
+    @Test(arguments: Plant.allCases.filter { !$0.disturbances.isEmpty })
     func plantedBugsAreCaught(_ plant: Plant) throws {
         let failures = Self.run(1..<201, plant: plant).failures
         let (seed, violation) = try #require(

@@ -53,6 +53,17 @@ extension Report {
         (replicas.values.map(\.listed.digest) + absences.map { $1.digest(of: $0) }).reduce(0, &+)
     }
 
+    /// The digest leaves out what replica files say, so that masters of 0.2 can check it.
+    var withoutReplicaFiles: Report {
+        var report = self
+        for id in replicas.keys {
+            report.replicas[id]?.status.wasActive = false
+            report.replicas[id]?.status.storedEpoch = 0
+            report.replicas[id]?.status.movedFrom = 0
+        }
+        return report
+    }
+
     func applying(_ message: Heartbeat) -> Report {
         var report = message.isWholeList ? Report() : self
         for replica in message.delta.changed {
@@ -68,7 +79,7 @@ extension Report {
             report.absences[id] = absence
         }
         for (id, entry) in message.report.replicas { report.replicas[id]?.isHeld = entry.isHeld }
-        report.isFull = message.report.isFull
+        (report.isFull, report.peerFailures) = (message.report.isFull, message.report.peerFailures)
         return report
     }
 }
@@ -80,7 +91,7 @@ extension World {
             coverage.count("digest mismatches")
             return false
         }
-        if report != message.report {
+        if report.withoutReplicaFiles != message.report.withoutReplicaFiles {
             fail(5, "the leader has a server's list wrong, and does not know")
         }
         return true

@@ -17,6 +17,7 @@ struct Report: Equatable {
     var replicas: [VolumeID: Entry] = [:]
     var absences: [VolumeID: Absence] = [:]
     var isFull = false
+    var peerFailures: [String: String] = [:]
 }
 
 /// The stream of heartbeats from one server to one leader.
@@ -41,22 +42,23 @@ final class Connection: @unchecked Sendable {
         self.key = key
         lists = HeartbeatLists(seed: machine.world.seed &* 1000 &+ UInt64(key))
         directories = machine.directories
-        facts = Connection.facts(machine, key, directories, isSilent: false)
+        facts = Connection.facts(machine, key, directories, isSilent: false, [:])
     }
 
     var isUsable: Bool { !isClosed && !leader.hasEnded }
 
     func setSilent(_ isSilent: Bool) {
-        facts = Connection.facts(machine, key, directories, isSilent: isSilent)
+        facts = Connection.facts(machine, key, directories, isSilent: isSilent, report.peerFailures)
     }
 
     private static func facts(
-        _ machine: Machine, _ key: ServerKey, _ directories: [Machine.Directory], isSilent: Bool
+        _ machine: Machine, _ key: ServerKey, _ directories: [Machine.Directory], isSilent: Bool,
+        _ peerFailures: [String: String]
     ) -> ServerFacts {
         ServerFacts(
             key: key, id: directories[0].name, address: machine.address, location: machine.location,
             directories: directories.map { ($0.name, $0.path) }, takesDirectives: true,
-            isSilent: isSilent)
+            isSilent: isSilent, peerFailures: peerFailures)
     }
 
     /// Messages may be late, but keep their order.
@@ -151,7 +153,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
             connections.sort { $0.machine.number < $1.machine.number }
         }
         (connection.report, connection.lastHeard) = (report, world.now)
-        if isFirst || connection.facts.isSilent {
+        if isFirst || connection.facts.isSilent || before.peerFailures != report.peerFailures {
             connection.setSilent(false)
             markDirty(connection)
             return true
@@ -345,8 +347,9 @@ extension ServerCall {
     var volume: VolumeID {
         switch self {
         case .create(let info, _, _): info.id
+        case .countUniqueFiles(let comparison): comparison.volume.id
         case .copy(let id, _, _), .delete(let id, _), .configure(let id, _), .resume(let id),
-            .countUniqueFiles(let id, _, _), .measureGarbage(let id), .compact(let id),
+            .measureGarbage(let id), .compact(let id),
             .commitCompaction(let id), .discardCompaction(let id):
             id
         }

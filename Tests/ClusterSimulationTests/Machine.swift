@@ -29,6 +29,16 @@ final class Machine: @unchecked Sendable {
         var files: [String: [UInt8]]
         var indexes: String
         var names: [String]
+        var records: [VolumeID: [Ledger.Record]]
+        /// The masters' state at the same instant.
+        var masters: MasterState
+    }
+
+    /// A disk that is not mounted, while the server runs on the empty directories beneath it.
+    struct RemovedDisk {
+        let number: Ledger.DiskNumber
+        let directories: [Directory]
+        let content: Backup
     }
 
     unowned let world: World
@@ -36,6 +46,10 @@ final class Machine: @unchecked Sendable {
     let address: PeerAddress
     let location: Location
     private(set) var disk = SimulatedDisk()
+    private(set) var diskNumber: Ledger.DiskNumber
+    private(set) var removedDisk: RemovedDisk?
+    /// When its token key differs from the cluster's.
+    var wrongKey: (since: Ticks, until: Ticks) = (0, 0)
     /// LMDB needs real files, so indexes lie in a temporary directory.
     private(set) var indexes: String
     /// They share one simulated disk, and the directory of the indexes.
@@ -44,6 +58,7 @@ final class Machine: @unchecked Sendable {
     private var slots: [VolumeID: Int] = [:]
     private(set) var server: Server?
     private(set) var hasPower = true
+    var endedAt: Ticks = 0
     var clockOffset: Ticks = 0
     var backup: Backup?
     /// The last directives that arrived, which the network may deliver again.
@@ -56,11 +71,13 @@ final class Machine: @unchecked Sendable {
         address = PeerAddress(host: "s\(number)", port: 8080)
         self.location = location
         indexes = world.makeDirectory()
+        diskNumber = world.nextNumber()
         directories = (0..<count).map { Directory(path: "/disk\($0)", name: "s\(number)d\($0)") }
     }
 
     /// The first directory, which stands for both in the oracle: see ``World/folded(_:)``.
     var directory: PlaceID { directories[0].id }
+    var hasWrongKey: Bool { world.now < wrongKey.until }
     var wallClock: UInt64 { UInt64(World.origin + world.now + clockOffset) * 1000 }
 
     func paths(_ id: VolumeID) -> VolumePaths {
@@ -158,9 +175,14 @@ final class Machine: @unchecked Sendable {
 
     func takeBackup() {
         backup.map { World.removeTree($0.indexes) }
-        let files = disk.state.withLock { $0.names }.mapValues(\.content)
-        backup = Backup(
-            files: files, indexes: world.copyDirectory(indexes), names: directories.map(\.name))
+        backup = snapshot()
+    }
+
+    private func snapshot() -> Backup {
+        Backup(
+            files: disk.state.withLock { $0.names }.mapValues(\.content),
+            indexes: world.copyDirectory(indexes), names: directories.map(\.name),
+            records: world.losses.ledger.records(on: diskNumber), masters: world.register)
     }
 
     /// Its backup, unless that is of another disk.
@@ -169,6 +191,11 @@ final class Machine: @unchecked Sendable {
     func restore(_ backup: Backup) {
         crash()
         world.noteRollback(of: self)
+        world.losses.noteNewContent(backup.records, on: self)
+        load(backup)
+    }
+
+    private func load(_ backup: Backup) {
         disk = SimulatedDisk()
         disk.state.withLock { state in
             state.names = backup.files.mapValues { Inode(durable: $0) }
@@ -180,7 +207,29 @@ final class Machine: @unchecked Sendable {
 
     func wipe() {
         crash()
-        disk = SimulatedDisk()
+        world.losses.noteNewContent([:], on: self)
+        insertEmptyDisk()
+    }
+
+    func removeDisk() {
+        crash()
+        removedDisk = RemovedDisk(number: diskNumber, directories: directories, content: snapshot())
+        insertEmptyDisk()
+    }
+
+    /// Mounts the removed disk over whatever the server has stored meanwhile, and restarts it.
+    func returnDisk() {
+        guard let removed = removedDisk, !world.isOver else { return }
+        world.tell("the disk of \(address.host) returns")
+        wipe()
+        (removedDisk, diskNumber, directories) = (nil, removed.number, removed.directories)
+        refreshRows()
+        load(removed.content)
+        start()
+    }
+
+    private func insertEmptyDisk() {
+        (disk, diskNumber) = (SimulatedDisk(), world.nextNumber())
         replaceIndexes(world.makeDirectory())
         for slot in directories.indices { rename(slot) }
     }
@@ -191,6 +240,7 @@ final class Machine: @unchecked Sendable {
         let path = directories[1].path
         for id in world.oracle.ids where has(id) && directory(of: id).path == path {
             for number in paths(id).indexGenerations() { paths(id).removeIndex(number) }
+            world.losses.noteFault(of: id, on: self)
         }
         editNames { $0 = $0.filter { !$0.key.hasPrefix(path + "/") } }
         rename(1)
@@ -209,6 +259,33 @@ final class Machine: @unchecked Sendable {
         }
     }
 
+    /// Moves all volumes to the first directory, and replaces the second one with an empty disk.
+    func retireSecondDirectory() {
+        stop()
+        for id in world.oracle.ids where has(id) && directory(of: id).path == directories[1].path {
+            moveByHand(id)
+        }
+        rename(1)
+    }
+
+    /// Stops the server, and copies the files of a volume here from another machine; the index stays behind.
+    func receiveFiles(of id: VolumeID, from source: Machine) {
+        stop()
+        place(id)
+        try? paths(id).removeFiles(disk)
+        let old = source.directory(of: id).path
+        let files = source.disk.state.withLock { $0.names }.filter {
+            $0.key.hasPrefix("\(old)/\(id).") && !$0.key.contains(".displaced-")
+        }
+        editNames { [new = directory(of: id).path] names in
+            for (name, inode) in files {
+                names[new + name.dropFirst(old.count)] = Inode(durable: inode.content)
+            }
+        }
+        world.noteRollback(of: self, only: id)
+        world.losses.ledger.noteRestored(diskNumber, of: id)
+    }
+
     private func editNames(_ edit: (inout [String: Inode]) -> Void) {
         for directory in directories { try? disk.syncDirectory(directory.path) }
         disk.state.withLock { state in
@@ -221,6 +298,10 @@ final class Machine: @unchecked Sendable {
     private func rename(_ slot: Int) {
         directories[slot] = Directory(
             path: directories[slot].path, name: "s\(number)n\(world.nextNumber())")
+        refreshRows()
+    }
+
+    private func refreshRows() {
         for id in world.oracle.ids {
             world.oracle.volumes[id]?.row = world.register.catalog[id].map(world.folded)
         }

@@ -17,6 +17,8 @@ enum Content: Equatable {
 /// The contents of an open replica, and by what a change of them would show.
 struct Reading {
     var contents: [Content]
+    /// The keys whose newest record is a delete.
+    var tombstones: Set<Int>
     var generation: UInt64
     var end: UInt64
 
@@ -48,6 +50,8 @@ final class Operation: @unchecked Sendable {
     var ended = Ticks.max
     /// Whether any replica has made it.
     var hasEffect = false
+    /// The disks on which it has succeeded.
+    var disks: Set<Ledger.DiskNumber> = []
     var coordinator: ObjectIdentifier?
     /// What it stores, if it is an undelete.
     var restoration: Restoration?
@@ -63,10 +67,13 @@ final class Operation: @unchecked Sendable {
     /// The number that its file is known by.
     var fileNumber: Int { restoration?.number ?? number }
 
+    static func body(of number: Int) -> String {
+        "\(number):" + String(repeating: "x", count: number % 7 == 0 ? 600 : number % 40)
+    }
+
     var content: NeedleContent {
         if let restoration { return restoration.content }
-        let text = "\(number):" + String(repeating: "x", count: number % 7 == 0 ? 600 : number % 40)
-        var content = NeedleContent(body: .bytes(ByteBuffer(string: text)))
+        var content = NeedleContent(body: .bytes(ByteBuffer(string: Operation.body(of: number))))
         content.lastModified = UInt64((World.origin + began) / second)
         return content
     }
@@ -102,6 +109,8 @@ final class History {
     var hasGarbledKey = false
     /// By machine: what its replica had before it was damaged and lost its index.
     var beforeRebuild: [Int: Reading] = [:]
+    /// Since when a member has refused every change over its token key.
+    var refusedSince: Ticks?
     /// Changes and their messages that are under way.
     var pending = 0
 
@@ -112,7 +121,7 @@ final class History {
     func excuseAll(at now: Ticks) { for key in keys.indices { excuse(key, at: now) } }
 }
 
-/// Everything that clients have asked for and were told.
+/// Everything that clients have asked for and were told, for the invariants that speak of members.
 final class Oracle {
     static let cookie: UInt32 = 0xc0ffee
     /// How far a clock may be off.
@@ -123,7 +132,10 @@ final class Oracle {
     private(set) var operations: [Operation] = []
     private var running: [Operation] = []
     var haveClocksStepped = false
+    /// The catalog has gone back in time, so its roles no longer say which replicas were members.
+    var isCatalogRestored = false
     var now: () -> Ticks = { 0 }
+    var onBegin: (Operation) -> Void = { _ in }
 
     func addVolume(ttl: TimeToLive) -> VolumeID {
         let id = VolumeID(ids.count + 1)
@@ -140,7 +152,18 @@ final class Oracle {
         running.append(operation)
         volumes[id]?.keys[key].current.append(operation)
         volumes[id]?.pending += 1
+        onBegin(operation)
         return operation
+    }
+
+    /// A write that another cluster has acknowledged, and that every change in this one supersedes.
+    func inventForeignFile(in id: VolumeID) -> Operation {
+        let file = Operation(
+            number: operations.count, volume: id, key: operations.count % History.keyCount,
+            isDelete: false, began: 0)
+        file.ended = 0
+        operations.append(file)
+        return file
     }
 
     func end(_ operation: Operation) {
@@ -218,11 +241,16 @@ extension Server {
     func contents(_ id: VolumeID) -> [Content]? {
         guard isAlive, let volume = volumes[id] else { return nil }
         if let known = readings[id], known.isCurrent(volume) { return known.contents }
+        var tombstones: Set<Int> = []
         let contents = (0..<History.keyCount).map { key -> Content in
             do {
-                guard let (generation, entry) = try volume.locate(NeedleKey(key + 1)),
-                    !entry.isDeleted
-                else { return .absent }
+                guard let (generation, entry) = try volume.locate(NeedleKey(key + 1)) else {
+                    return .absent
+                }
+                guard !entry.isDeleted else {
+                    tombstones.insert(key)
+                    return .absent
+                }
                 let needle = try generation.data.read(NeedleKey(key + 1), entry)
                 guard needle.cookie == Oracle.cookie else { return .damaged }
                 return world.checked(Content(needle), key: key, of: id)
@@ -231,7 +259,9 @@ extension Server {
             }
         }
         readings[id] = volume.state.withLock {
-            Reading(contents: contents, generation: $0.generation.number, end: $0.end)
+            Reading(
+                contents: contents, tombstones: tombstones, generation: $0.generation.number,
+                end: $0.end)
         }
         return contents
     }

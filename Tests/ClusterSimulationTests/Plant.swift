@@ -68,8 +68,28 @@ enum Plant: String, CaseIterable, Sendable {
     case digest
     /// A lookup from the catalog names excluded replicas.
     case lookup
+    /// Any unlisted replica takes the place of a missing member on its server.
+    case successor
+    /// The gate's comparison finds nothing.
+    case gate
+    /// The gate's comparison overlooks deletes.
+    case uniqueDeletes
+    /// Former members keep their roles when no member vouches.
+    case roles
+    /// The leader does not notice a stored epoch above the row's.
+    case outdatedCatalog
+    /// A replica that is no member is not told while no member is connected.
+    case notice
+    /// Heartbeats hide the peers at which changes fail.
+    case peerHealth
+    /// A replica forgets the other members when it restarts.
+    case rememberedPeers
+    /// A change is begun without asking members that have been quiet.
+    case probe
+    /// Members do not store an epoch before it is committed.
+    case storeEpoch
 
-    /// What brings the rule into play.
+    /// What brings the rule into play; empty if only a script in ``IdentityTests`` does.
     var disturbances: [Disturbance] {
         switch self {
         case .stopAtFence: [.move, .move, .delay, .repetition, .slowDisk]
@@ -93,6 +113,12 @@ enum Plant: String, CaseIterable, Sendable {
         case .audit: [.slowDisk, .delay]
         case .partialChanges: [.loss, .move]
         case .undelete, .overwrite: [.delay]
+        case .successor: [.foreignDisk]
+        case .gate: [.foreignDisk, .lateDisk]
+        case .roles: [.restoreMembers, .crash, .move]
+        case .probe: [.crash]
+        case .uniqueDeletes, .outdatedCatalog, .notice, .peerHealth, .rememberedPeers, .storeEpoch:
+            []
         }
     }
 
@@ -114,16 +140,30 @@ enum Plant: String, CaseIterable, Sendable {
         case .convergence, .scrub: [6]
         case .repair: [4]
         case .digest: [5]
+        case .successor, .gate: [7]
+        case .roles: [5, 7]
+        case .probe: [8]
         default: [1, 2]
         }
     }
 }
 
 extension World {
-    func planted(_ status: ReplicaStatus) -> ReplicaStatus {
+    func planted(_ status: ReplicaStatus, of id: VolumeID, at server: Server) -> ReplicaStatus {
         var status = status
         if plant == .witness { status.isWitness = true }
         if plant == .health { status.hasUnreplicatedChanges = false }
+        if plant == .outdatedCatalog { (status.storedEpoch, status.wasActive) = (0, false) }
+        guard plant == .successor || plant == .roles, let row = register.catalog[id] else {
+            return status
+        }
+        if plant == .roles {
+            status.storedEpoch = register.catalog.authority &+ row.memberEpoch
+        } else if row[server.machine.directory] == nil {
+            let directories = register.catalog.directories
+            status.movedFrom =
+                row.members.first { directories[$0]?.url == server.machine.address.http }?.bits ?? 0
+        }
         return status
     }
 
@@ -180,9 +220,24 @@ extension World {
 
     /// A reply in place of carrying a directive out.
     func plantedReply(to directive: Directive, at server: Server) -> DirectiveReply? {
-        guard plant != nil, case .reconcile(let plan) = directive.action,
-            let status = server.status(directive.volume)
-        else { return nil }
+        guard let plant, let status = server.status(directive.volume) else { return nil }
+        var reply = DirectiveReply(status: status)
+        switch (plant, directive.action) {
+        case (.gate, .compare), (.storeEpoch, .storeEpoch): return reply
+        case (.notice, .standBy(let notice)) where notice.witnesses.isEmpty: return reply
+        case (.uniqueDeletes, .compare(let peers, _)):
+            let others = peers.compactMap {
+                machine(at: $0.address.http).server?.contents(directive.volume)
+            }
+            let own = server.contents(directive.volume) ?? []
+            reply.files = UInt64(
+                own.indices.count { key in
+                    own[key] != .absent && !others.contains { $0[key] == own[key] }
+                })
+            return reply
+        default: break
+        }
+        guard case .reconcile(let plan) = directive.action else { return nil }
         if plant == .membersAsSource, let source = plan.sources.first, source.fence != nil {
             let outsider = ReplicaPeer(
                 address: server.machine.address, openID: status.openID, fence: source.fence)
@@ -194,7 +249,7 @@ extension World {
             timeline.after(20 * millisecond) { self.touch(directive.volume) }
         }
         let isSkipped = plant == .reconciling || plant == .merge && plan.rule == .merge
-        return isSkipped ? DirectiveReply(status: status) : nil
+        return isSkipped ? reply : nil
     }
 
     /// What Raft makes of a proposal; nothing if its leader was deposed.
@@ -233,6 +288,9 @@ extension World {
     }
 
     func plantAtOpening(_ id: VolumeID, on server: Server) {
+        if plant == .rememberedPeers {
+            server.volumes[id]?.replicaFileStore.content.withLock { $0?.peers = [] }
+        }
         guard plant == .openInactive || plant == .twoMembers else { return }
         let last = server.machine.directives.map(\.directive).last {
             if case .activate = $0.action { $0.volume == id } else { false }

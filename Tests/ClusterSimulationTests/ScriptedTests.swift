@@ -326,7 +326,7 @@ extension World {
         return VolumeHealth(set, leader, leader.scheduler, leader.conditions)
     }
 
-    fileprivate func volume(_ id: VolumeID, on number: Int) throws -> Volume {
+    func volume(_ id: VolumeID, on number: Int) throws -> Volume {
         guard let volume = machines[number].server?.volumes[id] else {
             throw Unmet(description: "volume \(id) is not open on s\(number)")
         }
@@ -350,7 +350,7 @@ extension World {
     fileprivate func copyByHand(_ id: VolumeID, to target: Int) throws {
         machines[target].server?.copy(id, from: machines[0], isHeld: false) { _ in }
         try wait(for: "a comparison") {
-            leader?.scheduler.notes[id]?.uniqueFiles[machines[target].directory] == 0
+            leader?.scheduler.notes[id]?.comparisons[machines[target].directory]?.uniqueFiles == 0
         }
     }
 }

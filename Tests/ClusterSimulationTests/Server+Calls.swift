@@ -42,9 +42,12 @@ extension Server {
             }
             let (text, id) = (World.isTelling ? "\(name): \(directive.text)" : "", directive.volume)
             world.noteArrival(of: directive, at: self)
+            if case .reconcile(let plan) = directive.action, status(id)?.epoch == directive.epoch {
+                if plan.savesDisplaced { merging.insert(id) } else { merging.remove(id) }
+            }
             do throws(StepError) {
                 var reply = try await host.perform(directive)
-                reply.status = world.planted(reply.status)
+                reply.status = world.planted(reply.status, of: id, at: self)
                 world.tell("\(text): done, \(reply.files) files, \(reply.status.text)")
                 answer(.success(reply))
             } catch {
@@ -80,7 +83,9 @@ extension Server {
                 try Volume.create(
                     paths: machine.paths(info.id), environment: engine, diskID: 0, diskType: "",
                     replication: info.replication, ttl: info.ttl, preallocate: 0))
-        case .delete(let id, let onlyEmpty):
+            host.claim(try volume(info.id))
+        case .delete(let id, let scope):
+            let onlyEmpty = scope == .emptyReplica
             if absences[id] == .opening { throw NeedleError.invalid("volume \(id) is loading") }
             if absences[id] != .failed { _ = try volume(id) }
             if onlyEmpty {
@@ -88,11 +93,11 @@ extension Server {
             } else {
                 world.checkDeletion(of: id, on: self, permit)
             }
-            try remove(id)
+            try remove(id, isForced: onlyEmpty || permit?.isForced == true)
         case .configure(let id, let replication): try volume(id).configure(replication)
         case .resume(let id): try volume(id).resume()
-        case .countUniqueFiles(let id, _, let others):
-            return CallResult(files: try countUniqueFiles(id, others))
+        case .countUniqueFiles(let comparison):
+            return CallResult(files: try countUniqueFiles(comparison.volume.id, comparison.others))
         case .measureGarbage(let id): return CallResult(garbage: try volume(id).info.garbageRatio)
         case .compact(let id):
             try volume(id).discardCompaction()
@@ -115,7 +120,8 @@ extension Server {
         }
         return UInt64(
             own.indices.count { key in
-                own[key] != .absent && !all.dropFirst().contains { $0?[key] == own[key] }
+                (own[key] != .absent || readings[id]?.tombstones.contains(key) == true)
+                    && !all.dropFirst().contains { $0?[key] == own[key] }
             })
     }
 
@@ -189,7 +195,7 @@ extension Directive {
             case .reconcile(let plan):
                 "\(plan.rule) \(plan.sources.map { $0.address.host + ($0.fence == nil ? "" : "!") })"
             case .heal(let peers, let readsAll): "heal \(peers.map(\.address.host)) \(readsAll)"
-            case .compare(let peers): "compare \(peers.map(\.address.host))"
+            case .compare(let peers, _): "compare \(peers.map(\.address.host))"
             case .activate(let activation): "activate \(activation.mode) \(activation.peers)"
             case .standBy(let notice):
                 "stand by \(notice.isMember) \(notice.witnesses) \(notice.reason)"
@@ -203,6 +209,8 @@ extension ReplicaStatus {
     var text: String {
         "\(phase) in \(epoch)" + (isWitness ? " witness" : "") + (isIncomplete ? " incomplete" : "")
             + (hasUnreplicatedChanges ? " unreplicated" : "")
+            + (storedEpoch == 0 ? "" : " stored …\(storedEpoch % 1000)")
+            + (movedFrom == 0 ? "" : " moved")
             + (hasFingerprints ? "" : " unprepared")
             + (damagedFiles > 0 ? " damaged" : "") + (standby == 0 ? "" : " standby")
     }

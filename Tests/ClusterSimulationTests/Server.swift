@@ -28,6 +28,9 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     var permits: [VolumeID: Permit] = [:]
     /// What the oracle last read of each volume.
     var readings: [VolumeID: Reading] = [:]
+    /// The volumes whose last reconciliation was part of a merge.
+    var merging: Set<VolumeID> = []
+    private var isStopping = false
     let space = SpaceGate()
     var connection: Connection?
     var isHeartbeatDue = false
@@ -100,13 +103,22 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     func serve(_ volume: Volume) {
         (volumes[volume.id], absences[volume.id], readings[volume.id]) = (volume, nil, nil)
+        world.losses.noteFault(of: volume.id, on: machine)
         world.touch(volume.id)
         statusChanged()
     }
 
+    /// Takes leave of the leader, and goes on serving until the process ends.
+    func announceStop() {
+        isStopping = true
+        host.stopWaiting()
+        if let connection { connection.deliver { connection.leader.disconnect(connection) } }
+        connection = nil
+    }
+
     func end(closesConnections: Bool) {
         world.tell("\(name) ends")
-        isAlive = false
+        (isAlive, machine.endedAt) = (false, world.now)
         closeIndexes()
         (volumes, replicaHost) = ([:], nil)
         if closesConnections, let connection,
@@ -116,6 +128,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         }
         connection = nil
         world.oracle.endChanges(of: self)
+        world.losses.ledger.noteEnd(of: ObjectIdentifier(self))
     }
 
     func closeIndexes() {
@@ -150,10 +163,11 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         for volume in openVolumes where isOver(volume, by: 6) && absences[volume.id] == nil {
             world.tell("\(name) deletes expired volume \(volume.id)")
             world.coverage.count("expired replicas")
-            try? remove(volume.id)
+            try? remove(volume.id, isForced: false)
             absences[volume.id] = .expired
         }
         if world.chance(10) { for volume in openVolumes { volume.checkpointIfStale() } }
+        if world.chance(20) { for volume in openVolumes { host.claim(volume) } }
         if isHeartbeatDue || connection?.isUsable != true || world.now >= lastHeartbeat + 5 * second
         {
             statusChanged()
@@ -173,6 +187,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     /// What a heartbeat would say now.
     var report: Report {
         var report = Report(absences: absences, isFull: space.reason != nil)
+        if world.plant != .peerHealth { report.peerFailures = host.peerFailures }
         let open = openVolumes
         let statuses = host.statuses(of: open)
         for volume in open {
@@ -182,7 +197,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
                 continue
             }
             report.replicas[volume.id] = Report.Entry(
-                info: volume.info, status: world.planted(status), isHeld: volume.hold != .none,
+                info: volume.info, status: world.planted(status, of: volume.id, at: self),
+                isHeld: volume.hold != .none,
                 directory: machine.directory(of: volume.id).id)
         }
         return report
@@ -196,6 +212,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     private func sendHeartbeat() {
         (isHeartbeatScheduled, isHeartbeatDue) = (false, true)
+        guard !isStopping else { return }
         if connection?.isUsable != true {
             guard let leader = world.leader, world.isOpen(from: machine.number, to: leader.node),
                 world.isOpen(from: leader.node, to: machine.number)
@@ -207,7 +224,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         }
         (isHeartbeatDue, lastHeartbeat) = (false, world.now)
         let isLossy =
-            world.isFaulty && (world.plant == .digest || world.plant == nil && world.seed % 4 == 3)
+            world.isFaulty
+            && (world.plant == .digest || world.plant == nil && world.seed / 2 % 4 == 3)
         let leader = connection.leader
         let messages = connection.lists.messages(for: report, isLossy: isLossy)
         connection.deliver { [self] in
@@ -226,12 +244,27 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     func volume(_ id: VolumeID) -> Volume? { volumes[id] }
 
-    func delete(_ id: VolumeID) throws {
-        world.checkDeletion(of: id, on: self, permits[id])
-        try remove(id)
+    func directoryID(of volume: Volume) -> String { machine.directory(of: volume.id).name }
+
+    func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
+        guard isAlive else { return }
+        world.request(
+            from: machine.number, to: world.machine(at: peer), mayRepeat: false,
+            { [machine] (server, reply: @escaping Answer<Bool>) in
+                reply(.success(server.machine.hasWrongKey == machine.hasWrongKey))
+            }
+        ) { [self] result in
+            after(0) { completion((try? result.get()) == true ? nil : "refused") }
+        }
     }
 
-    func remove(_ id: VolumeID) throws(NeedleError) {
+    func delete(_ id: VolumeID) throws {
+        world.checkDeletion(of: id, on: self, permits[id])
+        try remove(id, isForced: permits[id]?.isForced == true)
+    }
+
+    func remove(_ id: VolumeID, isForced: Bool) throws(NeedleError) {
+        world.losses.checkRemoval(of: id, on: self, isForced: isForced)
         let volume = volumes.removeValue(forKey: id)
         volume?.discardCompaction()
         volume?.close()

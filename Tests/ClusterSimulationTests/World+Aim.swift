@@ -107,7 +107,7 @@ extension World {
             return damage(id, on: server, isAnywhere: false)
                 && (try? server.volumes[id]?.verifyRecords()) != nil
         case .compare:
-            leader.scheduler.notes[id]?.uniqueFiles = [:]
+            leader.scheduler.notes[id]?.comparisons = [:]
             return !set.unlisted.isEmpty || command(.handCopy, id, machine)
         case .prepare: return provokeFingerprinting(set, machine)
         default:

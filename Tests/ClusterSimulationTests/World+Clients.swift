@@ -37,8 +37,22 @@ struct ClientChange: Change {
     func send(
         to peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
     ) {
-        let (world, isAnswered) = (server.world, Box(false))
         wasSent.value = true
+        request(peer, stamp, isProbe: false, completion)
+    }
+
+    func probe(
+        _ peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+    ) {
+        guard server.world.plant != .probe else { return completion(.applied) }
+        request(peer, stamp, isProbe: true, completion)
+    }
+
+    private func request(
+        _ peer: String, _ stamp: ChangeStamp, isProbe: Bool,
+        _ completion: @escaping @Sendable (PeerReply) -> Void
+    ) {
+        let (world, isAnswered) = (server.world, Box(false))
         let answer: Answer<PeerReply> = { [server] result in
             guard !isAnswered.value else { return }
             isAnswered.value = true
@@ -49,8 +63,15 @@ struct ClientChange: Change {
         let timer = Box(world.timeline.after(3 * second) { answer(.success(.failed("timeout"))) })
         world.request(
             from: server.machine.number, to: world.machine(at: peer),
-            { [operation] member, reply in
-                member.receive(operation, world.planted(stamp, of: operation, at: member), reply)
+            { [operation, sender = server.machine] (member, reply: @escaping Answer<PeerReply>) in
+                guard sender.hasWrongKey == member.machine.hasWrongKey else {
+                    let history = world.oracle.volumes[operation.volume]
+                    if history?.refusedSince == nil { history?.refusedSince = world.now }
+                    return reply(.success(.refused("wrong jwt")))
+                }
+                member.receive(
+                    operation, world.planted(stamp, of: operation, at: member), isProbe: isProbe,
+                    reply)
             }
         ) { result in
             timer.value.action = nil
@@ -88,20 +109,24 @@ extension Server {
             case .failure(let error) where error.isRefusal: break
             default: operation.hasEffect = true
             }
+            if case .success = result.value { operation.disks.insert(machine.diskNumber) }
             world.tell("\(name): \(operation.text): \(result.value)")
             world.touch(id)
             finish(result.value)
         }
     }
 
-    func receive(_ operation: Operation, _ stamp: ChangeStamp, _ reply: @escaping Answer<PeerReply>)
-    {
+    func receive(
+        _ operation: Operation, _ stamp: ChangeStamp, isProbe: Bool,
+        _ reply: @escaping Answer<PeerReply>
+    ) {
         guard let volume = volumes[operation.volume] else { return reply(.success(.wrongEpoch)) }
-        if world.plant == .stopAtFence, status(volume.id)?.phase == .fenced {
+        if world.plant == .stopAtFence, !isProbe, status(volume.id)?.phase == .fenced {
             return apply(operation, to: volume) { _ in reply(.success(.applied)) }
         }
         host.receive(NeedleKey(operation.key + 1), stamp, in: volume) { done in
-            self.apply(operation, to: volume, done)
+            guard isProbe else { return self.apply(operation, to: volume, done) }
+            done(volume.refusal().map { .failure($0) } ?? .success(()))
         } _: { (result: ReceivedChange<Void>) in
             switch result {
             case .applied: reply(.success(.applied))
@@ -113,12 +138,25 @@ extension Server {
         }
     }
 
+    /// The only other member of a volume, if its server ended some seconds ago.
+    func longDeadPeer(of volume: Volume) -> Machine? {
+        guard status(volume.id)?.phase == .active, let peers = host.members(of: volume),
+            peers.count == 1,
+            case let peer = world.machine(at: peers[0]), peer.server == nil,
+            let confirmed = host.replica(volume)?.confirmedAt.load(ordering: .relaxed),
+            // A late activation counts as a sign of life.
+            confirmed + 1_100_000_000 < wallClock
+        else { return nil }
+        return peer
+    }
+
     /// Makes a change that came with `type=replicate`, which may replace any other.
     func receiveWithoutEpoch(_ operation: Operation, _ reply: @escaping Answer<Void>) {
         guard let volume = volumes[operation.volume], let admission = host.admitWithoutEpoch(volume)
         else { return reply(.failure(StepError(.refused, "no member"))) }
         apply(operation, to: volume) { [world] result in
             world.oracle.volumes[operation.volume]?.excuse(operation.key, at: world.now)
+            world.losses.noteUnordered(operation)
             admission.end()
             reply(result.mapError { StepError($0) })
         }
@@ -176,6 +214,7 @@ extension World {
         let change = ClientChange(
             operation: operation, server: server, volume: volume, expected: expected,
             givesUp: completion == nil && operation.number.isMultiple(of: 8))
+        let (peer, epoch) = (server.longDeadPeer(of: volume), server.status(id)?.epoch)
         tell("\(server.name) coordinates \(operation.text)")
         server.host.submit(change, to: volume) { [self] outcome in
             guard server.isAlive else { return }
@@ -184,6 +223,11 @@ extension World {
             oracle.end(operation)
             guard case .acknowledged = outcome else {
                 coverage.count("failed changes")
+                if let peer, peer.server == nil, peer.endedAt < operation.began,
+                    server.status(id)?.epoch == epoch
+                {
+                    checkHopeless(operation)
+                }
                 completion?(false)
                 return
             }
@@ -192,8 +236,17 @@ extension World {
         }
     }
 
+    /// Invariant 8: a change that is certain to fail changes nothing.
+    private func checkHopeless(_ operation: Operation) {
+        coverage.count("changes that were certain to fail")
+        guard operation.hasEffect, !oracle.haveClocksStepped else { return }
+        fail(8, "\(operation.text) took effect, although the other member was long down")
+    }
+
     private func acknowledge(_ change: ClientChange) {
         let (id, server) = (change.volume.id, change.server)
+        losses.ledger.acknowledge(change.operation)
+        oracle.volumes[id]?.refusedSince = nil
         review(id)
         guard !isOnItsOwn(server, id) else {
             oracle.volumes[id]?.excuse(change.operation.key, at: now)
@@ -218,12 +271,14 @@ extension World {
             guard left.value <= 0 else { return }
             oracle.volumes[operation.volume]?.excuse(operation.key, at: now)
             oracle.end(operation)
+            if operation.disks.count == peers.count + 1 { losses.ledger.acknowledge(operation) }
             admission.end()
         }
         guard left.value > 0 else { return count() }
         coverage.count("changes in compatibility mode")
         server.apply(operation, to: change.volume) { [self] _ in
             oracle.volumes[operation.volume]?.excuse(operation.key, at: now)
+            losses.noteUnordered(operation)
             count()
         }
         for peer in peers {

@@ -18,13 +18,25 @@ enum Disturbance: CaseIterable, Sendable {
     case delete, merge, accept, forget, vacuum, drain, drainRack, drainDirectory
     case handMove, balance, stop, lock
 
+    case restoreWithCatalog, restoreMembers, clone, foreignDisk, lateDisk, retireDirectory
+    case gracefulStop, wrongKey
+
+    /// Those that have to meet every kind of step.
     static let faults = Array(allCases.prefix { $0 != .create })
+    static let operatorFaults = Array(allCases.drop { $0 != .restoreWithCatalog })
+    /// Those that leave every disk as the product wrote it, and the work that they may interrupt.
+    static let crashes: [Disturbance] = [
+        .loss, .delay, .repetition, .partition, .oneWayPartition, .freeze, .slowDisk, .restart,
+        .crash, .powerCut, .outage, .election, .mastersDown, .gracefulStop, .move, .vacuum,
+        .balance, .stop,
+    ]
 
     var weight: Int {
         switch self {
         case .move: 8
         case .crash, .restore, .setReplication, .election, .damage: 4
         case .recovery, .delete, .forceRemove, .forget, .accept, .handCopy, .changeWithoutEpoch: 1
+        case .restoreWithCatalog, .restoreMembers, .foreignDisk, .clone: 1
         default: 2
         }
     }
@@ -34,7 +46,12 @@ extension World {
     /// Each run leaves many kinds out, so that those which remain meet often.
     func chooseDisturbances() {
         let share = [25, 50, 80][pick(0...2)]
-        let chosen = Disturbance.allCases.filter { chance(share) || $0 == .move }
+        // Operators' faults end many guarantees, so most runs with an aim go without them.
+        let hasOperatorFaults = aim == nil || chance(25)
+        let chosen = (hasOnlyCrashes ? Disturbance.crashes : Disturbance.allCases).filter {
+            $0 == .move
+                || chance(share) && (hasOperatorFaults || !Disturbance.operatorFaults.contains($0))
+        }
         disturbances =
             plant?.disturbances ?? chosen.flatMap { Array(repeating: $0, count: $0.weight) }
     }
@@ -42,7 +59,10 @@ extension World {
     func disturbRepeatedly() {
         guard isFaulty else { return }
         if let machine = pick(from: machines), machine.usableBackup == nil || chance(25),
-            machine.server?.isAlive == true, (disturbances + (aim?.faults ?? [])).contains(.restore)
+            machine.server?.isAlive == true,
+            (disturbances + (aim?.faults ?? [])).contains(where: {
+                [.restore, .restoreWithCatalog, .restoreMembers].contains($0)
+            })
         {
             machine.takeBackup()
         }
@@ -101,6 +121,8 @@ extension World {
             }
         } else if Disturbance.faults.contains(disturbance) {
             hasHappened = inject(disturbance, id, machine)
+        } else if Disturbance.operatorFaults.contains(disturbance) {
+            hasHappened = OperatorFaults(world: self).inject(disturbance, id, on: machine)
         } else {
             hasHappened = command(disturbance, id, machine)
         }
@@ -275,6 +297,7 @@ extension World {
         file.inode.rot(at: Int(entry.offset) + place)
         tell("byte \(place) of key \(key), \(contents[key]), is damaged")
         server.readings[id] = nil
+        losses.noteFault(of: id, on: server.machine)
         oracle.volumes[id]?.keys[key].damagedAt = now
         if (4..<12).contains(place) { oracle.volumes[id]?.hasGarbledKey = true }
         if chance(50), !isAnywhere {

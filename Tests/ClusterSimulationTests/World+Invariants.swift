@@ -18,6 +18,7 @@ extension World {
         for id in touched.sorted() {
             review(id)
             checkMembers(of: id, invariant: 1)
+            losses.checkReplicas(of: id)
         }
         touched = []
     }
@@ -88,7 +89,9 @@ extension World {
     func review(_ id: VolumeID) {
         guard let history = oracle.volumes[id] else { return }
         var isUnprotected = true
-        if let row = history.row, row.stage == .established, row.mode != .compatibility {
+        if let row = history.row, row.stage == .established, row.mode != .compatibility,
+            !oracle.isCatalogRestored
+        {
             let suspects = row.members.filter(history.rolledBack.contains).compactMap(
                 machine(with:))
             isUnprotected = soundMembers(of: id).isEmpty || suspects.count { $0.has(id) } > 1
@@ -175,7 +178,7 @@ extension World {
         // Recovered masters cannot call back what their predecessors have sent.
         // A volume whose creation has failed never took a file.
         guard !permit.isForced, row.stage != .deleted, row.stage != .creating,
-            permit.authority == register.catalog.authority
+            permit.authority == register.catalog.authority, !oracle.isCatalogRestored
         else { return }
         guard row[directory] != .member, let verifiedAt = permit.verifiedAt else {
             return fail(3, "\(name) deletes volume \(id), which is a member or was not verified")
@@ -230,10 +233,20 @@ extension World {
     func checkRepeatedly() {
         guard !isOver else { return }
         for id in oracle.ids {
+            losses.noteLookup(of: id, lookup(id))
             checkHealth(of: id)
             checkCatalogLookup(of: id)
         }
         timeline.after(pick(200...1500) * millisecond) { self.checkRepeatedly() }
+    }
+
+    /// The servers that the leader names to clients, if they still run as it knows them.
+    func lookup(_ id: VolumeID) -> [Machine] {
+        guard let leader, let set = ReplicaSet(id, in: leader) else { return [] }
+        return set.lookup.compactMap { replica in
+            let machine = machine(at: replica.server.url)
+            return machine.server?.connection?.key == replica.server.key ? machine : nil
+        }
     }
 
     /// Whether the leader has heard everything about a volume, and no change of it is under way.
@@ -244,7 +257,7 @@ extension World {
                     server.isAlive
                 else { return false }
                 let said = connection.report.replicas[id]?.status
-                return said == server.status(id).map(planted)
+                return said == server.status(id).map { planted($0, of: id, at: server) }
             }
     }
 
@@ -254,6 +267,9 @@ extension World {
             isQuiet(id, leader), isHealthy(set, leader)
         else { return }
         coverage.count("healthy verdicts")
+        let connected = leader.connections.filter { $0.report.replicas[id] != nil }.map(\.machine)
+        losses.checkHealthy(id, named: lookup(id), connected: connected)
+        checkKeys(of: id)
         let members = folded(set.row).members.compactMap { machine(with: $0)?.server?.contents(id) }
         guard members.count >= set.wanted else {
             return fail(5, "volume \(id) is healthy with \(members.count) replicas")
@@ -266,6 +282,17 @@ extension World {
             guard intact.contains(where: { $0 != intact[0] }) else { continue }
             fail(5, "volume \(id) is healthy, but its members have \(intact) under key \(key)")
         }
+    }
+
+    /// A volume is not healthy for long while every change fails over a member's token key.
+    private func checkKeys(of id: VolumeID) {
+        let named = lookup(id)
+        guard named.count > 1, let since = oracle.volumes[id]?.refusedSince,
+            let machine = named.first(where: { $0.hasWrongKey && $0.wrongKey.since <= since }),
+            now > max(since, lastDisturbance, network.calmAt) + 10 * second,
+            named.allSatisfy({ $0.server?.frozenUntil ?? 0 < since })
+        else { return }
+        fail(5, "volume \(id) is healthy, although \(machine.address.host) refuses every change")
     }
 
     func isHealthy(_ set: ReplicaSet, _ leader: Leader) -> Bool {

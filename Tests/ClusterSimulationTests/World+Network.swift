@@ -12,6 +12,9 @@ struct Network {
     var repetitionUntil: Ticks = 0
     private var blockedUntil = [Ticks](repeating: 0, count: nodes * nodes)
 
+    /// From when on every message arrives in time.
+    var calmAt: Ticks { max(lossUntil, delayUntil + 12 * second, blockedUntil.max() ?? 0) }
+
     mutating func block(from: Int, to: Int, until: Ticks) {
         blockedUntil[from * Network.nodes + to] = until
     }

@@ -13,7 +13,10 @@ extension World {
     private var anyPlacement: ReplicaPlacement {
         let hasSecondCenter = machines.last?.location.dataCenter != machines[0].location.dataCenter
         let all: [UInt8] = [0, 0, 1, 1, 10, 2, 2, 11] + (hasSecondCenter ? [100, 101] : [])
-        return ReplicaPlacement(stored: pick(from: plant?.placements ?? all) ?? 0)
+        let possible = (plant?.placements ?? all).map(ReplicaPlacement.init(stored:)).filter {
+            $0.fit(machines.map(\.location)) == $0.copies
+        }
+        return pick(from: possible) ?? .single
     }
 
     @discardableResult

@@ -22,6 +22,8 @@ extension World {
             !$0.facts.isSilent && !leader.isDrained($0.facts) && !$0.report.isFull
                 && $0.report.replicas.count < 12 && $0.report.replicas[set.id] == nil
                 && $0.report.absences[set.id] == nil
+        }.filter { candidate in
+            !set.members.contains { $0.server.failsWith(candidate.facts) }
         }.map(\.facts.location)
         let replication = set.row.replication
         for (index, place) in free.enumerated()

@@ -13,32 +13,42 @@ extension World {
         let description: String
     }
 
-    /// Runs a script with a few seeds, which vary the order of messages.
+    /// Runs a script with a few seeds, which vary the order of messages; with each of `plants` it has to fail.
     static func play(
         racks: [Int], directories: Int = 1, seeds: ClosedRange<UInt64> = 1...3,
-        repairDelay: Duration? = nil,
+        repairDelay: Duration? = nil, catching plants: [Plant] = [],
         sourceLocation: SourceLocation = #_sourceLocation,
         _ script: @escaping @Sendable (World) throws -> Void
     ) {
+        @Sendable func failure(_ seed: UInt64, _ plant: Plant?) -> String? {
+            let world = World(seed: seed, plant: plant)
+            (world.isFaulty, world.settings.repairDelay) = (false, repairDelay)
+            do {
+                try world.inDirectory {
+                    world.addMachines(racks, directories: directories)
+                    world.propose(.enableCatalog(authority: 1))
+                    world.elect(after: 0)
+                    world.checkRepeatedly()
+                    try world.run(for: 4 * second)
+                    try script(world)
+                }
+                return nil
+            } catch {
+                return "seed \(seed): \(error)"
+            }
+        }
         let failures = Mutex<[String]>([])
         // Not on the test's own thread: the world runs tasks, and that one is inside a task already.
         BackgroundThread {
-            for seed in seeds {
-                let world = World(seed: seed)
-                (world.isFaulty, world.settings.repairDelay) = (false, repairDelay)
-                do {
-                    try world.inDirectory {
-                        world.addMachines(racks, directories: directories)
-                        world.propose(.enableCatalog(authority: 1))
-                        world.elect(after: 0)
-                        world.checkRepeatedly()
-                        try world.run(for: 4 * second)
-                        try script(world)
-                    }
-                } catch {
-                    failures.withLock { $0.append("seed \(seed): \(error)") }
+            var found = seeds.compactMap { failure($0, nil) }
+            for plant in plants {
+                guard let failure = failure(seeds.lowerBound, plant) else {
+                    found.append("the planted bug \(plant) was not caught")
+                    continue
                 }
+                print("planted bug \(plant): \(failure.prefix { $0 != "\n" })")
             }
+            failures.withLock { [found] in $0 = found }
         }.join()
         #expect(failures.withLock { $0 } == [], sourceLocation: sourceLocation)
     }

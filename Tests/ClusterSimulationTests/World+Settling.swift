@@ -5,7 +5,9 @@ import ReplicaControl
 @testable import Cluster
 @testable import Needles
 
-/// Invariant 6: once the faults stop, every volume becomes whole, and an operator does only what a rule names.
+/// Invariant 6: once the faults stop, every volume becomes whole, and an operator does only what status says.
+///
+/// After crashes alone there is no operator.
 extension World {
     /// The longest back-off of a job that is needed, twice, and some.
     private static let settlingLimit = 1500 * second
@@ -18,6 +20,8 @@ extension World {
         try run(for: 100 * millisecond)
         for machine in machines {
             makeRoom(on: machine)
+            machine.wrongKey.until = 0
+            machine.returnDisk()
             machine.start()
             machine.server?.frozenUntil = 0
             machine.server?.slowUntil = 0
@@ -33,9 +37,13 @@ extension World {
             if now - began > World.settlingLimit { fail(6, "\(text): \(describe(id))") }
             for (id, text) in problems {
                 tell("volume \(id) has not settled: \(text)")
-                assist(id)
+                if !hasOnlyCrashes { assist(id) }
             }
         }
+        coverage.count(
+            hasOnlyCrashes
+                ? "seeds with crashes only"
+                : needsOperator ? "seeds with an operator" : "seeds without an operator")
         coverage.count("seconds to settle", (now - began) / second)
         try writeOnceMore()
     }
@@ -109,70 +117,35 @@ extension World {
         }
     }
 
-    /// Does what status and log recommend.
-    private func assist(_ id: VolumeID) {
-        guard let leader, !leader.conditions.isWarmingUp, let set = ReplicaSet(id, in: leader),
-            leader.scheduler.running[id] == nil,
+    /// Gives the first command that status prints for a volume, and no other.
+    func assist(_ id: VolumeID) {
+        guard let leader, !leader.conditions.isWarmingUp, leader.scheduler.running[id] == nil,
             !leader.scheduler.waiting.contains(where: { $0.volume == id })
         else { return }
-        func ask(_ request: JobRequest) {
-            if submit(request, id) { coverage.count("operator: \(request.kind)") }
+        let remedies = Remedies(leader, leader.scheduler, leader.conditions)
+        var commands = leader.connections.filter { $0.report.absences[id] == .failed }
+            .map { remedies.removal(ofUnopenable: id, on: $0.key) }
+        if let health = health(of: id) {
+            acceptGaps(of: health.set)
+            commands += VolumeIssue.Kind.allCases.flatMap { kind in
+                health.issues.filter { $0.kind == kind }
+            }.flatMap { remedies.commands(for: $0, of: health).prefix(1) }
         }
-        if let broken = set.replicas.first(where: { $0.absence == .failed })?.server {
-            return ask(.remove(broken.key, .force, isTool: false))
-        }
-        guard set.isLive else {
-            if let orphan = set.unlisted.first {
-                ask(.remove(orphan.server.key, .force, isTool: false))
-            }
-            return
-        }
-        let open = set.replicas.compactMap(\.observed)
-        guard !set.members.isEmpty else {
-            return ask(open.first.map { .accept($0.server.key) } ?? .forget)
-        }
-        if set.members.allSatisfy({ $0.status?.isIncomplete == true }),
-            let member = set.members.first
-        {
-            tell("the operator accepts the gaps of volume \(id)")
-            coverage.count("operator: accept gaps")
-            machine(at: member.server.url).server?.volumes[id]?.setReadOnly(nil)
-        }
-        // No rack can be added here, and nothing takes a volume out of its data centers unasked.
-        let centers = Set(set.members.map(\.server.location.dataCenter))
-        let places = machines.filter { !isDrained($0) }.map(\.location)
-        if !places.contains(where: {
-            centers.contains($0.dataCenter)
-                && set.row.replication.fit(places, main: $0) == set.wanted
-        }), !set.members.contains(where: leader.isDrained), !set.row.hasDiverged,
-            set.unlisted.isEmpty
-        {
-            return ask(set.missing.isEmpty ? .setReplication(.single) : .accept(nil))
-        }
-        if !set.isWhole, settings.repairDelay == nil {
-            let isWaiting = set.row.stage == .adopting || !set.hasSource && !set.missing.isEmpty
-            ask(isWaiting ? .accept(nil) : .repair)
-        }
-        if isBlockedByUnlisted(set, leader) { return ask(.accept(nil)) }
-        if set.row.hasDiverged { return ask(.merge(including: nil)) }
-        if set.members.count > set.wanted { return ask(.setReplication(set.row.replication)) }
-        for replica in set.unlisted {
-            guard let count = leader.scheduler.notes[id]?.uniqueFiles[replica.directory] else {
-                continue
-            }
-            let key = replica.server.key
-            return ask(count > 0 ? .merge(including: key) : .remove(key, .proof, isTool: false))
-        }
+        // Status says that the leader repairs by itself, unless that is switched off.
+        guard let command = commands.first(where: { $0 != .repair || settings.repairDelay == nil }),
+            submit(command, id)
+        else { return }
+        coverage.count("operator: \(command.kind)")
+        needsOperator = true
     }
 
-    /// Unlisted replicas may occupy every target of a repair.
-    ///
-    /// None is deleted without a current member, or merged while one is missing.
-    private func isBlockedByUnlisted(_ set: ReplicaSet, _ leader: Leader) -> Bool {
-        guard !set.missing.isEmpty, !set.unlisted.isEmpty else { return false }
-        let planner = Planner(
-            map: leader, conditions: leader.conditions, scheduler: leader.scheduler)
-        return !set.hasSource || (try? planner.repair(set)) == nil
+    private func acceptGaps(of set: ReplicaSet) {
+        guard let member = set.members.first,
+            set.members.allSatisfy({ $0.status?.isIncomplete == true })
+        else { return }
+        tell("the operator accepts the gaps of volume \(set.id)")
+        coverage.count("operator: accept gaps")
+        machine(at: member.server.url).server?.volumes[set.id]?.setReadOnly(nil)
     }
 
     /// Every member of a settled volume coordinates a change.

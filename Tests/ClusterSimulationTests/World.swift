@@ -29,6 +29,7 @@ final class World: @unchecked Sendable {
     let root: String
     let timeline = Timeline()
     let oracle = Oracle()
+    private(set) lazy var losses = LossChecker(self)
     var generator: SeededGenerator
     var network = Network()
     var coverage = Coverage()
@@ -41,6 +42,9 @@ final class World: @unchecked Sendable {
     /// The disturbances of this run, each as often as it is likely.
     var disturbances: [Disturbance] = []
     var aim: Aim?
+    /// Only processes, machines and the network fail, so no volume may need an operator.
+    private(set) var hasOnlyCrashes = false
+    var needsOperator = false
     var lastDisturbance: Ticks = 0
     var isFaulty = true
     private(set) var isOver = false
@@ -118,6 +122,7 @@ final class World: @unchecked Sendable {
         precondition(unsafe mkdir(root, 0o755) == 0, "cannot create \(root): errno \(errno)")
         defer { tearDown() }
         oracle.now = { [timeline] in timeline.now }
+        oracle.onBegin = { [unowned self] in losses.ledger.admit($0) }
         try body()
     }
 
@@ -136,21 +141,26 @@ final class World: @unchecked Sendable {
     }
 
     private func setUp() {
-        if plant == nil { aim = Aim(seed: seed) }
-        if plant == nil, chance(15) { syncMode = .none }
+        // Odd seeds have one to three servers, which leave no room for most kinds of step.
+        let isSmall = plant == nil && seed % 2 == 1
+        if plant == nil, !isSmall { aim = Aim(seed: seed / 2) }
+        hasOnlyCrashes = plant == nil && aim == nil && chance(25)
+        if plant == nil, !hasOnlyCrashes, chance(15) { syncMode = .none }
         if chance(40) { rememberedVersions = pick(1...3) }
         settings.repairDelay = chance(15) ? nil : .seconds(pick(2...20))
+        if hasOnlyCrashes { settings.repairDelay = .seconds(900) }
         settings.balanceInterval = chance(15) ? .seconds(15) : nil
         settings.vacuumInterval = chance(25) ? .seconds(12) : nil
-        if seed % 4 == 2 { settings.eagerSweepLimit = 0 }
+        if seed / 2 % 4 == 2 { settings.eagerSweepLimit = 0 }
         beginUpkeep()
         let hasSecondCenter = plant == nil && chance(35)
+        let small = [[1], [2], [2], [1, 1], [3], [3], [2, 1]][pick(0...6)]
         addMachines(
-            hasSecondCenter ? [3, 3, 3] : [3, pick(3...4)],
+            isSmall ? small : hasSecondCenter ? [3, 3, 3] : [3, pick(3...4)],
             directories: plant == nil && chance(35) ? 2 : 1)
         if aim?.step.isLegacy == true {
             timeline.after(faultTime - 5 * second) { self.enableCatalog() }
-        } else if plant != nil || chance(85) {
+        } else if plant != nil || hasOnlyCrashes || chance(85) {
             propose(.enableCatalog(authority: generator.next() | 1))
         } else {
             timeline.after(pick(3...25) * second) { self.enableCatalog() }
@@ -221,6 +231,7 @@ final class World: @unchecked Sendable {
                 "leader \(leader.term) commits: \(outcomes[0]), \(register.catalog[id]?.text(self) ?? "no \(id)")"
             )
             noteCommit(of: id)
+            losses.noteCommit(of: id, by: leader)
         }
         if chance(5) { earlierRegister = register }
         leader.catalog = register.catalog
@@ -257,6 +268,15 @@ final class World: @unchecked Sendable {
         for leader in leaders { leader.end() }
         propose(.enableCatalog(authority: generator.next() | 1))
         elect(after: millisecond)
+    }
+
+    /// The masters start from a snapshot of their disk, and cannot tell.
+    func restoreMasters(_ state: MasterState, after delay: Ticks) {
+        for leader in leaders { leader.end() }
+        (register, earlierRegister, oracle.isCatalogRestored) = (state, state, true)
+        losses.noteRestoredCatalog()
+        for id in oracle.ids { noteCommit(of: id) }
+        elect(after: delay)
     }
 
     /// The masters start over from an outdated log, or from none.

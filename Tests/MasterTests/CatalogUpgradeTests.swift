@@ -1,6 +1,7 @@
 import Allocation
 import Cluster
 import Model
+import ReplicaControl
 import Synchronization
 import Testing
 import Wire

@@ -1,3 +1,4 @@
+import Cluster
 import Model
 import ReplicaControl
 import Synchronization
@@ -126,6 +127,8 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
         }
     }
 
+    func deleteReplica(_ id: VolumeID) async throws(PeerError) { try await deleteVolume(id) }
+
     func deleteEmptyVolume(_ id: VolumeID) async throws(PeerError) {
         let isEmpty = update { state in
             let isEmpty = state.volumes[id].map { $0.fileCount <= $0.deleteCount } ?? true
@@ -207,9 +210,8 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
     }
 
     /// Files are numbered from 1, so a replica has those of any with fewer.
-    func countUniqueFiles(
-        _ id: VolumeID, collection: String, others: [PeerAddress]
-    ) async throws(PeerError) -> UInt64 {
+    func countUniqueFiles(_ comparison: LegacyComparison) async throws(PeerError) -> UInt64 {
+        let (id, others) = (comparison.volume.id, comparison.others)
         let own = state.withLock { $0.volumes[id]?.files ?? 0 }
         return own - min(own, others.compactMap { volume(id, on: $0)?.files }.max() ?? 0)
     }
@@ -223,7 +225,7 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
             switch directive.action {
             case .reconcile(let how):
                 sources = how.sources.compactMap { volume(directive.volume, on: $0.address) }
-            case .compare(let peers):
+            case .compare(let peers, _):
                 sources = peers.compactMap { volume(directive.volume, on: $0.address) }
             default: break
             }
@@ -250,7 +252,7 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
         case .reconcile: volume.fileCount = sources.first?.fileCount ?? volume.fileCount
         case .compare: files = volume.files - min(volume.files, sources.map(\.files).max() ?? 0)
         case .remove: state.calls.append("delete \(id)")
-        case .prepare, .heal, .audit: break
+        case .prepare, .heal, .audit, .storeEpoch: break
         }
         state.statuses[id] = status
         state.volumes[id] = directive.action == .remove ? nil : volume

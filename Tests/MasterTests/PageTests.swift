@@ -1,6 +1,7 @@
 import Allocation
 import Model
 import Pages
+import ReplicaControl
 import Synchronization
 import Testing
 import Wire

@@ -1,6 +1,7 @@
 import Glibc
-import Platform
 import Testing
+
+@testable import Platform
 
 @Suite struct PosixDiskTests {
     private let disk = PosixDisk()
@@ -28,6 +29,13 @@ import Testing
             unsafe try file.read(into: $0, at: offset)
         }
         return Array(bytes[..<got])
+    }
+
+    @Test func theParentOfEachNewDirectoryIsSynced() throws {
+        defer { for made in [path("a/b"), path("a"), directory] { _ = unsafe rmdir(made) } }
+        var synced: [String] = []
+        for _ in 0..<2 { try PosixDisk.makeDirectories(path("a/b/")) { synced.append($0) } }
+        #expect(synced == [directory, path("a")] && disk.exists(path("a/b")))
     }
 
     @Test func writesReadsAndCuts() throws {

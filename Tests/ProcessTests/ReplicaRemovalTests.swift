@@ -12,8 +12,8 @@ extension BlackBox {
             let fid: String
             var id: String { String(fid.prefix { $0 != "," }) }
 
-            init(replicas: Int) throws {
-                cluster = try AdminCluster(servers: replicas)
+            init(replicas: Int, hasCatalog: Bool = true) throws {
+                cluster = try AdminCluster(servers: replicas, master: "-holdUpgrade=\(!hasCatalog)")
                 fid = try cluster.upload("unmistakable", "-replication=00\(replicas - 1)")
             }
 
@@ -31,7 +31,9 @@ extension BlackBox {
             func change(_ server: Int, _ fid: String, to text: String?) throws {
                 let url = "http://\(try cluster.server(server))/\(fid)?type=replicate"
                 let method =
-                    text.map { ["-XPUT", "-HContent-Type: a/b", "-d", $0] } ?? ["-XDELETE"]
+                    text.map { ["-XPUT", "-HContent-Type: a/b", "-d", $0] } ?? [
+                        "-XDELETE", "-HX-Change-Version: 1",
+                    ]
                 _ = try Child.curl(method + [url])
             }
 
@@ -68,15 +70,19 @@ extension BlackBox {
             #expect((0..<2).filter(setup.has) == [1])
         }
 
-        @Test("replicas that disagree on a file stay", arguments: ["Unmistakable", nil])
-        func divergent(other: String?) throws {
-            let setup = try Setup(replicas: 2)
+        /// The other version has the same size, so the indexes alone do not show it.
+        @Test(
+            "replicas that disagree on a file stay", arguments: ["Unmistakable", nil],
+            [true, false])
+        func divergent(other: String?, hasCatalog: Bool) throws {
+            let setup = try Setup(replicas: 2, hasCatalog: hasCatalog)
             try setup.change(1, setup.fid, to: other)
             let lower = "volume replication 000 \(setup.id)"
             for refused in [try setup.delete(0), try setup.delete(1), try setup.cluster.run(lower)]
             {
-                #expect(refused.code == 1, "\(refused)")
-                #expect(refused.errors.contains(setup.fid) && refused.errors.contains("-yes"))
+                #expect(refused.code == 1 && refused.errors.contains("-yes"), "\(refused)")
+                let pointers = [setup.fid, "weed volume merge \(setup.id)"]
+                #expect(pointers.contains(where: refused.errors.contains), "\(refused)")
             }
             #expect((0..<2).allSatisfy(setup.has))
             #expect(try setup.cluster.run(lower + " -yes").code == 0)

@@ -76,7 +76,7 @@ extension BlackBox {
             let delete = try cluster.advice("volume delete")
             try cluster.put("a later version", fid, on: 1)
             let refused = try cluster.run(delete)
-            #expect(refused.code == 1 && refused.errors.contains(fid), "\(refused)")
+            #expect(refused.code == 1 && refused.errors.contains("only on"), "\(refused)")
             try cluster.waitUntil("compared again", "cluster status") {
                 $0.code == 1 && $0.output.contains("1 file only on")
             }

@@ -209,6 +209,12 @@ private struct HostChange: Change {
             }
         }
     }
+
+    func probe(
+        _ peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+    ) {
+        network.soon { completion(.applied) }
+    }
 }
 
 final class HostEnvironment: ReplicaEnvironment {
@@ -225,7 +231,11 @@ final class HostEnvironment: ReplicaEnvironment {
     }
 
     func volume(_ id: VolumeID) -> Volume? { store.volume(id) }
+    func directoryID(of volume: Volume) -> String { directory.path }
     func delete(_ id: VolumeID) throws { try store.delete(id) }
+    func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
+        completion(nil)
+    }
     func hints(of id: VolumeID) -> Int { 0 }
     func dropHints(of id: VolumeID) {}
     func statusChanged() {}

@@ -193,6 +193,10 @@ final class PeerGroup: ReplicaEnvironment {
     // Only a replica host needs the rest.
     func volume(_ id: VolumeID) -> Volume? { nil }
     func delete(_ id: VolumeID) throws {}
+    func directoryID(of volume: Volume) -> String { volume.paths.directory }
+    func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
+        completion(nil)
+    }
     func hints(of id: VolumeID) -> Int { 0 }
     func dropHints(of id: VolumeID) {}
     func statusChanged() {}

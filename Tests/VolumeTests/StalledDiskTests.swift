@@ -127,6 +127,35 @@ import Wire
         }
     }
 
+    /// The manifest is in volume 3, and its client gives up while the delete of its chunk waits for volume 4.
+    @Test(arguments: [false, true])
+    func anAbandonedDeleteEndsAManifestWithoutChunksUnlessItWasReplaced(isReplaced: Bool)
+        async throws
+    {
+        try await run(timeout: .seconds(3600)) { server, _ in
+            let manifest = #"{"size":1,"chunks":[{"fid":"4,01637037d6","offset":0,"size":1}]}"#
+            let path = "/3,02637037d6"
+            #expect(try await server.post(path + "?cm=true", Array(manifest.utf8)).status == 201)
+            let connection = try await server.connect()
+            try await connection.send(Array("DELETE \(path) HTTP/1.1\r\nHost: test\r\n\r\n".utf8))
+            while disk.blockedTransfers.load(ordering: .relaxed) < 1 {
+                try await Task.sleep(for: .milliseconds(5))
+            }
+            connection.close()
+            try await Task.sleep(for: .milliseconds(1100))
+            if isReplaced { #expect(try await server.post(path, [9]).status == 201) }
+            disk.stall(nil)
+            let gone = isReplaced ? "/4,01637037d6" : path + "?cm=false"
+            for _ in 0..<1000 where try await server.send("GET", gone).status != 404 {
+                try await Task.sleep(for: .milliseconds(5))
+            }
+            #expect(try await server.send("GET", gone).status == 404)
+            guard isReplaced else { return }
+            try await Task.sleep(for: .milliseconds(300))
+            #expect(try await server.send("GET", path).body == [9])
+        }
+    }
+
     @Test func anUploadThatWasAbandonedWhileItsSpoolWaitedIsDropped() async throws {
         try await run(timeout: .seconds(3600)) { server, _ in
             let connection = try await server.connect()

@@ -1,3 +1,4 @@
+import ClusterClient
 import Glibc
 import Platform
 import Synchronization
@@ -108,7 +109,7 @@ struct CommandLineClientTests {
         let running = Atomic(0)
         let most = Atomic(0)
         var delivered: [Int] = []
-        await Work.inOrder(0..<200, parallel: 5) { number in
+        await OrderedWork.run(0..<200, parallel: 5) { number in
             let now = running.add(1, ordering: .relaxed).newValue
             most.max(now, ordering: .relaxed)
             for _ in 0..<(number % 7) { await Task.yield() }

@@ -1,3 +1,4 @@
+import ClusterClient
 import Model
 import Testing
 
@@ -40,7 +41,7 @@ struct ComparisonTests {
     func texts() {
         let name = VolumeName(collection: "pics", id: 3)
         func text(_ left: FoundFile, _ right: FoundFile) -> String {
-            Comparison.text(name, 1, ("a", left), ("b", right))
+            FoundFile.difference(name, 1, ("a", left), ("b", right))
         }
         let file = FoundFile.there(cookie: 0x6370_37d6, checksum: 0x1a, size: 9)
         #expect(text(file, .missing) == "3,01637037d6 is not on b")

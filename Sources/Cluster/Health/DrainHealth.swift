@@ -159,7 +159,8 @@ package struct DrainHealth: Sendable {
         let id = volume.set.id
         switch issue.kind {
         case .uniqueFiles:
-            return "\(issue.count) files of volume \(id) are only here: see weed volume merge "
+            return
+                "\(issue.count) files or deletes of volume \(id) are only here: see weed volume merge "
                 + "-node=\(url.shellWord) \(id)"
         case .orphan:
             return "volume \(id) was deleted, but a replica here has files: see weed cluster status"

@@ -120,13 +120,16 @@ package struct VolumeHealth: Sendable {
             add(.silent, member)
         } else if row.mode == .epochs, member.status?.hasUnreplicatedChanges == true {
             add(.unreplicatedChanges, member)
-        } else if !set.isActive(member) || member.status == nil && (member.isHeld || isManaged) {
+        } else if !set.isActive(member) || ReplicaEvidence(set).newestEpoch(of: member) > row.epoch
+            || member.status == nil && (member.isHeld || isManaged)
+        {
             add(note?.failing.contains(member.directory) == true ? .failing : .inactive, member)
         } else if info.collection != row.collection || info.ttl != row.ttl
             || info.replication != row.replication
         {
             add(.settingsDiffer, member)
         }
+        if set.failingPeer(of: member) != nil { add(.peerFailure, member) }
         if info.isReadOnly { add(member.isMarkedReadOnly ? .marked : .readOnly, member) }
     }
 
@@ -146,21 +149,14 @@ package struct VolumeHealth: Sendable {
         for replica in set.replicas where replica.role != .member {
             guard let observed = replica.observed else { continue }
             if replica.role == .joining, job?.target?.key == observed.server.key { continue }
-            if isKnownStale(observed, replica.role) {
+            if ReplicaEvidence(set).provesStale(observed) {
                 add(.stale, observed)
-            } else if let count = note?.uniqueFiles[replica.directory] {
+            } else if let count = note?.uniqueFiles(in: replica.directory, of: set) {
                 add(count == 0 ? .stale : .uniqueFiles, observed, count: count)
             } else {
                 add(.uncompared, observed)
             }
         }
-    }
-
-    /// Whether the catalog alone shows that the members have every acknowledged change of a replica.
-    private func isKnownStale(_ replica: ObservedReplica, _ role: CatalogReplica.Role?) -> Bool {
-        guard let role, replica.status?.hasUnreplicatedChanges != true else { return false }
-        if role == .redundant { return true }
-        return replica.status != nil && (role != .excluded || set.row.mode != .compatibility)
     }
 
     private mutating func judgeDeleted() {

@@ -38,6 +38,8 @@ package struct VolumeIssue: Sendable, Hashable {
         case failing
         /// A member's server sends no heartbeats.
         case silent
+        /// A member's server cannot send changes to another member.
+        case peerFailure
         /// A member takes no changes.
         case inactive
         /// The members are about to be compared.
@@ -50,7 +52,7 @@ package struct VolumeIssue: Sendable, Hashable {
         case notAdopted
         /// A member is read-only, and nobody asked for that.
         case readOnly
-        /// A replica that is no member has files that the members lack.
+        /// A replica that is no member has files or deletes that the members lack.
         case uniqueFiles
         /// A replica that is no member may have such files.
         case uncompared
@@ -73,7 +75,8 @@ package struct VolumeIssue: Sendable, Hashable {
             case .underReplicated, .damaged, .incomplete, .diverged, .hints, .unreplicatedChanges,
                 .failing:
                 .atRisk
-            case .silent, .inactive, .unverified, .misplaced, .overReplicated, .settingsDiffer,
+            case .silent, .peerFailure, .inactive, .unverified, .misplaced, .overReplicated,
+                .settingsDiffer,
                 .notAdopted, .readOnly, .uniqueFiles, .uncompared, .orphan:
                 .attention
             case .stale, .marked, .scrubOverdue, .compatibility, .expired: .note

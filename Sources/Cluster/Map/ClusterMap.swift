@@ -54,12 +54,14 @@ package final class ServerFacts: Sendable {
     package let takesDirectives: Bool
     /// It has sent no heartbeat for 15 s.
     package let isSilent: Bool
+    /// Why it cannot send changes to other servers, by their `host:port`.
+    package let peerFailures: [String: String]
 
     package init(
         key: ServerKey, id: String, address: PeerAddress, publicURL: String = "",
         location: Location,
         directories: [(name: String, path: String)], diskTypes: [String] = [""],
-        takesDirectives: Bool, isSilent: Bool = false
+        takesDirectives: Bool, isSilent: Bool = false, peerFailures: [String: String] = [:]
     ) {
         self.key = key
         self.id = id
@@ -75,6 +77,12 @@ package final class ServerFacts: Sendable {
         self.diskTypes = diskTypes
         self.takesDirectives = takesDirectives
         self.isSilent = isSilent
+        self.peerFailures = peerFailures
+    }
+
+    /// Whether changes fail between two servers, in either direction.
+    package func failsWith(_ other: ServerFacts) -> Bool {
+        peerFailures[other.url] != nil || other.peerFailures[url] != nil
     }
 }
 

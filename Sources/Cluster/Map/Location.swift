@@ -12,6 +12,18 @@ package struct Location: Sendable, Hashable {
 }
 
 extension ReplicaPlacement {
+    /// The setting with the most replicas that these servers provide.
+    init(providedBy servers: [Location]) {
+        let settings = servers.map { main -> ReplicaPlacement in
+            let near = servers.filter { $0.dataCenter == main.dataCenter }
+            let centers = min(Set(servers.map(\.dataCenter)).count - 1, 1)
+            let racks = min(Set(near.map(\.rack)).count - 1, 9)
+            let neighbours = min(near.count { $0.rack == main.rack } - 1, 9)
+            return ReplicaPlacement(stored: UInt8(centers * 100 + racks * 10 + neighbours))
+        }
+        self = settings.max { $0.copies < $1.copies } ?? .single
+    }
+
     /// How many of the wanted places these servers fill at best; ``copies`` if they fill all.
     ///
     /// Unlike a yes or no, it shows progress, so a volume can pass through misplaced states.

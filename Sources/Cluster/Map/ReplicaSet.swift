@@ -27,6 +27,7 @@ package struct ReplicaSet: Sendable {
     let isProvisional: Bool
     /// Whether the catalog is on; otherwise no replica takes directives.
     package let isManaged: Bool
+    let authority: UInt64
     /// Observed ones first, by address.
     package let replicas: [Replica]
     /// The members that are open on connected servers, by address.
@@ -34,11 +35,13 @@ package struct ReplicaSet: Sendable {
 
     /// `nil` if neither the catalog nor any server knows the volume.
     package init?(_ id: VolumeID, in map: some ClusterMap) {
-        let isManaged = map.catalog.isEnabled
+        let (isManaged, authority) = (map.catalog.isEnabled, map.catalog.authority)
         var observed = map.replicas(of: id)
         if !isManaged { for index in observed.indices { observed[index].status = nil } }
         let stored = map.catalog[id]
-        guard var row = stored ?? ReplicaSet.firstRow(observed, map.marks) else { return nil }
+        guard var row = stored ?? ReplicaSet.firstRow(observed, map.marks, authority) else {
+            return nil
+        }
         ReplicaSet.admit(observed, to: &row, map.marks)
         var replicas = observed.map {
             Replica(
@@ -56,13 +59,16 @@ package struct ReplicaSet: Sendable {
         }
         self.row = row
         self.isManaged = isManaged
+        self.authority = authority
         self.replicas = replicas
         isProvisional = row != stored
         members = row.stage == .deleted ? [] : observed.filter { row[$0.directory] == .member }
     }
 
     /// The row of a volume that servers have and the catalog lacks.
-    private static func firstRow(_ observed: [ObservedReplica], _ marks: VolumeHolders)
+    private static func firstRow(
+        _ observed: [ObservedReplica], _ marks: VolumeHolders, _ authority: UInt64
+    )
         -> VolumeRow?
     {
         guard
@@ -73,7 +79,8 @@ package struct ReplicaSet: Sendable {
         var row = VolumeRow(info, stage: .adopting, mode: .compatibility)
         for directory in marks.marks[info.id] ?? [] { row[directory] = .member }
         admit(observed, to: &row, marks)
-        row.epoch = observed.compactMap(\.status?.epoch).max() ?? 0
+        row.epoch =
+            observed.map { ReplicaEvidence.newestEpoch($0, authority: authority) }.max() ?? 0
         if row.replication.copies == 1, row.members.count == 1 {
             (row.stage, row.mode) = (.established, .single)
         }
@@ -124,13 +131,13 @@ package struct ReplicaSet: Sendable {
 
     private var hasMissing: Bool { replicas.contains { $0.role == .member && $0.observed == nil } }
 
-    /// Open replicas that never were members, or are no more, and that the leader may overwrite or delete.
+    /// Open replicas that jobs have left, and that the leader catches up or deletes if they pass the ``ReplicaGate``.
     package var leftovers: [ObservedReplica] {
         replicas.filter { [.joining, .excluded, .redundant].contains($0.role) }
             .compactMap(\.observed)
     }
 
-    /// Open replicas that only an operator may overwrite or delete.
+    /// Open replicas that only an operator deletes.
     package var unlisted: [ObservedReplica] {
         replicas.filter { $0.role == nil || $0.role == .retired }.compactMap(\.observed)
     }
@@ -163,6 +170,8 @@ package struct ReplicaSet: Sendable {
     /// Whether a member takes changes as the catalog says.
     package func isActive(_ member: ObservedReplica) -> Bool {
         guard let status = member.status else { return row.mode != .epochs }
+        // Its replica file gets the new directory with an activation.
+        guard status.movedFrom == 0 else { return false }
         switch row.mode {
         case .single: return status.phase == .single
         case .compatibility: return status.phase == .compatibility
@@ -183,7 +192,7 @@ package struct ReplicaSet: Sendable {
         return members.count == replicas.count { $0.observed != nil }
             && members.allSatisfy { member in
                 isActive(member) && !member.isHeld && member.status?.configured == nil
-                    && member.status?.epoch ?? 0 <= row.epoch
+                    && ReplicaEvidence(self).newestEpoch(of: member) <= row.epoch
             }
     }
 
@@ -194,8 +203,8 @@ package struct ReplicaSet: Sendable {
 
     /// The replicas that lookups name, a silent server last.
     ///
-    /// Without a member, unlisted replicas that serve by themselves are better than none. They are one too few,
-    /// so that they take no replicated changes.
+    /// Without a member, unlisted replicas on servers that take no directives are named, as SeaweedFS would name them.
+    /// They are one too few, so that they take no replicated changes.
     package var lookup: [ObservedReplica] {
         guard isLive else { return [] }
         guard members.isEmpty else {
@@ -203,7 +212,7 @@ package struct ReplicaSet: Sendable {
                 ? responsive + members.filter(\.server.isSilent) : members
         }
         let serving = replicas.filter { $0.role == nil }.compactMap(\.observed)
-            .filter { $0.status.map { $0.standby == 0 } ?? true }
+            .filter { $0.status == nil }
         return Array(
             serving.sorted {
                 ($0.info.modifiedAtSecond, $0.info.size) > ($1.info.modifiedAtSecond, $1.info.size)
@@ -216,5 +225,12 @@ package struct ReplicaSet: Sendable {
     package var isAssignable: Bool {
         isLive && members.count == wanted && !hasMissing
             && members.allSatisfy { !$0.server.isSilent && $0.status?.standby ?? 0 == 0 }
+            && !members.contains { failingPeer(of: $0) != nil }
+    }
+
+    /// Another member to which a member's server cannot send changes.
+    package func failingPeer(of member: ObservedReplica) -> ObservedReplica? {
+        let failures = member.server.peerFailures
+        return failures.isEmpty ? nil : members.first { failures[$0.server.url] != nil }
     }
 }

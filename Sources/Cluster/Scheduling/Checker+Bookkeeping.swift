@@ -12,11 +12,8 @@ extension Checker {
     /// The write that the volume's row needs, if any.
     mutating func bookkeeping() -> CatalogChange? {
         var row = set.row
-        if let seen = set.replicas.compactMap(\.observed?.status?.epoch).max(), seen > row.epoch {
-            // Only a catalog that was restored from a backup is behind a replica.
-            (row.epoch, row.memberEpoch) = (seen + 1, seen + 1)
-            if set.isLive { row.restartAdoption() }
-        }
+        guard !ReplicaEvidence(set).isCatalogOutdated else { return .put(caughtUpRow) }
+        unlistStrangers(&row)
         if running == nil {
             endCreation(&row)
             dropVanished(&row)
@@ -32,6 +29,45 @@ extension Checker {
             }
         }
         return row != set.row || set.isProvisional ? .put(row) : nil
+    }
+
+    /// The row of a catalog that was restored from a backup, without the roles that may have changed since.
+    private var caughtUpRow: VolumeRow {
+        let evidence = ReplicaEvidence(self.set)
+        let (newest, witnesses) = (evidence.newestEpoch, self.set.members.filter(\.isWitness))
+        var row = self.set.row
+        for replica in self.set.replicas.compactMap(\.observed)
+        where evidence.newestEpoch(of: replica) > row.epoch
+            && (row[replica.directory] != .member || row.stage == .deleted)
+        {
+            row[replica.directory] = nil
+        }
+        (row.epoch, row.memberEpoch) = (newest + 1, newest + 1)
+        guard self.set.isLive else { return row }
+        if row.mode == .epochs, !self.set.hasUnreportedMember, !witnesses.isEmpty,
+            witnesses.allSatisfy({ $0.status?.epoch == newest })
+        {
+            row.replicas.removeAll { $0.role != .member }
+        } else {
+            row.restartAdoption()
+        }
+        return row
+    }
+
+    /// Ends the role of a replica that has taken changes by itself, or is another one than the row means.
+    ///
+    /// The replica forgets both when it restarts or is notified, and the catalog does not.
+    private func unlistStrangers(_ row: inout VolumeRow) {
+        for replica in set.replicas {
+            guard let observed = replica.observed else { continue }
+            // A deleted volume may have been given to another collection while its server was away.
+            let isStranger =
+                row.stage == .deleted
+                ? running == nil && !observed.info.collection.isExactly(row.collection)
+                : row.stage == .established && replica.role != .member
+                    && observed.status?.isOutsideCatalog == true
+            if isStranger { row[replica.directory] = nil }
+        }
     }
 
     /// A creation that lost its job has handed out no file id, so what it made can go.
@@ -59,18 +95,21 @@ extension Checker {
         }
     }
 
+    /// Whether an unlisted replica is a missing member whose files were moved within its server.
+    private func isSuccessor(_ replica: ObservedReplica, of member: ReplicaSet.Replica) -> Bool {
+        let url = member.server?.url ?? map.catalog.directories[member.directory]?.url
+        guard url == replica.server.url else { return false }
+        if let status = replica.status { return status.movedFrom == member.directory.bits }
+        // Without a replica file, only a server that has lost the member in the same step can have moved it.
+        return member.server?.key == replica.server.key
+    }
+
     /// Follows what tools and operators did where the leader could not be asked.
     private func followTools(_ row: inout VolumeRow) {
         for member in set.missing {
-            let earlier = map.catalog.directories[member.directory]
-            // Its files were moved to another directory of the server, or its directory got a new id.
             let successor = set.unlisted.first { replica in
-                guard row[replica.directory] != .member else { return false }
                 if case .remove(replica.directory, _) = running?.step { return false }
-                if member.server?.key == replica.server.key { return true }
-                let directory = replica.server.directories.first { $0.id == replica.directory }
-                return member.server == nil && row[replica.directory] == nil
-                    && earlier?.url == directory?.url && earlier?.path == directory?.path
+                return row[replica.directory] != .member && isSuccessor(replica, of: member)
             }
             if let successor {
                 (row[member.directory], row[successor.directory]) = (nil, .member)
@@ -81,13 +120,22 @@ extension Checker {
                 row[member.directory] = nil
             }
         }
+        // An operator has renamed its files.
+        if set.missing.isEmpty, let name = set.members.first?.info.collection,
+            set.members.allSatisfy({ $0.info.collection.isExactly(name) })
+        {
+            row.collection = name
+        }
         // A tool has moved it to another tier.
         let types = Set(set.members.map { DiskTypeName.inner($0.info.diskType) })
         if types.count == 1, let type = types.first { row.diskType = type }
         if row.members != set.row.members, row.mode == .epochs { row.endEpoch() }
         if row.mode == .compatibility, row.stage == .established, row.members.count == 1 {
             row.hasDiverged = false
-            if row.replication.copies == 1, !set.takesDirectives { row.mode = .single }
+            if row.replication.copies == 1, !set.takesDirectives {
+                row.mode = .single
+                row.unlistFormerMembers()
+            }
         }
     }
 
@@ -138,24 +186,7 @@ extension Checker {
         // With a source, a repair replaces the missing member, unless the volume has enough without it.
         let enough = row.mode == .compatibility || set.hasSource ? set.wanted : set.quorum
         if !set.missing.isEmpty, set.responsive.count >= enough, isOverdue() {
-            row.abandon(set.missing.map(\.directory))
+            row.abandonMissing(of: set)
         }
-    }
-}
-
-extension VolumeRow {
-    /// Makes the members' activation out of date, so that they are reconfigured.
-    mutating func endEpoch() {
-        epoch += 1
-        memberEpoch = epoch
-    }
-
-    /// Goes on without members that may have changes which the others lack.
-    ///
-    /// They become unlisted, so they are never overwritten.
-    mutating func abandon(_ directories: [PlaceID]) {
-        for directory in directories { self[directory] = nil }
-        stage = .established
-        endEpoch()
     }
 }

@@ -20,6 +20,8 @@ struct Checker<Map: ClusterMap> {
 
     mutating func nextJob() -> Job? {
         keepTime()
+        // An outdated catalog is judged by all its members, so they get the warm-up to report.
+        if ReplicaEvidence(set).isCatalogOutdated, awaitsLateMember() { return nil }
         if let change = bookkeeping() { return job(.record, [.record(change)]) }
         if needsReconfiguration(), let job = job(.reconfigure, [.reconfigure(MemberChange())]) {
             return job
@@ -57,12 +59,9 @@ struct Checker<Map: ClusterMap> {
         if set.responsive.allSatisfy({ note.failing.contains($0.directory) }) { note.failing = [] }
         let isDegraded = set.isLive && (!set.isWhole || !note.failing.isEmpty)
         note.degradedSince = isDegraded ? note.degradedSince ?? now : nil
-        let sizes = Dictionary(set.unlisted.map { ($0.directory, $0.info.size) }) { one, _ in one }
-        // One that takes no directives, or that a tool writes to, may have got files since it was compared.
-        note.uniqueFiles = note.uniqueFiles.filter { [note] id, count in
-            sizes[id] != nil && (count > 0 || sizes[id] == note.unlistedSizes[id] ?? sizes[id])
+        note.comparisons = note.comparisons.filter { [note, set] directory, _ in
+            note.uniqueFiles(in: directory, of: set) != nil
         }
-        if running?.kind != .compare { note.unlistedSizes = sizes }
     }
 
     private mutating func noteObstacle(_ obstacle: Obstacle) {
@@ -132,8 +131,6 @@ struct Checker<Map: ClusterMap> {
     ) -> Standby? {
         guard set.isLive else { return Standby(isMember: false, witnesses: []) }
         guard isMember else {
-            // Without a member an unlisted replica is all that there is to read.
-            if set.members.isEmpty, set.row[replica.directory] == nil { return nil }
             return Standby(isMember: false, witnesses: set.members.map(\.server.url))
         }
         guard set.row.mode == .epochs, !status.phase.isServing || status.phase == .single else {
@@ -161,7 +158,7 @@ struct Checker<Map: ClusterMap> {
     private mutating func redundancy() throws(Obstacle) -> Job? {
         let sound = set.members.count - note.failing.count
         guard sound < set.wanted, sound > 0, set.row.stage == .established else { return nil }
-        for job in [planner.rejoin(set), planner.readmission(set, note)] {
+        for job in [planner.rejoin(set), planner.readmission(set)] {
             if let job, note.mayTry(job.kind, now: now), !awaitsLateMember() { return job }
         }
         let isWanted = set.row.isResizing && set.missing.isEmpty
@@ -217,7 +214,9 @@ struct Checker<Map: ClusterMap> {
 
     private mutating func comparison() -> Job? {
         guard !set.members.isEmpty,
-            let unknown = set.unlisted.first(where: { note.uniqueFiles[$0.directory] == nil })
+            let unknown = ReplicaEvidence(set).unproven.first(where: {
+                note.uniqueFiles(in: $0.directory, of: set) == nil
+            })
         else { return nil }
         var job = job(.compare, [.compare(unknown.directory)], load: .scan)
         job?.source = unknown.server

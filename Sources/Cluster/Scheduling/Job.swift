@@ -19,6 +19,8 @@ package enum JobRequest: Sendable, Hashable {
     case discard(ServerKey)
     /// Deletes the volume, also on servers that are away, when they return.
     case delete
+    /// The same, unless a replica belongs to another collection than this one.
+    case deleteInCollection(String)
     /// Makes members that differ equal; `including` also takes the files of an unlisted replica.
     case merge(including: ServerKey?)
     /// Goes on without the missing members; with that replica in their place, if none is connected.
@@ -46,8 +48,6 @@ package struct MemberChange: Sendable, Hashable {
     package var add: ServerKey?
     package var drop: [PlaceID] = []
     package var replication: ReplicaPlacement?
-    /// The added replica is unlisted: it joins only if it is equal, and is never overwritten.
-    package var requiresEqual = false
     /// The members that remain may be too few to take changes.
     package var permitsFewer = false
     /// The members are merged, with the replica on `mergeSource` if there is one.
@@ -75,7 +75,7 @@ package enum Step: Sendable, Hashable {
     case heal
     /// Compares the members while they take changes.
     case audit
-    /// Counts the files that only an unlisted replica has.
+    /// Counts the files and deletes that only a replica which is no member has.
     case compare(PlaceID)
     /// Proves that the volume can do without these replicas.
     case verify(without: [PlaceID])
@@ -90,7 +90,26 @@ package enum Step: Sendable, Hashable {
     case pause(Duration)
 
     /// Its name in listings.
-    package var name: String { String("\(self)".prefix { $0 != "(" }) }
+    package var name: String {
+        switch self {
+        case .record: "record"
+        case .create: "create"
+        case .copy: "copy"
+        case .catchUp: "catchUp"
+        case .reconfigure: "reconfigure"
+        case .notify: "notify"
+        case .prepare: "prepare"
+        case .heal: "heal"
+        case .audit: "audit"
+        case .compare: "compare"
+        case .verify: "verify"
+        case .remove: "remove"
+        case .configure: "configure"
+        case .resume: "resume"
+        case .compact: "compact"
+        case .pause: "pause"
+        }
+    }
 }
 
 /// Work on one volume.
@@ -108,12 +127,6 @@ package struct Job: Sendable {
         package var isMove: Bool { [.move, .drain, .balance, .placement].contains(self) }
     }
 
-    package enum State: String, Sendable {
-        case waiting, running, done, failed, stopped
-
-        package var isOver: Bool { self != .waiting && self != .running }
-    }
-
     package internal(set) var id = 0
     package let volume: VolumeID
     package internal(set) var kind: Kind
@@ -122,7 +135,7 @@ package struct Job: Sendable {
     package internal(set) var steps: [Step] = []
     /// The index of the step under way.
     package internal(set) var position = 0
-    package internal(set) var state = State.waiting
+    package internal(set) var state = JobState.waiting
     package internal(set) var collection = ""
     package internal(set) var diskType = ""
     /// The server that a replica leaves or is copied from, and the one that it goes to.
@@ -137,6 +150,8 @@ package struct Job: Sendable {
     package internal(set) var begunAt, endedAt: Duration?
     /// Why it failed or waits.
     package internal(set) var error = ""
+    /// Whether it waits only for its turn, and so is certain to start.
+    package internal(set) var isQueued = true
     /// The kind of that error, once it has failed.
     package internal(set) var failure: StepError.Kind?
     /// What an operator should know about it, such as that it leaves its data center.
@@ -235,9 +250,17 @@ package struct Obstacle: Error, Sendable, Hashable, CustomStringConvertible {
 
     package var kind: Kind
     package var description: String
+    /// Only other jobs are in the way.
+    private(set) var isQueue = false
 
     package init(_ kind: Kind, _ description: String) {
         self.kind = kind
         self.description = description
+    }
+
+    static func queue(_ description: String) -> Obstacle {
+        var obstacle = Obstacle(.busy, description)
+        obstacle.isQueue = true
+        return obstacle
     }
 }

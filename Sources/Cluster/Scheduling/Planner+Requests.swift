@@ -11,7 +11,7 @@ extension JobRequest {
         case .setReplication: .replication
         case .join: .join
         case .remove, .discard: .remove
-        case .delete: .delete
+        case .delete, .deleteInCollection: .delete
         case .merge: .merge
         case .accept: .accept
         case .forget: .forget
@@ -46,6 +46,16 @@ extension Planner {
         guard !set.isProvisional else { throw Obstacle(.busy, "volume \(id) is being adopted") }
         switch request {
         case .delete: return delete(set)
+        case .deleteInCollection(let name):
+            guard
+                let other = set.replicas.compactMap(\.observed).first(where: {
+                    !$0.info.collection.isExactly(name)
+                })
+            else { return delete(set) }
+            throw Obstacle(
+                .refused,
+                "volume \(id) is in collection \"\(other.info.collection)\" on \(other.server.url); to "
+                    + "delete it all the same: weed volume delete \(id)")
         case .remove(let server, let rule, let isTool):
             return try remove(from: server, of: set, rule, isTool: isTool)
         case .accept(let server): return try accept(server, in: set)
@@ -64,10 +74,10 @@ extension Planner {
             if set.responsive.count >= set.wanted {
                 // Only surplus members are missing, so there is nothing to copy.
                 var row = set.row
-                row.abandon(set.missing.map(\.directory))
+                row.abandonMissing(of: set)
                 return Job(.repair, set, [.record(.put(row))])
             }
-            if let job = rejoin(set) { return job }
+            if let job = rejoin(set) ?? readmission(set) { return job }
             return try repair(set)
         default:
             guard set.members.isEmpty else {
@@ -299,8 +309,8 @@ extension Planner {
             }
             let replica = try replica(on: key, of: set)
             // None of the others is known to be older than it.
-            row.abandon(row.replicas.filter { $0.role != .retired }.map(\.directory))
-            row[replica.directory] = .member
+            (row.replicas, row.stage) = ([CatalogReplica(replica.directory, .member)], .established)
+            row.endEpoch()
             (row.mode, row.hasDiverged) = (set.wanted == 1 ? .single : .compatibility, false)
         } else {
             guard !set.missing.isEmpty || row.stage == .adopting && !set.isWhole,
@@ -311,10 +321,16 @@ extension Planner {
                     "only a stale replica can be accepted, and only if no current replica is "
                         + "connected: volume \(set.id) is on \(set.urls)")
             }
-            row.abandon(set.missing.map(\.directory))
+            row.abandonMissing(of: set)
         }
         row.isResizing = row.members.count < set.wanted
-        return Job(.accept, set, [.record(.put(row))])
+        var job = Job(.accept, set, [.record(.put(row))])
+        if row.members.count < min(2, set.wanted) {
+            job.remark =
+                "it takes no changes until it has a second replica; to do without one: weed volume "
+                + "replication 000 \(set.id)"
+        }
+        return job
     }
 
     private func vacuum(_ set: ReplicaSet, _ threshold: Double) throws(Obstacle) -> Job {
@@ -322,6 +338,18 @@ extension Planner {
         guard set.isWhole else { throw Obstacle(.refused, "volume \(set.id) is under-replicated") }
         guard set.members.allSatisfy({ !$0.info.isReadOnly || $0.info.readOnlyCanDelete }) else {
             throw Obstacle(.refused, "volume \(set.id) is read-only")
+        }
+        // It also drops the tombstones that would win a merge with these replicas.
+        if let other = ReplicaEvidence(set).unproven.first(where: { mayHaveUniqueFiles($0, set) }) {
+            throw Obstacle(
+                .refused,
+                "the replica on \(other.server.url) may differ from the members: see weed cluster status"
+            )
+        }
+        if set.row.mode == .compatibility, set.takesDirectives, set.members.count > 1 {
+            throw set.row.hasDiverged
+                ? Obstacle(.refused, "its replicas differ: see weed volume merge \(set.id)")
+                : Obstacle(.busy, "its replicas are being compared")
         }
         guard set.isActive else {
             let error = scheduler.notes[set.id]?.errors[.reconfigure]

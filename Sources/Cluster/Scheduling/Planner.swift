@@ -33,22 +33,43 @@ struct Planner<Map: ClusterMap> {
         }
     }
 
-    /// Lets an unlisted replica in that has missed nothing.
-    func readmission(_ set: ReplicaSet, _ note: VolumeNote) -> Job? {
-        guard set.isManaged, set.hasSource || set.row.mode == .compatibility else { return nil }
-        let candidate = set.unlisted.first { replica in
-            guard note.uniqueFiles[replica.directory] == 0 else { return false }
-            if set.takesDirectives, set.row.mode != .compatibility, replica.status != nil {
-                return true
-            }
-            return set.members.contains { LegacyEvidence.areAlike($0.info, replica.info) }
-        }
-        guard let candidate else { return nil }
-        let change = MemberChange(
-            add: candidate.server.key, drop: replaced(in: set), requiresEqual: true)
-        var job = Job(.join, set, [.reconfigure(change)], load: .scan)
+    /// Lets an unlisted replica in that has nothing of its own.
+    func readmission(_ set: ReplicaSet) -> Job? {
+        guard set.isManaged, set.hasSource || set.row.mode == .compatibility,
+            let candidate = readmissible(in: set)
+        else { return nil }
+        let key = candidate.server.key
+        let change = MemberChange(add: key, drop: replaced(in: set))
+        let steps: [Step] =
+            (canCatchUp(candidate, set) ? [.catchUp(key)] : []) + [.reconfigure(change)]
+        var job = Job(.join, set, steps, load: .scan)
         job.target = candidate.server
         return job
+    }
+
+    private func canCatchUp(_ replica: ObservedReplica, _ set: ReplicaSet) -> Bool {
+        set.takesDirectives && set.row.mode != .compatibility && replica.status != nil
+    }
+
+    private func readmissible(in set: ReplicaSet) -> ObservedReplica? {
+        let (replication, staying) = (set.row.replication, sound(set).map(\.server.location))
+        return set.unlisted.first { replica in
+            guard !mayHaveUniqueFiles(replica, set), !replica.server.isSilent,
+                replica.info.collection.isExactly(set.row.collection),
+                replica.info.ttl == set.row.ttl
+            else { return false }
+            guard canCatchUp(replica, set) else {
+                return set.members.contains { LegacyEvidence.areAlike($0.info, replica.info) }
+            }
+            return !map.isDrained(replica)
+                && replication.fit(staying + [replica.server.location]) > replication.fit(staying)
+        }
+    }
+
+    /// Whether neither the catalog nor a comparison shows that the members have all that a replica has.
+    func mayHaveUniqueFiles(_ replica: ObservedReplica, _ set: ReplicaSet) -> Bool {
+        !ReplicaEvidence(set).provesStale(replica)
+            && scheduler.notes[set.id]?.uniqueFiles(in: replica.directory, of: set) != 0
     }
 
     /// Makes one new replica.
@@ -71,20 +92,29 @@ struct Planner<Map: ClusterMap> {
                 for: set, staying: staying, near: lost.first ?? source.server.location.dataCenter,
                 mustComplete: false, requiresDirectives: false, toward: relocation)
         } catch {
-            // Leftovers may occupy every eligible server, and none rejoins while a member is awaited.
-            guard error.kind == .refused, set.takesDirectives, !set.hasSource, !set.missing.isEmpty,
-                leftover(of: set, toward: relocation) != nil
+            guard error.kind == .refused else { throw error }
+            let note = scheduler.notes[set.id]
+            if note?.errors[.compare] == nil,
+                ReplicaEvidence(set).unproven.contains(where: {
+                    note?.uniqueFiles(in: $0.directory, of: set) == nil
+                })
+            {
+                throw Obstacle(.busy, "a replica that is no member is being compared")
+            }
+            // Other replicas may occupy every eligible server, and none rejoins while a member is awaited.
+            guard set.takesDirectives,
+                !set.hasSource && !set.missing.isEmpty || row.stage == .adopting,
+                leftover(of: set, toward: relocation) ?? readmissible(in: set) != nil
             else { throw error }
-            row.abandon(set.missing.map(\.directory))
+            row.abandonMissing(of: set)
             return Job(.repair, set, [.record(.put(row))])
         }
         let key = target.key
         var steps: [Step] = []
         let isFenced = set.takesDirectives && target.takesDirectives && row.mode != .compatibility
         // Without a fence the copy is safe only because a volume that lacks a member takes no changes.
-        if !isFenced || !set.hasSource, !set.missing.isEmpty {
-            row.abandon(set.missing.map(\.directory))
-        }
+        if !isFenced || !set.hasSource, !set.missing.isEmpty { row.abandonMissing(of: set) }
+        row.stage = .established
         if !isFenced { row.mode = .compatibility }
         if row != set.row { steps.append(.record(.put(row))) }
         if row.mode != set.row.mode {
@@ -302,6 +332,9 @@ struct Planner<Map: ClusterMap> {
         let (url, type) = (server.url, set.row.diskType)
         if server.isSilent { return "\(url) is not responding" }
         if map.isDrained(server) { return "\(url) is being drained" }
+        if let member = set.members.first(where: { server.failsWith($0.server) }) {
+            return "changes fail between \(url) and \(member.server.url)"
+        }
         if let replica = set.replica(on: server.key) {
             let isReusable =
                 replica.status != nil && set.isWhole && !map.isDrained(replica)

@@ -111,9 +111,9 @@ package struct Scheduler: Sendable {
             guard error.kind == .busy || error.kind == .refused && running[id] != nil else {
                 throw error
             }
-            job.error = error.description
+            (job.error, job.isQueued) = (error.description, error.isQueue)
         }
-        if request == .delete { running[id]?.isStopping = true }
+        if request.kind == .delete { running[id]?.isStopping = true }
         lastID += 1
         (job.id, job.request, job.asked) = (lastID, request, conditions.wallSeconds)
         waiting.append(job)
@@ -216,7 +216,7 @@ package struct Scheduler: Sendable {
             guard let request = queued.request else { break }
             do throws(Obstacle) {
                 if running[queued.volume] != nil {
-                    throw Obstacle(.busy, "another job of the volume is running")
+                    throw Obstacle.queue("another job of the volume is running")
                 }
                 var job = try planner(map, conditions).plan(request, for: queued.volume)
                 (job.id, job.request, job.asked) = (queued.id, request, queued.asked)
@@ -225,7 +225,9 @@ package struct Scheduler: Sendable {
                 started.append(start(job, conditions))
             } catch {
                 guard error.kind != .busy else {
-                    waiting[index].error = error.description
+                    (waiting[index].error, waiting[index].isQueued) = (
+                        error.description, error.isQueue
+                    )
                     (index, passed) = (index + 1, passed + 1)
                     continue
                 }
@@ -271,13 +273,13 @@ package struct Scheduler: Sendable {
     /// Why a job that is possible may not start now.
     private func obstacle(to job: Job, _ conditions: Conditions) -> Obstacle? {
         if !job.kind.isControl, controlling[job.volume] != nil || running[job.volume] != nil {
-            return Obstacle(.busy, "another job of the volume is running")
+            return Obstacle.queue("another job of the volume is running")
         }
         if job.yieldsToTools, let holder = conditions.lockHolder {
             return Obstacle(.busy, "\(holder) holds the admin lock")
         }
         guard hasRoom(job.load, on: job.servers) else {
-            return Obstacle(.busy, "its servers are busy with other volumes")
+            return Obstacle.queue("its servers are busy with other volumes")
         }
         return nil
     }

@@ -51,15 +51,12 @@ package struct VolumeNote: Sendable {
     package internal(set) var degradedSince: Duration?
     /// Why what it needs, such as a repair or a drain, cannot start; empty if it only waits for its turn.
     package internal(set) var obstacle = ""
-    /// For each unlisted replica that was compared, the files that no member has.
-    package internal(set) var uniqueFiles: [PlaceID: UInt64] = [:]
     /// Connected members that the last reconfiguration could not reconcile.
     package internal(set) var failing: [PlaceID] = []
     /// The last failure of each kind of job, until one succeeds.
     package internal(set) var errors: [Job.Kind: String] = [:]
 
-    /// The sizes of the unlisted replicas when they were last checked.
-    var unlistedSizes: [PlaceID: UInt64] = [:]
+    var comparisons: [PlaceID: Comparison] = [:]
     /// Servers to which a copy has failed, the latest last.
     var failedTargets: [ServerKey] = []
     var backOffs: [Job.Kind: BackOff] = [:]
@@ -72,10 +69,18 @@ package struct VolumeNote: Sendable {
 
     /// Whether there is nothing to remember.
     var isEmpty: Bool {
-        degradedSince == nil && obstacle.isEmpty && uniqueFiles.isEmpty && failing.isEmpty
-            && unlistedSizes.isEmpty && backOffs.isEmpty && completeSince == nil
+        degradedSince == nil && obstacle.isEmpty && comparisons.isEmpty && failing.isEmpty
+            && backOffs.isEmpty && completeSince == nil
             && emptySince == nil
             && abandonedSince == nil && nextComparison == nil && wakeAt == nil
+    }
+
+    /// The files and deletes that only the replica in a directory has; `nil` until it is compared.
+    package func uniqueFiles(in directory: PlaceID, of set: ReplicaSet) -> UInt64? {
+        guard let comparison = comparisons[directory], let replica = set.replica(in: directory),
+            comparison.holds(for: replica, in: set)
+        else { return nil }
+        return comparison.uniqueFiles
     }
 
     /// Whether a moment has come; if not, the volume is checked again then.

@@ -34,12 +34,15 @@ extension JobRun {
         let set = try look()
         var directories: [PlaceID] = []
         for key in keys { directories.append(try set.require(on: key).directory) }
+        // Empty replicas are equal, so they never take a change in compatibility mode, whatever interrupts this job.
+        let areManaged = directories.allSatisfy { set.replica(in: $0)?.status != nil }
         try await update { row throws(StepError) in
             guard row.stage == .creating else {
                 throw StepError(.stale, "volume \(id) was deleted")
             }
             row.replicas = directories.map { CatalogReplica($0, .member) }
             row.stage = .established
+            if areManaged, directories.count > 1 { row.mode = .epochs }
         }
     }
 
@@ -103,29 +106,14 @@ extension JobRun {
         let sources = set.responsive.sorted { $0.sourceRank < $1.sourceRank }.compactMap {
             $0.peer()
         }
-        let epoch = try await update { row throws(StepError) in
-            guard [.joining, .excluded, .redundant].contains(row[target.directory]) else {
-                throw StepError(.stale, "the replica on \(target.server.url) has another role now")
-            }
-            row.epoch += 1
-        }.epoch
-        try await fenceLeftover(target, in: epoch)
+        guard let epoch = try await ReplicaGate(self).pass(target.directory, toDelete: false) else {
+            throw StepError(.unreachable, "a replica of volume \(id) has disconnected")
+        }
         for _ in 0..<JobRun.catchUpRounds {
             let mirror = Reconciliation(.mirror, sources: sources)
             let reply = try await direct(target, .reconcile(mirror), epoch: epoch)
             if reply.files < JobRun.fewDifferences { break }
         }
-    }
-
-    /// Fences a replica that is about to be overwritten or deleted, unless it has changes of its own.
-    func fenceLeftover(_ replica: ObservedReplica, in epoch: Epoch) async throws(StepError) {
-        let reply = try await direct(replica, .fence(resetsChanges: false), epoch: epoch)
-        guard reply.status.hasUnreplicatedChanges else { return }
-        try await update { row in
-            if row[replica.directory] != .member { row[replica.directory] = nil }
-        }
-        throw StepError(
-            .refused, "the replica on \(replica.server.url) took changes by itself, and is kept")
     }
 
     /// Has replicas compute the fingerprints that they lack.

@@ -32,33 +32,20 @@ extension JobRun {
     func compare(_ directory: PlaceID) async throws(StepError) {
         let set = try look()
         guard let replica = set.replica(in: directory), !set.members.isEmpty else { return }
-        let count = try await uniqueFiles(of: replica, beside: set.members, set)
-        remember { $0.uniqueFiles[directory] = count }
+        let count = try await ReplicaGate(self).compare(
+            replica, with: set.members, set, isThorough: false)
         let url = replica.server.url
         environment.log(
             .warning,
             "volume \(id) has an unlisted replica on \(url), which lookups leave out; "
                 + (count == 0
                     ? "the members have all its files, so delete it: weed volume delete -node=\(url.shellWord) \(id)"
-                    : "\(count) of its files are on no member: see weed volume merge -node=\(url.shellWord) \(id)")
+                    : "\(count) of its files or deletes are on no member: see weed volume merge "
+                        + "-node=\(url.shellWord) \(id)")
         )
     }
 
-    private func uniqueFiles(
-        of replica: ObservedReplica, beside others: [ObservedReplica], _ set: ReplicaSet
-    ) async throws(StepError) -> UInt64 {
-        guard (others + [replica]).allSatisfy({ $0.status != nil }) else {
-            let addresses = others.map(\.server.address)
-            return try await call(
-                .countUniqueFiles(id, collection: set.row.collection, others: addresses),
-                on: replica.server
-            ).files
-        }
-        try await prepare(others + [replica])
-        return try await direct(replica, .compare(with: others.compactMap { $0.peer() })).files
-    }
-
-    /// Reads every record of the members that stay, and makes sure that the others have nothing more.
+    /// Reads every record of the members that stay.
     mutating func verify(without directories: [PlaceID]) async throws(StepError) {
         let set = try look()
         let staying = set.members.filter { !directories.contains($0.directory) }
@@ -72,10 +59,10 @@ extension JobRun {
             throw StepError(
                 .refused, "the other replicas of volume \(id) have lost part of their data")
         }
-        let results = await staying.filter { $0.status != nil }.inParallel {
-            [self] member throws(StepError) in
+        let verified = staying.filter { $0.status != nil }
+        let results = await verified.inParallel { [self] member throws(StepError) -> UInt32 in
             let reply = try await heal(member, in: set, readsAll: true)
-            // What stays damaged although every replica was asked is not intact on those that go either.
+            // The gate can tell whether a leaving replica has a damaged file intact only if that takes directives.
             let isUnasked =
                 leaving.count < directories.count || leaving.contains { $0.status == nil }
             guard reply.unresolved == 0, reply.status.damagedFiles == 0 || !isUnasked else {
@@ -84,17 +71,20 @@ extension JobRun {
                     "the replica on \(member.server.url) has \(reply.status.damagedFiles) damaged files"
                 )
             }
+            return reply.status.damagedFiles
         }
-        for result in results { try result.get() }
-        for replica in leaving where !set.isKnownSubset(replica) {
-            let count = try await uniqueFiles(of: replica, beside: staying, set)
-            // Changes since the last comparison may have made another command the right one.
-            remember { $0.uniqueFiles[replica.directory] = count }
-            guard count > 0 else { continue }
-            throw StepError(
-                .refused,
-                "\(count) files of volume \(id) are only on \(replica.server.url): see weed volume "
-                    + "merge -node=\(replica.server.url.shellWord) \(id)")
+        for result in results { _ = try result.get() }
+        // The gate looks at the damage that the heartbeats show.
+        try await awaitReport { now in
+            zip(verified, results).allSatisfy { member, result in
+                (try? result.get()) == 0
+                    || now.replica(in: member.directory)?.status?.damagedFiles != 0
+            }
+        }
+        // No reconfiguration makes such members equal, and one that the gate would refuse should stay a member.
+        for replica in leaving where set.row[replica.directory] == .member && !set.isInSync {
+            try await ReplicaGate(self).requireNothingUnique(on: replica, beside: staying, set)
+            comparedSizes[replica.directory] = replica.info.size
         }
         guard leaving.count == directories.count || set.row.mode != .compatibility else {
             throw StepError(
@@ -106,7 +96,7 @@ extension JobRun {
     /// Deletes one replica.
     func remove(_ directory: PlaceID, _ rule: RemovalRule) async throws(StepError) {
         if case .discard(let key) = job.request {
-            return try await delete(on: try server(key), onlyEmpty: false)
+            return try await delete(on: try server(key), .replica)
         }
         let set = try look()
         guard let victim = set.replicas.first(where: { $0.directory == directory }) else { return }
@@ -114,12 +104,13 @@ extension JobRun {
             throw StepError(.unreachable, "the server of the replica to delete has disconnected")
         }
         if rule == .ifEmpty {
-            try await delete(on: server, onlyEmpty: true)
+            try await delete(on: server, .emptyReplica)
         } else if set.row.stage == .deleted || set.row.revision == 0 && rule == .force {
-            try await delete(on: server, onlyEmpty: false)
+            try await delete(on: server, job.kind == .delete ? .allCopies : .replica)
+        } else if rule == .force {
+            try await deleteByForce(victim, on: server)
         } else {
-            if rule == .proof { try checkProof(for: directory, set) }
-            try await deleteFenced(victim, on: server, of: set, rule)
+            try await deleteWithProof(victim, on: server)
         }
         try await awaitReport(within: .seconds(5)) { $0.replica(in: directory) == nil }
         guard let row = try environment.withState({ _, map, _ in map.catalog[id] }) else { return }
@@ -145,42 +136,59 @@ extension JobRun {
     }
 
     /// Behind a fence, so that a late request cannot delete a replica that has joined again.
-    private func deleteFenced(
-        _ victim: ReplicaSet.Replica, on server: ServerFacts, of set: ReplicaSet,
-        _ rule: RemovalRule
-    ) async throws(StepError) {
+    private func deleteWithProof(_ victim: ReplicaSet.Replica, on server: ServerFacts)
+        async throws(StepError)
+    {
         let directory = victim.directory
-        let wasCompared = victim.observed.map { !set.isKnownSubset($0) } ?? false
-        let epoch = try await update { row throws(StepError) in
-            guard rule == .force || row[directory] != .member && row.members == set.row.members
-            else {
+        try checkProof(for: directory, try look())
+        let epoch = try await ReplicaGate(self).pass(directory, toDelete: true)
+        let set = try look()
+        try checkProof(for: directory, set)
+        try await update { row throws(StepError) in
+            guard row.members == set.row.members else {
                 throw StepError(
                     .stale, "the replicas of volume \(id) changed after they were verified")
             }
+            // An unlisted replica stays so, in case this fails.
+            if row[directory] != nil { row[directory] = .redundant }
+        }
+        guard let replica = victim.observed, let epoch else {
+            // A replica that has opened meanwhile may be another one than the gate has seen.
+            guard set.replica(in: directory)?.status == nil else {
+                throw StepError(.stale, "the replica on \(server.url) was opened again")
+            }
+            return try await delete(on: server, .replica)
+        }
+        try await direct(replica, .remove, epoch: epoch)
+    }
+
+    private func deleteByForce(_ victim: ReplicaSet.Replica, on server: ServerFacts)
+        async throws(StepError)
+    {
+        let directory = victim.directory
+        let epoch = try await update { row in
             if row[directory] == .member { row.endEpoch() } else { row.epoch += 1 }
-            // An unlisted replica stays so, in case this fails; the last member takes the row with it.
-            if row[directory] != nil, row.members != [directory] { row[directory] = .redundant }
+            // The last member takes the row with it. Any other replica is unlisted, in case this fails.
+            if row.members != [directory], row.stage != .adopting || row[directory] == .member {
+                row[directory] = row.stage == .adopting ? .retired : nil
+            }
         }.epoch
         guard let replica = victim.observed, replica.status != nil else {
-            return try await delete(on: server, onlyEmpty: false)
+            return try await delete(on: server, .replica)
         }
         do throws(StepError) {
-            if rule == .force || wasCompared {
-                try await direct(replica, .fence(resetsChanges: true), epoch: epoch)
-            } else {
-                try await fenceLeftover(replica, in: epoch)
-            }
+            try await direct(replica, .fence(resetsChanges: true), epoch: epoch)
             try await direct(replica, .remove, epoch: epoch)
         } catch {
             // A failing disk may not manage the fence.
-            guard rule == .force, error.kind == .failed else { throw error }
-            try await delete(on: server, onlyEmpty: false)
+            guard error.kind == .failed else { throw error }
+            try await delete(on: server, .replica)
         }
     }
 
-    private func delete(on server: ServerFacts, onlyEmpty: Bool) async throws(StepError) {
+    private func delete(on server: ServerFacts, _ scope: DeletionScope) async throws(StepError) {
         do throws(StepError) {
-            try await call(.delete(id, onlyEmpty: onlyEmpty), on: server)
+            try await call(.delete(id, scope), on: server)
         } catch {
             guard error.kind == .notFound else { throw error }
         }
@@ -230,14 +238,6 @@ extension ReplicaSet {
         row.mode != .epochs || row.members.count == 1 || member.status?.isWitness == true
     }
 
-    /// Whether the protocol guarantees that the members have every acknowledged change of a replica.
-    fileprivate func isKnownSubset(_ replica: ObservedReplica) -> Bool {
-        switch row[replica.directory] {
-        case nil: false
-        // It never took a change from a client.
-        case .joining: replica.status != nil
-        case .retired: replica.status?.hasUnreplicatedChanges == false && row.mode != .compatibility
-        default: replica.status != nil && row.mode != .compatibility
-        }
-    }
+    /// Whether the protocol keeps the members equal.
+    fileprivate var isInSync: Bool { takesDirectives && row.mode != .compatibility }
 }

@@ -15,6 +15,9 @@ struct JobRun: Sendable {
     /// What ``Step/verify(without:)`` proved: these replicas can go while those members stay open.
     var proof: (removable: [PlaceID], members: [(PlaceID, OpenID?)])?
 
+    /// The members that this job has found to have nothing of their own before it dropped them, with their sizes.
+    var comparedSizes: [PlaceID: UInt64] = [:]
+
     var id: VolumeID { job.volume }
 
     /// Runs a job to its end; returns why it failed.

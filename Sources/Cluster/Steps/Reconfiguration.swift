@@ -54,17 +54,20 @@ struct Reconfiguration: Sendable {
             set.row.mode != .compatibility || change.merges || isPlain && set.canLeaveCompatibility
         else { return try await enterCompatibility(applying: change) }
 
-        var members = set.responsive
+        if let added, !ReplicaEvidence(set).provesStale(added) {
+            try await ReplicaGate(job).pass(added.directory, toDelete: false)
+        }
+        var invited = set.responsive
         var outsiders = [added].compactMap(\.self)
         if let key = change.mergeSource { outsiders.append(try set.require(on: key)) }
-        if members.count + outsiders.count > 1 {
+        if invited.count + outsiders.count > 1 {
             // Computing fingerprints takes long, so the volume does not wait for it unless it must.
-            let ready = members.filter { $0.status?.hasFingerprints == true }
-            if isPlain, suffice(ready) { members = ready }
-            try await job.prepare(members + outsiders)
+            let ready = invited.filter { $0.status?.hasFingerprints == true }
+            if isPlain, suffice(ready) { invited = ready }
+            try await job.prepare(invited + outsiders)
         }
-        let epoch = try await beginEpoch(members)
-        let fenced = try await fence(members, outsiders, in: epoch)
+        let epoch = try await beginEpoch(invited)
+        let fenced = try await fence(invited, outsiders, in: epoch)
         let answered = fenced.filter { set.row[$0.directory] == .member }
         let verdict = await compareWitnesses(answered, in: epoch)
         if verdict == .unreplicated || verdict == .diverged {
@@ -81,8 +84,17 @@ struct Reconfiguration: Sendable {
         if case .unknown(let reason) = verdict { warnOfOverwrite(of: answered, by: source, reason) }
         let reconciled = try await reconcile(fenced, to: source, isMerged: isMerged, in: epoch)
         let absorbed = await absorb(fenced, into: source, in: epoch)
-        let mode = try await commit(reconciled, excluding: absorbed, in: epoch)
-        try await activate(reconciled, leaving: answered + absorbed, mode, in: epoch)
+        let members = reconciled.filter { !change.drop.contains($0.directory) }
+        // Without a witness, a member that was not reconciled may have a version that lost the merge and is not saved.
+        let unlisted =
+            hasWitness(answered)
+            ? []
+            : set.row.members.filter { member in
+                !reconciled.contains { $0.directory == member }
+            }
+        try await storeEpoch(on: members, excludes: !absorbed.isEmpty, in: epoch)
+        let mode = try await commit(members, excluding: absorbed, unlisting: unlisted, in: epoch)
+        try await activate(members, leaving: answered + absorbed, mode, in: epoch)
     }
 
     /// Whether an epoch of these members alone could go on.
@@ -90,6 +102,12 @@ struct Reconfiguration: Sendable {
         set.row.mode == .epochs && members.contains(where: \.isWitness)
             && members.count { !change.drop.contains($0.directory) } + (added == nil ? 0 : 1)
                 >= quorum
+    }
+
+    /// Whether one of these members is known to have the content that all are to get.
+    private func hasWitness(_ fenced: [Fenced]) -> Bool {
+        set.row.mode == .epochs && !change.merges
+            && fenced.contains { set.row[$0.directory] == .member && $0.replica.isWitness }
     }
 
     func requireSameMembers(_ row: VolumeRow) throws(StepError) {
@@ -103,8 +121,12 @@ struct Reconfiguration: Sendable {
     private func beginEpoch(_ members: [ObservedReplica]) async throws(StepError) -> Epoch {
         let isFanningOut =
             members.count > 1 && members.contains { $0.status?.phase == .compatibility }
+        // The roles end before any replica stores this epoch, or becomes a witness, and so seems to vouch.
+        let hasRoles = set.row.mode != .compatibility && !set.row.formerMembers.isEmpty
+        let endsRoles = hasRoles ? try await ReplicaGate(job).hasLostProof(set) : false
         let epoch = try await job.update { row throws(StepError) in
             try requireSameMembers(row)
+            if endsRoles { row.unlistFormerMembers() }
             row.epoch += isFanningOut ? 2 : 1
         }.epoch
         // Changes without an epoch pass a fence, so first every member stops sending them.
@@ -124,8 +146,7 @@ struct Reconfiguration: Sendable {
         {
             let isMember = set.row[replica.directory] == .member
             // Whatever it took by itself is about to be compared, merged, or is the volume's content.
-            let resets =
-                change.merges || (isMember ? set.row.mode != .epochs : change.requiresEqual)
+            let resets = change.merges || isMember && set.row.mode != .epochs
             let reply = try await job.direct(
                 replica, .fence(resetsChanges: resets), epoch: epoch, timeout: timeout)
             var fenced = Fenced(replica: replica, digest: reply.digest)
@@ -240,12 +261,15 @@ struct Reconfiguration: Sendable {
 
     // MARK: 3. Reconcile
 
-    /// Returns the replicas that have the chosen content and are to be members.
+    /// Returns the replicas that have the chosen content.
     private func reconcile(
         _ fenced: [Fenced], to source: Fenced, isMerged: Bool, in epoch: Epoch
     ) async throws(StepError) -> [Fenced] {
+        // After a merge a member that leaves is reconciled too, which saves its versions that have lost.
+        let hasWitness = hasWitness(fenced)
         let wanted = fenced.filter {
-            !change.drop.contains($0.directory) && $0.replica.server.key != change.mergeSource
+            (!hasWitness || !change.drop.contains($0.directory))
+                && $0.replica.server.key != change.mergeSource
         }
         let canWait =
             change == MemberChange() && !isMerged && set.row.mode == .epochs
@@ -262,7 +286,12 @@ struct Reconfiguration: Sendable {
             }
             try await mirror([source] + others, on: target, isMerged: isMerged, in: epoch)
         }
-        let done = zip(wanted, results).filter { (try? $1.get()) != nil }.map(\.0)
+        // Without a witness a member that has just restarted is awaited, as it would have been before the fence.
+        for case .failure(let error) in results where !hasWitness {
+            if error.kind == .unreachable || error.kind == .stale { throw error }
+        }
+        let reconciled = zip(wanted, results).filter { (try? $1.get()) != nil }.map(\.0)
+        let done = reconciled.filter { !change.drop.contains($0.directory) }
         let isComplete = set.row.members.allSatisfy { member in
             change.drop.contains(member) || done.contains { $0.directory == member }
         }
@@ -280,7 +309,7 @@ struct Reconfiguration: Sendable {
             throw StepError(
                 .unreachable, "only \(done.count) replicas of volume \(id) have answered")
         }
-        return done
+        return reconciled
     }
 
     private func mirror(
@@ -288,7 +317,7 @@ struct Reconfiguration: Sendable {
     ) async throws(StepError) {
         let (source, replica) = (sources[0].replica, target.replica)
         let isMember = set.row[target.directory] == .member
-        guard isMember || !change.requiresEqual && replica.status?.hasUnreplicatedChanges == false
+        guard isMember || replica.status?.hasUnreplicatedChanges == false
         else {
             throw StepError(
                 .refused, "the replica on \(replica.server.url) differs from the members")
@@ -322,8 +351,30 @@ struct Reconfiguration: Sendable {
 
     // MARK: 4. Commit
 
+    /// Has the members store the epoch before it is committed, if they may have to vouch after a crash.
+    ///
+    /// Only a replica that is being added has to succeed: its first activation then needs no room on the disk.
+    private func storeEpoch(on members: [Fenced], excludes: Bool, in epoch: Epoch)
+        async throws(StepError)
+    {
+        let directories = try job.environment.withState { _, map, _ in map.catalog.directories }
+        let hasFormerMembers = set.row.replicas.contains { replica in
+            replica.role != .retired && directories[replica.directory] != nil
+                && !members.contains { $0.directory == replica.directory }
+        }
+        guard excludes || hasFormerMembers || added != nil else { return }
+        let results = await members.inParallel { member throws(StepError) in
+            try await job.direct(member.replica, .storeEpoch, epoch: epoch)
+        }
+        for case (let member, .failure(let error)) in zip(members, results)
+        where error.kind != .failed || member.directory == added?.directory {
+            throw error
+        }
+    }
+
     private func commit(
-        _ members: [Fenced], excluding absorbed: [Fenced], in epoch: Epoch
+        _ members: [Fenced], excluding absorbed: [Fenced], unlisting unlisted: [PlaceID],
+        in epoch: Epoch
     ) async throws(StepError) -> VolumeMode {
         let mode: VolumeMode = members.count == 1 && quorum == 1 ? .single : .epochs
         let directories = members.map(\.directory)
@@ -332,8 +383,10 @@ struct Reconfiguration: Sendable {
             guard row.epoch == epoch else {
                 throw StepError(.stale, "volume \(id) has a newer epoch")
             }
+            // In compatibility mode no member vouches, so no role outlasts it.
+            if row.mode == .compatibility { row.unlistFormerMembers() }
             for member in row.members where !directories.contains(member) {
-                row[member] = .excluded
+                row[member] = unlisted.contains(member) ? nil : .excluded
             }
             for directory in directories { row[directory] = .member }
             for outsider in absorbed { row[outsider.directory] = .excluded }
@@ -347,7 +400,7 @@ struct Reconfiguration: Sendable {
         }
         job.remember { note in
             note.failing = []
-            if change.merges { note.uniqueFiles = [:] }
+            if change.merges { note.comparisons = [:] }
         }
         let excluded = set.row.members.count {
             !directories.contains($0) && !change.drop.contains($0)

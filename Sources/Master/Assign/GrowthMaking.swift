@@ -47,14 +47,17 @@ extension MasterShared {
     private func placement(_ plan: GrowthPlan, avoids: Bool) -> Placement {
         let disk = plan.layout.diskType
         let node = PlacementConstraint(node: plan.whereabouts.node)
+        let failing =
+            plan.layout.replication.copies > 1 ? PeerFailure.serversToAvoid(in: topology) : [:]
         let candidates = topology.servers.values.map { server in
-            let free = server.free(disk)
+            let free = failing[server.key] == nil ? server.free(disk) : 0
             let isOut = avoids && server.avoidedUntil != nil
             return PlacementCandidate(
                 key: server.key, url: server.url, dataCenter: server.dataCenter,
                 rack: server.rack, free: isOut ? 0 : free,
                 isNamed: topology.matches(server, node),
-                state: free == 0 || server.avoidedUntil != nil ? server.whyFull(disk) : "")
+                state: failing[server.key]
+                    ?? (free == 0 || server.avoidedUntil != nil ? server.whyFull(disk) : ""))
         }
         return Placement(
             candidates, replication: plan.layout.replication, whereabouts: plan.whereabouts)

@@ -74,7 +74,7 @@ extension MasterCore {
                 if position >= MasterCore.deletionWindow {
                     errors.append(await group.next() ?? nil)
                 }
-                group.addTask { await executor.failure(of: .delete, for: id) }
+                group.addTask { await executor.failure(of: .deleteInCollection(name), for: id) }
             }
             for await error in group { errors.append(error) }
             return Set(errors.compactMap { $0?.kind == .notFound ? nil : $0?.description }).sorted()

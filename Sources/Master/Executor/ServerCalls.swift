@@ -13,10 +13,10 @@ protocol VolumeServerCalls: Sendable {
         progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(PeerError)
     func configure(_ id: VolumeID, _ replication: ReplicaPlacement) async throws(PeerError)
-    /// Counts the files of its replica that none of the other replicas has.
-    func countUniqueFiles(
-        _ id: VolumeID, collection: String, others: [PeerAddress]
-    ) async throws(PeerError) -> UInt64
+    /// Deletes its open replica, and no second copy of the volume.
+    func deleteReplica(_ id: VolumeID) async throws(PeerError)
+    /// Counts the files and deletes of its replica that the other replicas lack.
+    func countUniqueFiles(_ comparison: LegacyComparison) async throws(PeerError) -> UInt64
 }
 
 extension LeaderEnvironment {
@@ -39,13 +39,13 @@ extension LeaderEnvironment {
             case .copy(let id, let source, let isJoining):
                 try await calls.copyVolume(
                     id, from: source, isJoining: isJoining, progress: progress)
-            case .delete(let id, onlyEmpty: true): try await peer.deleteEmptyVolume(id)
-            case .delete(let id, _): try await peer.deleteVolume(id)
+            case .delete(let id, .emptyReplica): try await peer.deleteEmptyVolume(id)
+            case .delete(let id, .replica): try await calls.deleteReplica(id)
+            case .delete(let id, .allCopies): try await peer.deleteVolume(id)
             case .configure(let id, let replication): try await calls.configure(id, replication)
             case .resume(let id): try await peer.hold(id, .resume, term: term)
-            case .countUniqueFiles(let id, let collection, let others):
-                result.files = try await calls.countUniqueFiles(
-                    id, collection: collection, others: others)
+            case .countUniqueFiles(let comparison):
+                result.files = try await calls.countUniqueFiles(comparison)
             case .measureGarbage(let id): result.garbage = try await peer.vacuumCheck(id)
             case .compact(let id): try await peer.vacuumCompact(id)
             case .commitCompaction(let id): try await commitCompaction(of: id, on: server.key, peer)

@@ -10,18 +10,22 @@ struct Refusal: Error {
     let status: Int
     let text: String
     /// What a program can tell refusals apart by.
-    var cause: String?
+    var cause: CauseName?
 
-    init(_ status: Int, _ text: String) { (self.status, self.text) = (status, text) }
+    init(_ status: Int, _ text: String, cause: CauseName? = nil) {
+        (self.status, self.text, self.cause) = (status, text, cause)
+    }
 
     /// Never 404, by which clients know a master without these routes.
     init(_ obstacle: Obstacle) {
         switch obstacle.kind {
-        case .invalid: status = 400
-        case .refused, .notFound: status = 406
-        case .busy, .overloaded: status = 503
+        case .invalid: (status, cause) = (400, .invalid)
+        case .refused: (status, cause) = (406, .refused)
+        case .notFound: (status, cause) = (406, .notFound)
+        case .busy: (status, cause) = (503, .busy)
+        case .overloaded: (status, cause) = (503, .overloaded)
         }
-        (text, cause) = (obstacle.description, "\(obstacle.kind)")
+        text = obstacle.description
     }
 
     static let lostLeadership = Refusal(503, "this master lost leadership: try again")
@@ -30,7 +34,7 @@ struct Refusal: Error {
         var reply = Reply.json(status, pretty: pretty) {
             $0.object {
                 $0.field("error", text)
-                if let cause { $0.field("cause", cause) }
+                if let cause { $0.field("cause", cause.rawValue) }
             }
         }
         if status == 503 { reply.retryAfter = 1 }

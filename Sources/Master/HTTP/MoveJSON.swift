@@ -63,7 +63,8 @@ extension Job: JSONFields {
         if let source { json.field("source", source.url) }
         if let target { json.field("target", target.url) }
         writeProgress(to: &json)
-        if state == .failed, let failure { json.field("cause", "\(failure)") }
+        if state == .failed, let failure { json.field("cause", CauseName(failure).rawValue) }
+        if state == .waiting { json.field("queued", isQueued) }
     }
 
     fileprivate func writeProgress(to json: inout JSONWriter) {

@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import ReplicaControl
 import Synchronization
 import Wire
 
@@ -13,8 +14,8 @@ extension MasterCore {
         do throws(Refusal) {
             job = try submit(request, for: id)
         } catch {
-            guard error.status == 406, !error.text.hasPrefix("volume \(id) ") else { throw error }
-            throw Refusal(406, "cannot move volume \(id): \(error.text)")
+            guard error.status == 406 else { throw error }
+            throw Refusal(406, "cannot move volume \(id): \(error.text)", cause: error.cause)
         }
         guard let move = MoveReport(job) else { throw .lostLeadership }
         return move

@@ -56,8 +56,8 @@ extension LeaderView {
         json.field("replication", row.replication.description)
         json.field("ttl", row.ttl.description)
         json.field("diskType", LayoutKey.shown(row.diskType))
-        json.field("stage", "\(row.stage)")
-        json.field("mode", "\(row.mode)")
+        json.field("stage", StageName(row.stage).rawValue)
+        json.field("mode", ModeName(row.mode).rawValue)
         json.field("epoch", row.epoch)
         json.field("healthy", volume.isHealthy)
         json.array("issues") { json in
@@ -86,21 +86,45 @@ extension LeaderView {
         json.field("directory", directory?.path ?? "")
         json.field("dataCenter", directory?.dataCenter ?? "")
         json.field("rack", directory?.rack ?? "")
-        json.field("role", replica.role.map { "\($0)" } ?? "unlisted")
+        json.field("role", RoleName(replica.role).rawValue)
         let issues = volume.issues(in: replica.directory)
         json.array("issues") { json in
             for issue in issues { json.value(issue.kind.rawValue) }
         }
         guard let observed = replica.observed else {
-            let absence = replica.absence.map { "\($0)" } ?? "gone"
-            return json.field("state", replica.server == nil ? "disconnected" : absence)
+            let absence = replica.absence.map(ReplicaStateName.init) ?? .gone
+            return json.field("state", (replica.server == nil ? .disconnected : absence).rawValue)
         }
-        json.field("state", observed.status.map { "\($0.phase)" } ?? "open")
+        json.field("state", (observed.status.map { ReplicaStateName($0.phase) } ?? .open).rawValue)
         json.field("witness", observed.isWitness)
         json.field("size", observed.info.size)
         json.field("files", observed.info.files)
-        if let count = volume.note?.uniqueFiles[replica.directory] {
+        if let count = volume.note?.uniqueFiles(in: replica.directory, of: volume.set) {
             json.field("uniqueFiles", count)
+        }
+    }
+}
+
+extension StageName {
+    fileprivate init(_ stage: VolumeRow.Stage) {
+        switch stage {
+        case .creating: self = .creating
+        case .adopting: self = .adopting
+        case .established: self = .established
+        case .deleted: self = .deleted
+        }
+    }
+}
+
+extension RoleName {
+    fileprivate init(_ role: CatalogReplica.Role?) {
+        switch role {
+        case .member: self = .member
+        case .joining: self = .joining
+        case .excluded: self = .excluded
+        case .redundant: self = .redundant
+        case .retired: self = .retired
+        case nil: self = .unlisted
         }
     }
 }

@@ -81,6 +81,8 @@ struct Heartbeat: Sendable {
     var isInMaintenance: Bool?
     /// Why directories take no new volumes; `nil` says nothing.
     var problems: [String: String]?
+    /// Why it cannot send changes to other servers, by their address; `nil` says nothing.
+    var peerFailures: [String: String]?
     /// The cluster it remembers; empty when it does not tell.
     var topologyID = ""
     /// That cluster has no master any more, as far as the server can know.
@@ -174,6 +176,7 @@ extension Topology {
             ("volumes", beat.volumes?.count ?? 0, Topology.serverVolumeLimit),
             ("changed volumes", changes, Topology.serverVolumeLimit),
             ("absent volumes", beat.absences.count, Topology.serverVolumeLimit),
+            ("failing peers", beat.peerFailures?.count ?? 0, Topology.serverLimit),
             ("directories", server.disks.count, Topology.directoryLimit),
             ("directory sizes", beat.directorySlots.count, Topology.directoryLimit),
             ("disk types", beat.maxVolumes.count, Topology.directoryLimit),

@@ -31,7 +31,13 @@ extension MasterCore {
         try Topology.checkBounds(beat)
         let isNew = try shared.withLock { shared throws(HeartbeatRefusal) in
             try shared.topology.checkCounts(beat)
-            _ = try shared.topology.checkIdentity(beat.server, on: link.connection)
+            do throws(HeartbeatRefusal) {
+                _ = try shared.topology.checkIdentity(beat.server, on: link.connection)
+            } catch {
+                shared.identityConflicts.note(error, of: beat.server.url, now: .now)
+                throw error
+            }
+            shared.identityConflicts.noteAccepted(beat.server.url)
             return shared.topology.serverKey(beat.server.id) == nil
         }
         try await raiseVolumeID(beat)

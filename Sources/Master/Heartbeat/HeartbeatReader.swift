@@ -46,7 +46,9 @@ struct HeartbeatReader {
         beat.addedShards = message.newEcShards.map { ShardInfo($0) }
         beat.removedShards = message.deletedEcShards.map { ShardInfo($0) }
         if message.hasState { beat.isInMaintenance = message.state.maintenance }
-        if isFull { beat.problems = message.directoryProblems }
+        if isFull {
+            (beat.problems, beat.peerFailures) = (message.directoryProblems, message.peerFailures)
+        }
         (beat.takesDirectives, beat.isStopping) = (message.takesDirectives, message.isStopping)
         (beat.statuses, beat.absences) = (message.replicaStatuses, message.volumeAbsences)
         beat.markedReadOnly = Set(

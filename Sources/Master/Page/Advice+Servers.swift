@@ -8,7 +8,54 @@ import Wire
 /// What is said of servers, their directories and their drains.
 extension Advice {
     var servers: [Trouble] {
-        [silentServers, damage, directories, fullDisks, absentServers].compactMap(\.self)
+        [
+            identityConflicts, peerFailures, duplicates, silentServers, damage, directories,
+            fullDisks, absentServers,
+        ].compactMap(\.self)
+    }
+
+    private var identityConflicts: Trouble? {
+        guard !view.identityConflicts.isEmpty else { return nil }
+        return Trouble(
+            .attention, "Two volume servers claim the same id or directory",
+            reasons: view.identityConflicts.limited,
+            remedy:
+                "The one that connected first is used, even if it is the older copy. Stop the one "
+                + "whose files are outdated. If both have taken changes, give one an id of its own by "
+                + "deleting `vol_dir.uuid` and `*.replica` in its directories; its replicas are then compared."
+        )
+    }
+
+    private var peerFailures: Trouble? {
+        let lines = PeerFailure.all(in: view.topology).map {
+            "\($0.server.url) to \($0.peer.url): \($0.reason)"
+        }
+        guard !lines.isEmpty else { return nil }
+        return Trouble(
+            .unwritable, "Some volume servers cannot send changes to each other",
+            reasons: lines.limited,
+            remedy:
+                "Changes of their common volumes fail, and new files go to other volumes. Give both "
+                + "the same keys and certificates in security.toml, and check `-whiteList` and the "
+                + "network between their HTTP ports.")
+    }
+
+    private var duplicates: Trouble? {
+        let lines = problems(where: ProblemPlace.isDuplicates)
+        guard !lines.isEmpty else { return nil }
+        return Trouble(
+            .attention, "A volume server has a second copy of a volume", reasons: lines.limited,
+            remedy:
+                "That copy may have files that the served one lacks. To have it compared, move its "
+                + "files to a directory of a volume server that has no replica of the volume, and restart "
+                + "that server. To discard it, delete its files.")
+    }
+
+    private func problems(where isWanted: (String) -> Bool) -> [String] {
+        view.topology.sortedServers.flatMap { server in
+            server.problems.filter { isWanted($0.key) }.sorted { $0.key < $1.key }
+                .map { "\(server.url), \($0): \($1)" }
+        }
     }
 
     private var silentServers: Trouble? {
@@ -23,11 +70,11 @@ extension Advice {
 
     /// The servers' own words, and the replicas' status where a server has none yet.
     private var damage: Trouble? {
-        var lines = view.topology.sortedServers.flatMap { server in
-            server.problems.filter { ProblemPlace.isVolumes($0.key) }.sorted { $0.key < $1.key }
-                .map { "\(server.url), \($0): \($1)" }
-        }
-        let told = Set(lines.map { String($0.prefix { $0 != "," }) })
+        var lines = problems(where: ProblemPlace.isVolumes)
+        let told = Set(
+            view.topology.servers.values.filter {
+                $0.problems.keys.contains(where: ProblemPlace.isVolumes)
+            }.map(\.url))
         for kind in [VolumeIssue.Kind.damaged, .incomplete] {
             for case let found in replicas(kind) where !told.contains(found.url) {
                 let what =
@@ -49,15 +96,16 @@ extension Advice {
     /// What to do about a replica that cannot be opened, and so is neither repaired nor replaced in place.
     private var unopenable: String? {
         for server in view.topology.sortedServers {
-            let failed = server.absences.filter { $0.value == .failed }.keys.sorted()
-            let spare = failed.first { id in
-                ReplicaSet(id, in: view.topology).map { set in
-                    set.hasSource && set.replicas.contains { $0.server?.key == server.key }
-                } ?? false
+            guard let id = server.absences.filter({ $0.value == .failed }).keys.min() else {
+                continue
             }
-            guard let spare else { continue }
+            let removal = remedies.removal(ofUnopenable: id, on: server.key)
+            guard let text = RemedyText(advice: self, id: id).text([removal]) else { continue }
+            guard case .remove(_, .proof, _) = removal else {
+                return ". If a replica stays unavailable and its files are not needed: " + text
+            }
             return ". If a replica stays unavailable, delete it, so that it can be copied again: "
-                + command("volume delete -node=\(server.url.shellWord) \(spare)")
+                + text
         }
         return nil
     }
@@ -66,17 +114,11 @@ extension Advice {
         var lines: [String] = []
         for server in view.topology.sortedServers {
             for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
-            where !ProblemPlace.isVolumes(path) {
-                var parts = problem.split(separator: "; ")
+            where !ProblemPlace.isVolumes(path) && !ProblemPlace.isDuplicates(path) {
                 // The catalog knows better which volumes of a replaced disk are still missed.
-                if problem.hasSuffix(DirectoryRecord.missingListName),
-                    view.topology.remembersLostDirectory(path, at: server.url)
-                {
-                    parts.removeLast(min(2, parts.count))
-                }
-                if !parts.isEmpty {
-                    lines.append("\(server.url), \(path): \(parts.joined(separator: "; "))")
-                }
+                let isKnown = view.topology.remembersLostDirectory(path, at: server.url)
+                let text = isKnown ? DirectoryProblem.withoutMissingVolumes(problem) : problem
+                if !text.isEmpty { lines.append("\(server.url), \(path): \(text)") }
             }
         }
         guard !lines.isEmpty else { return nil }

@@ -66,7 +66,7 @@ extension Advice {
         func urls(_ volume: VolumeHealth) -> [String] {
             volume.set.replicas.compactMap(\.observed?.server.url)
         }
-        guard let first = volumes.first, let url = urls(first).first else { return nil }
+        guard let accept = volumes.first.flatMap({ remedy(.onlyStale, of: $0) }) else { return nil }
         let here = volumes.map {
             ($0.set.id, "only stale replicas are connected, on \(urls($0).listed(8))")
         }
@@ -76,7 +76,7 @@ extension Advice {
             reasons: Advice.reasons(here) + absences(volumes).lines.limited,
             remedy:
                 "Start the servers that have the current replicas. If none is left, go on with a "
-                + "stale one: " + command("volume accept -node=\(url.shellWord) \(first.set.id)"))
+                + "stale one: " + accept)
     }
 
     private var underReplicated: Trouble? {
@@ -107,21 +107,31 @@ extension Advice {
         if !repaired.isEmpty {
             remedy += " Now repairing volume \(repaired.map(\.volume).sorted().listed(8))."
         }
+        let blocked = volumes.first { commands(.underReplicated, of: $0) != [.repair] }
+        if volumes.contains(where: { commands(.underReplicated, of: $0) == [.repair] }) {
+            remedy +=
+                " To repair now: " + command("volume repair -all") + (blocked == nil ? "" : ".")
+        }
+        if let blocked, let commands = self.remedy(.underReplicated, of: blocked) {
+            remedy +=
+                " No server can take a replica of volume \(blocked.set.id). Add one, or go on with the "
+                + "servers that are there: " + commands
+        }
         return Trouble(
             .atRisk, title(.underReplicated, "is", "are", "under-replicated"),
             seconds: seconds(.underReplicated), reasons: Advice.reasons(reasons) + lines.limited,
-            remedy: remedy + " To repair now: " + command("volume repair -all"))
+            remedy: remedy)
     }
 
     private var diverged: Trouble? {
         let volumes = examples(.diverged)
-        guard !volumes.isEmpty else { return nil }
+        guard let merge = volumes.first.flatMap({ remedy(.diverged, of: $0) }) else { return nil }
         return Trouble(
             .atRisk, title(.diverged, "has", "have", "replicas that differ"),
             reasons: Advice.reasons(
                 volumes.map { ($0.set.id, "on " + $0.set.members.map(\.server.url).listed(8)) }),
-            remedy: "All replicas stay readable. To see the differences, and merge them: "
-                + command("volume merge -all"))
+            remedy: "All replicas stay readable. To see the differences: "
+                + command("volume merge -all") + ". To merge them: " + merge)
     }
 
     /// Members that take no changes, or may lack some.
@@ -145,14 +155,10 @@ extension Advice {
             )
         }
         var remedy = "They are reconciled automatically when their servers are reachable."
-        if let waiting = found.first(where: {
-            !$0.volume.set.hasSource && $0.issue.kind == .inactive
-        }),
-            !waiting.volume.set.missing.isEmpty
-        {
+        if let accept = found.lazy.compactMap({ self.remedy(.inactive, of: $0.volume) }).first {
             remedy +=
                 " Replicas that have restarted wait for a missing one, which may have later changes. "
-                + "To go on without it: " + command("volume accept \(waiting.volume.set.id)")
+                + "To go on without it: " + accept
         }
         let isAtRisk = found.contains { $0.issue.kind.severity == .atRisk }
         return Trouble(
@@ -177,12 +183,17 @@ extension Advice {
             reasons: Advice.reasons(reasons),
             remedy:
                 "They are moved automatically once a server in a wanted rack or data center has room."
+                + (examples(.misplaced).lazy.compactMap { remedy(.misplaced, of: $0) }.first.map {
+                    " To go on with the servers that are there: \($0)"
+                } ?? "")
         )
     }
 
     private var overReplicated: Trouble? {
         let volumes = examples(.overReplicated)
-        guard let first = volumes.first?.set else { return nil }
+        guard let commands = volumes.first.flatMap({ remedy(.overReplicated, of: $0) }) else {
+            return nil
+        }
         let reasons = volumes.map(\.set).map { set in
             (
                 set.id,
@@ -194,7 +205,7 @@ extension Advice {
             .attention, title(.overReplicated, "is", "are", "over-replicated"),
             reasons: Advice.reasons(reasons),
             remedy: "New files go to other volumes. To verify the replicas and delete the surplus: "
-                + command("volume replication \(first.row.replication) \(first.id)"))
+                + commands)
     }
 
     private var unwritable: Trouble? {
@@ -225,7 +236,12 @@ extension Advice {
         return Trouble(
             .attention, Advice.count(count, "volume", "is", "are") + " not writable",
             reasons: Advice.reasons(reasons),
-            remedy: "Reads continue, and new files go to other volumes.")
+            remedy: "Reads continue, and new files go to other volumes."
+                + (health.count(.settingsDiffer) == 0
+                    ? ""
+                    : " If the collections of a volume's replicas differ, stop the servers and give its "
+                        + "files the same name on all of them.")
+        )
     }
 
     private func about(_ found: Found) -> String {
@@ -234,7 +250,9 @@ extension Advice {
 
     private var uniqueFiles: Trouble? {
         let found = replicas(.uniqueFiles)
-        guard let first = found.first else { return nil }
+        guard let first = found.first, let merge = remedy(.uniqueFiles, of: first.volume) else {
+            return nil
+        }
         return Trouble(
             .attention,
             title(.uniqueFiles, "has", "have", "an unlisted replica with files of its own"),
@@ -242,9 +260,9 @@ extension Advice {
                 "volume \($0.volume.set.id): \(Quantity.count(Int(clamping: $0.issue.count), "file")) only on \($0.url)"
             }.limited,
             remedy:
-                "Lookups leave it out. Its files may be lost writes, or may have been deleted or "
-                + "overwritten since. To see and keep them: "
-                + command("volume merge \(about(first))")
+                "Lookups leave it out. Its files may be lost writes or deletes, or may have been deleted "
+                + "or overwritten since. To see them: " + command("volume merge \(about(first))")
+                + ". To keep them: " + merge
                 + ". To discard them: " + command("volume delete -yes \(about(first))"))
     }
 
@@ -274,12 +292,13 @@ extension Advice {
     private var stale: Trouble? {
         // The leader is deleting the others.
         let found = replicas(.stale).filter { $0.volume.job == nil }
-        guard let first = found.first else { return nil }
+        guard let delete = found.first.flatMap({ remedy(.stale, of: $0.volume) }) else {
+            return nil
+        }
         return Trouble(
             .note, title(.stale, "has", "have", "a stale replica that nothing needs"),
             reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),
-            remedy: "Lookups leave it out. To free its space: "
-                + command("volume delete \(about(first))"))
+            remedy: "Lookups leave it out. To free its space: " + delete)
     }
 
     private var marked: Trouble? {

@@ -22,6 +22,18 @@ struct Advice {
 
     func command(_ words: String) -> String { "`weed \(words) -master=\(master.shellWord)`" }
 
+    var remedies: Remedies<Topology> { Remedies(view.topology, view.scheduler, view.conditions) }
+
+    /// The commands that end the first issue of a kind that a volume has.
+    func commands(_ kind: VolumeIssue.Kind, of volume: VolumeHealth) -> [JobRequest] {
+        volume.issues.first { $0.kind == kind }.map { remedies.commands(for: $0, of: volume) } ?? []
+    }
+
+    /// The same as text; `nil` if there are none.
+    func remedy(_ kind: VolumeIssue.Kind, of volume: VolumeHealth) -> String? {
+        RemedyText(advice: self, id: volume.set.id).text(commands(kind, of: volume))
+    }
+
     /// `1 volume is`, or `2 volumes are`.
     static func count(_ count: Int, _ noun: String, _ one: String, _ several: String) -> String {
         "\(Quantity.count(count, noun)) \(count == 1 ? one : several)"

@@ -12,6 +12,8 @@ struct LeaderView {
     let conditions: Conditions
     /// Why a volume server of another cluster was refused, as long as none of this one has come.
     let foreigner: String?
+    /// Why servers are being rejected that claim another one's id or directory.
+    let identityConflicts: [String]
     /// Seconds that this leader waits for servers that were there before; `nil` when it does not.
     let secondsLeft: Int?
     /// The addresses of those that have not come.
@@ -24,6 +26,7 @@ struct LeaderView {
         scheduler = leader.scheduler
         conditions = shared.conditions
         foreigner = shared.foreigner
+        identityConflicts = shared.identityConflicts.reasons(now: .now)
         secondsLeft = leader.warmUp.secondsLeft(now: .now)
         awaited = leader.warmUp.awaitedURLs
     }

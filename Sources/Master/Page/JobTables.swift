@@ -3,6 +3,7 @@ import Cluster
 import Model
 import Pages
 import Platform
+import ReplicaControl
 
 extension Table<Job> {
     static func jobs(_ address: PageAddress) -> Table {

@@ -1,3 +1,5 @@
+import Cluster
+import ClusterClient
 import Model
 import RPC
 import Wire
@@ -41,5 +43,38 @@ struct RemoteVolumeServer: VolumeServerCalls {
                 $0.replication = "\(replication)"
             })
         guard response.error.isEmpty else { throw PeerError(.failed, response.error) }
+    }
+
+    func deleteReplica(_ id: VolumeID) async throws(PeerError) {
+        _ = try await channels.call(
+            address, timeout: GRPCVolumeServerPeer.changeTimeout,
+            VolumeServerPb_VolumeServer.volumeDelete,
+            .with {
+                $0.volumeID = id
+                $0.isFromLeader = true
+                $0.keepsDuplicate = true
+            })
+    }
+
+    /// The count is that beside the one other replica which lacks least; a thorough comparison stops early.
+    func countUniqueFiles(_ comparison: LegacyComparison) async throws(PeerError) -> UInt64 {
+        let own = ReplicaAudit.Replica(address: address, isStale: !comparison.isMember)
+        var audit = await ReplicaAudit(
+            of: comparison.volume,
+            [own] + comparison.others.map { .init(address: $0, isStale: false) },
+            scrubbing: comparison.isThorough ? [address] : [], channels: channels)
+        var least = Int.max
+        do throws(ClientFailure) {
+            for other in comparison.others where least > 0 {
+                let count =
+                    comparison.isThorough
+                    ? try await audit.losses(of: address, beside: other).count
+                    : try await audit.estimateLosses(of: address, beside: other)
+                least = min(least, count)
+            }
+        } catch {
+            throw PeerError(.failed, error.description)
+        }
+        return UInt64(least)
     }
 }

@@ -18,13 +18,9 @@ struct DrainProgress: Sendable {
 
 /// How far a drain is, as an operator is told.
 struct DrainReport: Sendable {
-    enum State: String, Sendable {
-        case running, stuck, done, away, stopped
-    }
-
     var drain: DrainHealth
     var progress: DrainProgress
-    var state = State.running
+    var state = DrainState.running
     /// Bytes a second.
     var rate: UInt64 = 0
     /// What its moves have to say, such as that they leave their data center.
@@ -94,16 +90,13 @@ extension Topology {
                 "shards of \(server.shards.volumes.count) erasure-coded volumes: move them with "
                     + "the SeaweedFS shell")
         }
-        let names = drain.directory.map { [$0.path, ProblemPlace.volumes(in: $0.path)] }
+        let names = drain.directory.map {
+            [$0.path, ProblemPlace.volumes(in: $0.path), ProblemPlace.duplicates(in: $0.path)]
+        }
         for (path, problem) in server.problems.sorted(by: { $0.key < $1.key })
         where names?.contains(path) ?? true {
             // Only what hides content counts: a full or read-only disk can still be emptied.
-            let isUnknown =
-                problem.hasPrefix(DirectoryRecord.unusablePrefix)
-                && !remembersLostDirectory(path, at: server.url)
-            if isUnknown || problem.contains("not served") || problem.contains("is unavailable")
-                || problem.contains("cannot be used") && ProblemPlace.isVolumes(path)
-            {
+            if DirectoryProblem.hidesContent(problem, at: path) {
                 problems.append("\(path): \(problem)")
             }
         }

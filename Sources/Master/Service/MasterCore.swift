@@ -29,6 +29,7 @@ struct MasterShared {
     var oddKeyServers: Set<String> = []
     /// Why a volume server of another cluster was refused, as long as none of this one has come.
     var foreigner: String?
+    var identityConflicts = IdentityConflicts()
     /// Volumes whose id was too far above the others to count.
     var oddVolumes: Set<VolumeID> = []
     /// Vacuum does nothing by itself.

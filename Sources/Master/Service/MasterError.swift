@@ -27,12 +27,10 @@ public enum MasterError: Error, Sendable, Equatable, CustomStringConvertible {
 enum MasterDirectory {
     /// Makes it, and those above it, when missing.
     static func make(_ path: String) throws(MasterError) {
-        var made = path.utf8.first == UInt8(ascii: "/") ? "/" : ""
-        for part in PathText.components(path) {
-            made += (made.isEmpty || made == "/" ? "" : "/") + part
-            guard unsafe mkdir(made, 0o755) == 0 || errno == EEXIST else {
-                throw .directory(path: path, reason: unsafe String(cString: strerror(errno)))
-            }
+        do throws(DiskError) {
+            try PosixDisk().makeDirectories(path)
+        } catch {
+            throw .directory(path: path, reason: unsafe String(cString: strerror(error.code)))
         }
     }
 }

@@ -129,9 +129,7 @@ extension ServerNode {
     func isMarkedReadOnly(_ replica: ReportedReplica) -> Bool {
         guard let reason = replica.info.readOnlyReason else { return false }
         guard !takesDirectives else { return replica.isMarked }
-        // The first release gives only a reason. SeaweedFS gives none, and marks volumes as a matter of course.
-        return reason.hasPrefix("marked read") || reason.hasSuffix(" sets readOnly")
-            || reason == "reported read only by its server"
+        return LegacyError.isReadOnlyMark(reason)
     }
 
     /// A short message about a volume, with what is known of its size.

@@ -67,6 +67,8 @@ struct ServerNode {
     var doubles: [VolumeID: [UInt32]] = [:]
     /// Why directories take no new volumes.
     private(set) var problems: [String: String] = [:]
+    /// Why it cannot send changes to other servers, by their address.
+    private(set) var peerFailures: [String: String] = [:]
     /// It takes no new volumes for as long as its operator says.
     private(set) var isInMaintenance = false
     /// It remembers this cluster, so its volumes are this cluster's.
@@ -145,6 +147,9 @@ struct ServerNode {
         // any other cluster's name is refused
         if !beat.topologyID.isEmpty { isKnown = true }
         if let reported = beat.problems { problems = reported }
+        if let reported = beat.peerFailures, reported != peerFailures {
+            (peerFailures, areFactsStale) = (reported, true)
+        }
         if let flag = beat.isInMaintenance { isInMaintenance = flag }
         if let ids = beat.closed { closed = ids.intersection(directories) }
         if let count = beat.listedCount {
@@ -189,7 +194,7 @@ struct ServerNode {
             key: key, id: id, address: location.address, publicURL: publicURL,
             location: Location(dataCenter: dataCenter, rack: rack), directories: usable,
             diskTypes: maxVolumes.keys.sorted(), takesDirectives: takesDirectives,
-            isSilent: isSilent)
+            isSilent: isSilent, peerFailures: peerFailures)
     }
 
     // MARK: Slots

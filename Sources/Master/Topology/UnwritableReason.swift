@@ -18,6 +18,7 @@ enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
     case idNotAccepted
     case retiring
     case notResponding(server: String)
+    indirect case peerFailure(server: String, peer: String)
     case reconciling
 
     var description: String {
@@ -41,6 +42,7 @@ enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
         case .replicasDiffer(let one, let other): "replicas differ: \(one), but \(other)"
         case .idNotAccepted: "its id is too far above the cluster's largest volume id"
         case .notResponding(let server): "\(server) is not responding"
+        case .peerFailure(let server, let peer): "\(server) cannot send changes to \(peer)"
         case .reconciling: "its replicas are being reconciled"
         case .retiring: "empty for longer than its TTL: pending deletion"
         }
@@ -83,6 +85,10 @@ extension Topology {
             return .missingReplicas(have: urls, want: max(set.wanted, set.row.members.count))
         }
         if members.count > set.wanted { return .extraReplicas(have: urls, want: set.wanted) }
+        for member in members where !members.contains(where: \.server.isSilent) {
+            guard let peer = set.failingPeer(of: member) else { continue }
+            return .peerFailure(server: member.server.url, peer: peer.server.url)
+        }
         return members.first(where: \.server.isSilent).map { .notResponding(server: $0.server.url) }
             ?? .reconciling
     }

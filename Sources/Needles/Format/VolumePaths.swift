@@ -33,6 +33,8 @@ struct VolumePaths: Sendable, Equatable {
     var unfinishedCopyNote: String { base + ".note" }
     /// Marks a volume that has stopped because it was about to go on elsewhere.
     var held: String { base + ".held" }
+    /// See ``ReplicaFile``.
+    var replica: String { base + ".replica" }
     /// Left by the original after a write error it could not undo.
     var unavailable: String { base + ".unavailable" }
     /// Files that say the same as `.idx` and go stale with it, and folders of such files.
@@ -92,7 +94,7 @@ struct VolumePaths: Sendable, Equatable {
     func removeFiles(_ disk: any Disk, butNote: Bool = false) throws(NeedleError) {
         do throws(DiskError) {
             // the data file first: without it the rest is no volume
-            for file in [data, info, compaction, held, unavailable] + derived {
+            for file in [data, info, compaction, held, replica, unavailable] + derived {
                 try disk.remove(file)
             }
             if !butNote { try disk.remove(unfinishedCopyNote) }

@@ -298,10 +298,8 @@ extension VolumeStore {
         var problems: [String: String] = [:]
         for (number, volumes) in Dictionary(grouping: missing, by: \.directory) {
             let path = configuration.directories[number].path
-            problems[path] =
-                "volumes \(volumes.map(\.volume.id).sorted().listed()) were in this directory and are "
-                + "missing: mount its disk and restart the server, or wait until they are repaired "
-                + "from other replicas; to accept their loss, remove \(path)/\(Inventory.missingName)"
+            problems[path] = DirectoryProblem.missing(
+                volumes: volumes.map(\.volume.id).sorted().listed(), in: path)
         }
         return problems
     }

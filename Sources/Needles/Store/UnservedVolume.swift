@@ -71,8 +71,7 @@ extension VolumeStore {
     /// Which volumes are here and not served, by directory; those that cannot be used under their `ProblemPlace`.
     public var unservedProblems: [String: String] {
         let unserved = Dictionary(grouping: unservedVolumes, by: \.directory).mapValues {
-            "not served, as erasure-coded or in a remote tier: volumes "
-                + $0.map(\.id).listed(UnservedVolume.namedAtOnce)
+            DirectoryProblem.unsupported(volumes: $0.map(\.id).listed(UnservedVolume.namedAtOnce))
         }
         var failed: [String: [VolumeID: String]] = [:]
         table.state.withLock { state in
@@ -83,7 +82,7 @@ extension VolumeStore {
             }
         }
         let reasons = failed.mapValues { volumes in
-            volumes.sorted { $0.key < $1.key }.map { "volume \($0) is unavailable: \($1)" }
+            volumes.sorted { $0.key < $1.key }.map { DirectoryProblem.unopenable($0, $1) }
                 .listed(UnservedVolume.failuresAtOnce, separator: "; ")
         }
         return unserved.merging(reasons) { first, _ in first }

@@ -49,7 +49,7 @@ extension VolumeStore {
                 // Its files, or newer ones than those found, may be in a directory that was skipped.
                 let isKnown = state.slots[id].map { found.places == [$0.directory] } ?? false
                 if let stall = skipped.compactMap(\.self).first,
-                    !isKnown || state.duplicates.contains(id)
+                    !isKnown || state.duplicates[id] != nil
                 {
                     throw .io(stall)
                 }

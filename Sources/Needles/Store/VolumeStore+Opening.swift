@@ -30,6 +30,8 @@ extension VolumeStore {
                 if let other = state.slots[name.id], other.name == name {
                     twins[name.id, default: [other.directory]].append(number)
                 } else if let other = state.slots[name.id] {
+                    state.duplicates[name.id, default: []].append(
+                        DuplicateCopy(directory: number, name: name))
                     state.report.append(
                         """
                         duplicate volume \(name.id), as \(other.place(configuration)) and in \
@@ -125,10 +127,14 @@ extension VolumeStore {
             logger.error("\(report[0])")
         }
         let lines = report
+        let ignored = places.filter { $0 != number }.map {
+            DuplicateCopy(directory: $0, name: name)
+        }
         let isClosed = table.state.withLock { state in
             state.slots[name.id] = slot
             state.unopened.remove(name.id)
-            if places.count > 1 { state.duplicates.insert(name.id) }
+            let others = (state.duplicates[name.id] ?? []).filter { $0.name != name } + ignored
+            state.duplicates[name.id] = others.isEmpty ? nil : others
             state.report.append(contentsOf: lines)
             return state.isClosed
         }
@@ -164,8 +170,7 @@ extension VolumeStore {
         }
         guard let best else { return places[0] }
         let line =
-            "\(all): serving \(best.path), the most recently modified; the others are ignored until "
-            + "the volume is deleted"
+            "\(all): serving \(best.path), the most recently modified; see weed cluster status"
         logger.warning("\(line)")
         table.state.withLock { $0.report.append(line) }
         return best.number
@@ -215,6 +220,9 @@ extension Volume {
         if environment.disk.exists(paths.held) {
             volume.held.store(VolumeHold.sealed.rawValue, ordering: .releasing)
         }
+        let replica = ReplicaFile(
+            reading: paths, on: environment.disk, lastAppend: volume.lastAppend)
+        volume.replicaFileStore.content.withLock { $0 = replica }
         return (volume, recovery.report)
     }
 
@@ -230,6 +238,7 @@ extension Volume {
         for number in paths.indexGenerations() { paths.removeIndex(number) }
         do throws(DiskError) {
             try environment.disk.remove(paths.unfinishedCopyNote)
+            try environment.disk.remove(paths.replica)
             // Under another name, because a crash must not leave a data file without its superblock.
             let file = try environment.disk.open(paths.incoming, .createOrTruncate)
             do throws(DiskError) {

@@ -88,6 +88,20 @@ extension VolumeStore {
     public func delete(
         _ id: VolumeID, onlyEmpty: Bool = false, evenUnmounted: Bool = false
     ) throws(NeedleError) {
+        try delete(
+            id, onlyEmpty: onlyEmpty, evenUnmounted: evenUnmounted, keepsDuplicates: onlyEmpty)
+    }
+
+    /// Deletes the copy of a volume that serves; a second copy in another directory is opened in its place.
+    ///
+    /// Blocks.
+    package func deleteReplica(_ id: VolumeID) throws(NeedleError) {
+        try delete(id, onlyEmpty: false, evenUnmounted: false, keepsDuplicates: true)
+    }
+
+    private func delete(
+        _ id: VolumeID, onlyEmpty: Bool, evenUnmounted: Bool, keepsDuplicates: Bool
+    ) throws(NeedleError) {
         if onlyEmpty { try volume(id)?.stopIfEmpty() }
         let slot = try table.state.withLock { state throws(NeedleError) -> Slot in
             switch state.slots[id] {
@@ -105,9 +119,9 @@ extension VolumeStore {
         if case .open(let volume) = slot { volume.close() }
         do throws(NeedleError) {
             // older copies first: they would serve at the next start if the newest alone was gone
-            let isDuplicate = table.state.withLock { $0.duplicates.contains(id) }
+            let isDuplicate = table.state.withLock { $0.duplicates[id] != nil }
             for number in configuration.directories.indices
-            where number != slot.directory && space.failures[number] == nil
+            where !keepsDuplicates && number != slot.directory && space.failures[number] == nil
                 && (isDuplicate || workers[number].monitor?.isSlow != true)
             {
                 let paths = configuration.paths(number, slot.name)
@@ -125,7 +139,15 @@ extension VolumeStore {
             changed()
             throw error
         }
-        table.state.withLock { $0.slots[id] = nil }
+        let hasOther = table.state.withLock { state in
+            let others = (state.duplicates[id] ?? []).filter {
+                keepsDuplicates || $0.name != slot.name
+            }
+            (state.slots[id], state.duplicates[id]) = (nil, others.isEmpty ? nil : others)
+            return !others.isEmpty
+        }
+        // A copy that cannot be opened stays reported, as a duplicate or as unavailable.
+        if hasOther { try? mount(id) }
         changed()
     }
 

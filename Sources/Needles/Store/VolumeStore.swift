@@ -1,4 +1,3 @@
-internal import Glibc
 public import Log
 public import Metrics
 public import Model
@@ -29,8 +28,8 @@ public final class VolumeStore: Sendable {
         var unserved: [VolumeID: UnservedVolume] = [:]
         /// Volumes of directories that were replaced by empty ones.
         var missing: [VolumeID: MissingVolume] = [:]
-        /// Volumes that were found in several directories.
-        var duplicates: Set<VolumeID> = []
+        /// The copies that are not served, of volumes that were found more than once.
+        var duplicates: [VolumeID: [DuplicateCopy]] = [:]
         var closedDirectories: Set<String> = []
         var report: [String] = []
         var isClosed = false
@@ -227,20 +226,12 @@ public final class VolumeStore: Sendable {
 
     private static func failure(_ found: Result<UsableDirectory, NeedleError>) -> String? {
         guard case .failure(let error) = found else { return nil }
-        return
-            "\(DirectoryRecord.unusablePrefix), and its volumes are not served: \(error); "
-            + "restart the server once that is fixed"
+        return DirectoryProblem.unusable("\(error)")
     }
 
     /// Makes a directory and those above it.
     static func makeDirectories(_ path: String) throws(NeedleError) {
-        var made = path.utf8.first == UInt8(ascii: "/") ? "/" : ""
-        for part in PathText.components(path) {
-            made += made.isEmpty || made == "/" ? part : "/" + part
-            guard unsafe mkdir(made, 0o755) == 0 || errno == EEXIST || errno == EISDIR else {
-                throw NeedleError(DiskError(call: "mkdir", path: made, code: errno))
-            }
-        }
+        try Needles.disk { () throws(DiskError) in try PosixDisk().makeDirectories(path) }
     }
 
     func environment(_ directory: Int) -> VolumeEnvironment {

@@ -151,6 +151,7 @@ public final class IncomingVolume: Sendable {
             }
             try environment.disk.replaceFile(
                 paths.info, in: paths.directory, with: info ?? VolumeInfoFile.initial)
+            try environment.disk.remove(paths.replica)
             if hold != .none, older == nil { try VolumeHold.mark(paths, on: environment.disk) }
             try environment.disk.rename(paths.incoming, to: paths.data)
             try paths.syncDirectories(environment.disk)

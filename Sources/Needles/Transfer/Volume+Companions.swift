@@ -72,7 +72,7 @@ extension Volume {
     /// Endings of files that a volume consists of, or that the original takes for parts of one.
     private static let ownEndings: Set<String> = [
         "dat", "idx", "vif", "lmdb", "cpd", "cpx", "cpc", "sdx", "rdb", "ldb", "note",
-        "unavailable", "held", "incoming", "tmp",
+        "unavailable", "held", "replica", "incoming", "tmp",
     ]
 
     /// The path of a file beside the volume's own, by its ending; `nil` when it could be one of those.

@@ -164,6 +164,7 @@ extension VolumePaths {
             }
             try FileOwner.copy(from: other.info, to: info)
             try FileOwner.copy(from: other.data, to: data)
+            try disk.remove(other.replica)
             try disk.rename(info, to: other.info)
             try disk.rename(data, to: other.data)
             try other.syncDirectories(disk)

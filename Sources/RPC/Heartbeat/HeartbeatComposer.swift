@@ -15,6 +15,7 @@ struct HeartbeatComposer {
     private var told: [VolumeID: VolumeInfo] = [:]
     private var toldSlots: [DirectorySlots] = []
     private var toldProblems: [String: String] = [:]
+    private var toldPeerFailures: [String: String] = [:]
     private var toldHeld: [VolumeID] = []
     private var toldState: UInt32 = 0
     private var toldStatuses: [VolumeID: ReplicaStatus] = [:]
@@ -68,6 +69,7 @@ struct HeartbeatComposer {
     {
         toldSlots = report.directorySlots
         toldProblems = report.directoryProblems
+        toldPeerFailures = report.peerFailures
         toldHeld = report.heldVolumes
         toldState = report.stateVersion
         toldClosed = report.closedDirectories
@@ -101,13 +103,14 @@ struct HeartbeatComposer {
         }
         message.topologyID = topologyID
         message.directoryProblems = report.directoryProblems
+        message.peerFailures = report.peerFailures
         return message
     }
 
     private func hasNewSummary(_ report: ServerReport) -> Bool {
         report.directorySlots != toldSlots || report.directoryProblems != toldProblems
             || report.stateVersion != toldState || report.heldVolumes != toldHeld
-            || report.closedDirectories != toldClosed
+            || report.closedDirectories != toldClosed || report.peerFailures != toldPeerFailures
     }
 
     /// The whole list.

@@ -25,6 +25,7 @@ extension Directive {
         }
         let action: Action
         switch try known(Code(rawValue: message.action), "action") {
+        case .fence where message.storesEpoch: action = .storeEpoch
         case .fence: action = .fence(resetsChanges: message.resetsChanges)
         case .activate:
             let stored = try known(UInt8(exactly: message.replication), "replication")
@@ -43,7 +44,7 @@ extension Directive {
                 Reconciliation(rule, sources: sources, savesDisplaced: message.savesDisplaced))
         case .prepare: action = .prepare
         case .heal: action = .heal(from: sources, readsAll: message.readsAll)
-        case .compare: action = .compare(with: sources)
+        case .compare: action = .compare(with: sources, onlyUnhealed: message.onlyUnhealed)
         case .remove: action = .remove
         case .audit: action = .audit(with: sources)
         }
@@ -58,6 +59,7 @@ extension Directive {
         var sources: [ReplicaPeer] = []
         switch action {
         case .fence(let resetsChanges): (code, message.resetsChanges) = (.fence, resetsChanges)
+        case .storeEpoch: (code, message.storesEpoch) = (.fence, true)
         case .activate(let activation):
             (code, message.urls) = (.activate, activation.peers)
             message.mode = UInt32(activation.mode.rawValue)
@@ -72,7 +74,8 @@ extension Directive {
         case .prepare: code = .prepare
         case .heal(let peers, let readsAll):
             (code, sources, message.readsAll) = (.heal, peers, readsAll)
-        case .compare(let peers): (code, sources) = (.compare, peers)
+        case .compare(let peers, let onlyUnhealed):
+            (code, sources, message.onlyUnhealed) = (.compare, peers, onlyUnhealed)
         case .remove: code = .remove
         case .audit(let peers): (code, sources) = (.audit, peers)
         }

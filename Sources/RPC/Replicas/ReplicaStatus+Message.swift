@@ -20,6 +20,9 @@ extension ReplicaStatus {
         }
         standby = message.standby
         (scrubbedAt, isScrubOverdue) = (message.scrubbedAt, message.scrubOverdue)
+        (wasActive, storedEpoch, movedFrom) = (
+            message.wasActive, message.storedEpoch, message.movedFrom
+        )
     }
 
     package var message: VolumeServerPb_ReplicaStatus {
@@ -37,6 +40,9 @@ extension ReplicaStatus {
             $0.standby = standby
             $0.scrubbedAt = scrubbedAt
             $0.scrubOverdue = isScrubOverdue
+            $0.wasActive = wasActive
+            $0.storedEpoch = storedEpoch
+            $0.movedFrom = movedFrom
         }
     }
 }

@@ -44,14 +44,22 @@ struct Reconciler {
         return (copier.files + healed, copier.displaced)
     }
 
-    /// Counts the live, unexpired, intact files of which no peer has the same content.
+    /// Counts the live, unexpired, intact files of which no peer has the same content, and the deletes that none has.
     ///
     /// How the content is compressed does not matter. A record that a peer knows to be damaged does not count.
-    func compare(with peers: [ReplicaPeer]) async throws(StepError) -> UInt64 {
+    func compare(with peers: [ReplicaPeer], onlyUnhealed: Bool = false) async throws(StepError)
+        -> UInt64
+    {
         try await access.prepareFingerprints()
         var diff = ReplicaDiff(access, peers: peers)
         var count: UInt64 = 0
-        while let rows = try await diff.next() {
+        while var rows = try await diff.next() {
+            if onlyUnhealed {
+                rows.removeAll { row in
+                    row.own?.content == nil
+                        || row.others.contains { $0?.content != KeyState.unknownFingerprint }
+                }
+            }
             let lone = rows.filter { row in
                 guard let content = row.own?.content else { return false }
                 return !row.others.contains { $0?.content == content && $0?.isDamaged == false }
@@ -67,8 +75,31 @@ struct Reconciler {
             where try await access.run({ try $0.storedRecord(key).intact != nil }) {
                 count += 1
             }
+            count += try await uniqueDeletes(among: rows, peers)
         }
         return count
+    }
+
+    /// Counts the tombstones of files that a peer still serves and no peer has deleted.
+    private func uniqueDeletes(
+        among rows: [ReplicaDiff.Row], _ peers: [ReplicaPeer]
+    ) async throws(StepError) -> UInt64 {
+        let deleted = rows.filter { row in
+            row.own?.isDeleted == true && !row.others.contains { $0?.isDeleted == true }
+        }
+        var served = Set<NeedleKey>()
+        for (position, peer) in peers.enumerated() {
+            let keys = deleted.filter { $0.others[position] != nil }.map(\.key)
+            // Only the record tells whether a file has expired.
+            var fetcher = RecordFetcher(keys.filter { !served.contains($0) }, from: peer, access)
+            while let outcomes = try await fetcher.next() {
+                for (key, outcome) in outcomes {
+                    if case .absent = outcome { continue }
+                    served.insert(key)
+                }
+            }
+        }
+        return UInt64(served.count)
     }
 
     /// Those of the files that a peer has too, but compressed otherwise.

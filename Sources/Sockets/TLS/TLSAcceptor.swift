@@ -75,8 +75,9 @@ final class ServerHandshake: Handshake, ConnectionEvents {
     private static let recordType: UInt8 = 0x16
     /// Readable in a browser, in curl and in a gRPC client's error.
     private static let plaintextRefusal =
-        "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 23\r\n"
-        + "Connection: close\r\n\r\nthis port requires TLS\n"
+        "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\n"
+        + "Content-Length: \(PlaintextRefusal.body.utf8.count)\r\nConnection: close\r\n\r\n"
+        + PlaintextRefusal.body
 
     init(
         _ connection: Connection, acceptor: TLSAcceptor, pending: PendingHandshakes,
@@ -188,4 +189,10 @@ final class ServerHandshake: Handshake, ConnectionEvents {
     func inputClosed() { connection.close() }
 
     func closed(_ error: SocketError?) { finish() }
+}
+
+/// What a port that requires TLS answers to plaintext, with status 400.
+package enum PlaintextRefusal {
+    /// Clients recognize it, so it is part of the protocol.
+    package static let body = "this port requires TLS\n"
 }

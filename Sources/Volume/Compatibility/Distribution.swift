@@ -90,7 +90,7 @@ final class Distribution<Local: Sendable> {
             switch result {
             case .success(let answer):
                 if let problem = problemOf(answer) {
-                    if problem == VolumeService.isBusy {
+                    if LegacyError.isConcurrentChange(problem) {
                         if let newest = ChangeVersions.newest(in: answer) {
                             // it has a newer change: this one is told anew, as the newest
                             copies.hintLog.learn(id, newest)
@@ -128,8 +128,7 @@ final class Distribution<Local: Sendable> {
 
     /// Whether an answer says that nothing was changed, not that something failed half-way.
     private static func isRefusal(_ status: Int, _ reason: String) -> Bool {
-        (400..<500).contains(status) || status == 503 || reason.contains("mismatching cookie")
-            || reason.contains("read only") || reason.contains("not found")
+        (400..<500).contains(status) || status == 503 || LegacyError.isRefusedChange(reason)
     }
 
     private func finishOne() {
@@ -138,7 +137,7 @@ final class Distribution<Local: Sendable> {
         var outcome = Outcome(
             local: local, answers: answers, failures: failures, isUncertain: isUncertain)
         if case .success = local, preceding > 0 {
-            outcome.givesWay = failures.allSatisfy { $0.reason == VolumeService.isBusy }
+            outcome.givesWay = failures.allSatisfy { LegacyError.isConcurrentChange($0.reason) }
         }
         completion(outcome)
     }

@@ -269,7 +269,7 @@ final class HintReplayer: Sendable {
                 service.copies.hintLog.learn(message.id, newest)
             }
             return message.problem(answer).map {
-                Problem(text: "\(holder): \($0)", isExpected: $0 == VolumeService.isBusy)
+                Problem(text: "\(holder): \($0)", isExpected: LegacyError.isConcurrentChange($0))
             }
         }
     }

@@ -9,9 +9,6 @@ import Wire
 
 /// What the write path needs for changes that no epoch covers.
 extension VolumeService {
-    /// What clients hear while the same file is being changed through another server.
-    static let isBusy = "the file is being changed through another server, try again"
-
     /// Makes a change that another server coordinates without an epoch.
     ///
     /// `completion` is called once, on any thread.
@@ -30,7 +27,7 @@ extension VolumeService {
             completion(outcome)
         }
         switch copies.hintLog.follow(id, version) {
-        case .busy: finish(.failure(.busy(VolumeService.isBusy)))
+        case .busy: finish(.failure(.busy(LegacyError.concurrentChange)))
         case .outrun(let newest): finish(.failure(.outrun(newest)))
         case .started:
             applyFollowed(mutation, to: volume) { result in
@@ -120,7 +117,7 @@ extension VolumeService {
     /// Tells a coordinator that a newer change of the file is here.
     func refuseOutrun(_ exchange: Exchange, to request: HTTPRequest, _ newest: UInt64) {
         var json = JSONWriter()
-        json.object { $0.field("error", VolumeService.isBusy) }
+        json.object { $0.field("error", LegacyError.concurrentChange) }
         respond(exchange, to: request, 409, json: json) {
             $0.add(ChangeVersions.header, String(newest))
         }

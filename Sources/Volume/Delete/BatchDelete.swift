@@ -64,7 +64,7 @@ extension VolumeService {
             }
             counters.count(counters.deletes)
             return (text, size, nil)
-        case .failure(.local(.cookieMismatch)): return (text, 0, VolumeService.wrongCookie)
+        case .failure(.local(.cookieMismatch)): return (text, 0, LegacyError.wrongCookie)
         case .failure(let error): return (text, 0, error.description)
         }
     }

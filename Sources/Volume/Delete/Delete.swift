@@ -7,8 +7,6 @@ import Sockets
 import Wire
 
 extension VolumeService {
-    static let wrongCookie = "File Random Cookie does not match."
-
     /// Answers DELETE of a file; a chunk manifest's chunks are deleted before it.
     func delete(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         guard let volume = store.volume(id.volume) else {
@@ -17,6 +15,10 @@ extension VolumeService {
         var mutation = Mutation(.delete, id, request, request.hasQuery ? request.query : nil)
         mutation.keepsChunks =
             !mutation.isFromClient || request.hasHeader(Mutation.keepsChunksHeader)
+        // A SeaweedFS filer cleans up after a failed upload in this way, and only on the server that it has used.
+        if case .replica(version: nil) = mutation.origin, replicas.usesEpochs(volume) {
+            mutation.origin = .client(hops: 0)
+        }
         guard
             !waits(
                 request, exchange, for: volume, isReplicate: !mutation.isFromClient,
@@ -133,7 +135,7 @@ extension VolumeService {
     private func refuseDelete(_ request: HTTPRequest, _ exchange: Exchange, _ error: ChangeError) {
         switch error {
         case .local(.cookieMismatch):
-            respond(exchange, to: request, 400, error: VolumeService.wrongCookie)
+            respond(exchange, to: request, 400, error: LegacyError.wrongCookie)
         case .local(.conditionFailed): respond(exchange, to: request, 412, error: error.description)
         case .outrun(let newest): refuseOutrun(exchange, to: request, newest)
         case .local(.overloaded), .local(.moving), .busy, .notMember:

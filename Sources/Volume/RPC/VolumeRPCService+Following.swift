@@ -72,7 +72,7 @@ extension VolumeRPCService {
                     })
                 return true
             } catch let error as RPCError
-                where error.code == .notFound || error.message.contains("already deleted")
+                where error.code == .notFound || LegacyError.isDeletedFile(error.message)
             {
                 return false
             }

@@ -74,10 +74,10 @@ extension VolumeRPCService {
         // A repair may have put a new replica in its place already.
         switch service.store.lookup(id) {
         case .open(let present) where present === volume: break
-        case .failed: break
+        case .failed where volume == nil: break
         default: return
         }
-        try await deleteHere(id, onlyEmpty: onlyEmpty)
+        try await deleteHere(id, onlyEmpty: onlyEmpty, keepsDuplicate: true)
     }
 
     private func ask(

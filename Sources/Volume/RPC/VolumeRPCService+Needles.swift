@@ -103,7 +103,7 @@ extension VolumeRPCService {
         }
         guard !skipsCookie, let cookie = file.cookie else { return file }
         guard cookie == id.cookie else {
-            throw DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
+            throw DeleteRefusal(status: 400, text: LegacyError.wrongCookie)
         }
         guard !file.isManifest else {
             throw DeleteRefusal(status: 406, text: VolumeService.manifestInBatch)
@@ -150,10 +150,10 @@ extension VolumeRPCService {
 
     private func refusal(_ error: ChangeError) -> DeleteRefusal {
         switch error {
-        case .local(.cookieMismatch): DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
+        case .local(.cookieMismatch): DeleteRefusal(status: 400, text: LegacyError.wrongCookie)
         // in compatibility mode another replica may have another file under this key
-        case .replicas(let text) where text.contains(VolumeService.wrongCookie):
-            DeleteRefusal(status: 400, text: VolumeService.wrongCookie)
+        case .replicas(let text) where LegacyError.isWrongCookie(text):
+            DeleteRefusal(status: 400, text: LegacyError.wrongCookie)
         case .local: DeleteRefusal(status: 500, text: "\(error)")
         // filers retry errors that say "try again"
         default: DeleteRefusal(status: 500, text: "\(error); try again later")

@@ -3,6 +3,7 @@ import Model
 import Needles
 import Platform
 import RPC
+import Replication
 import Synchronization
 import Wire
 import WireMessages
@@ -152,10 +153,11 @@ extension VolumeRPCService {
         }
         try await run { store in
             do {
-                _ = try store.create(
+                let volume = try store.create(
                     request.volumeID, collection: request.collection, replication: replication,
                     ttl: ttl, diskType: DiskTypeName.inner(request.diskType),
                     preallocate: UInt64(clamping: request.preallocate))
+                service.replicas.claim(volume)
             } catch NeedleError.exists(let id) {
                 throw RPCError(code: .unknown, message: "Volume Id \(id) already exists!")
             }
@@ -178,14 +180,15 @@ extension VolumeRPCService {
         if isHere, !request.isFromLeader, try await hasCatalog("delete volume \(id)") {
             try await remove(id, onlyEmpty: mustBeEmpty)
         } else {
-            try await deleteHere(id, onlyEmpty: mustBeEmpty)
+            try await deleteHere(id, onlyEmpty: mustBeEmpty, keepsDuplicate: request.keepsDuplicate)
         }
         joined[id] = nil
         return .init()
     }
 
     /// Deletes the replica on this server without asking anybody.
-    func deleteHere(_ id: VolumeID, onlyEmpty mustBeEmpty: Bool) async throws {
+    func deleteHere(_ id: VolumeID, onlyEmpty mustBeEmpty: Bool, keepsDuplicate: Bool) async throws
+    {
         let isMoving = service.store.volume(id)?.hold == .sealed
         // before it is gone: what waits for it is passed on at once
         if isMoving { service.copies.holders.forget(id, hasLeft: true) }
@@ -198,11 +201,12 @@ extension VolumeRPCService {
                         message:
                             "delete volume \(id): cannot determine whether it is empty: \(reason)")
                 }
-                return try store.delete(id)
+                return keepsDuplicate ? try store.deleteReplica(id) : try store.delete(id)
             }
             if case .absent = store.lookup(id) {
                 throw RPCError(code: .notFound, message: "delete volume \(id) not found on disk")
             }
+            if keepsDuplicate, !mustBeEmpty { return try store.deleteReplica(id) }
             try store.delete(id, onlyEmpty: mustBeEmpty)
         }
         if !isMoving { service.copies.holders.forget(id) }

@@ -1,3 +1,5 @@
+import Access
+import HTTPClient
 import Model
 import Needles
 import Platform
@@ -14,10 +16,15 @@ final class ServerEnvironment: ReplicaEnvironment {
     private let copies: Copies
     private let directories: Directories
     private let loops: Loops
+    private let access: AccessControl
     private let start = ContinuousClock.now
     private let observer = Mutex<(@Sendable () -> Void)?>(nil)
 
-    init(store: VolumeStore, copies: Copies, directories: Directories, loops: Loops) {
+    init(
+        store: VolumeStore, copies: Copies, directories: Directories, loops: Loops,
+        access: AccessControl
+    ) {
+        self.access = access
         self.store = store
         self.copies = copies
         self.directories = directories
@@ -33,10 +40,33 @@ final class ServerEnvironment: ReplicaEnvironment {
 
     func volume(_ id: VolumeID) -> Volume? { store.volume(id) }
 
+    func directoryID(of volume: Volume) -> String { store.directoryIDs[volume.directory] }
+
+    /// The check takes the way of a change, with its token, but names no volume, so any member answers "wrong epoch".
+    func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
+        let (loop, mutation) = (
+            loops.next(), Mutation(.check, FileID(volume: 0, key: 1, cookie: 0))
+        )
+        loop.execute { [self] in
+            let request = MemberMessage.request(
+                mutation, ChangeStamp(epoch: 0, version: 0), to: peer,
+                token: access.policy.writeTokens.sign(mutation.id.description, for: .server),
+                pool: directories.shared, on: loop)
+            copies.client.send(request, on: loop) { result in
+                switch result.map({ MemberMessage.reply($0, to: mutation) }) {
+                case .success(.refused(let reason)), .success(.failed(let reason)):
+                    completion(reason)
+                case .success: completion(nil)
+                case .failure(let error): completion(error.description)
+                }
+            }
+        }
+    }
+
     func delete(_ id: VolumeID) throws {
         // First, so that requests which other servers still send here are forwarded.
         copies.holders.forget(id, hasLeft: true)
-        try store.delete(id)
+        try store.deleteReplica(id)
         dropHints(of: id)
     }
 

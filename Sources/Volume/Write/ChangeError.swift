@@ -23,7 +23,7 @@ enum ChangeError: Error, Sendable, CustomStringConvertible {
         switch self {
         case .local(let error): error.description
         case .replicas(let text), .busy(let text): text
-        case .outrun: VolumeService.isBusy
+        case .outrun: LegacyError.concurrentChange
         case .wrongEpoch(let id): "this replica of volume \(id) is not active in that epoch"
         case .notMember(let id, _):
             "this replica of volume \(id) is stale: look up the volume again"

@@ -172,6 +172,26 @@ final class Submission: Change {
         onLoop { [self] in send(to: peer, stamp, mayRetry: true, completion) }
     }
 
+    func probe(
+        _ peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+    ) {
+        onLoop { [self] in
+            let check = Mutation(.check, mutation.id)
+            var request = MemberMessage.request(
+                check, stamp, to: peer, token: service.changeToken(mutation.id),
+                pool: service.directories[volume].disk, on: loop)
+            if hasSpareMember { request.timeout = Submission.spareMemberTimeout }
+            service.copies.client.send(request, on: loop) { [self] result in
+                // The client's change fails with its probe, and the metrics count that.
+                if case .failure = result { note(result, from: peer) }
+                switch result {
+                case .success(let answer): completion(MemberMessage.reply(answer, to: check))
+                case .failure(let error): completion(.failed(error.description))
+                }
+            }
+        }
+    }
+
     private func send(
         to peer: String, _ stamp: ChangeStamp, mayRetry: Bool,
         _ completion: @escaping @Sendable (PeerReply) -> Void

@@ -58,6 +58,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var hasReplicaDigest: Bool { _replicaDigest != nil }
     public mutating func clearReplicaDigest() { _replicaDigest = nil }
     private var _replicaDigest: UInt64?
+    public var peerFailures: [String: String] = [:]
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -98,6 +99,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1009: try reader.read(&absences)
         case 1010: try reader.read(&isStopping)
         case 1011: try reader.read(&_replicaDigest)
+        case 1012: try reader.read(&peerFailures)
         default: reader.keep()
         }
     }
@@ -138,6 +140,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1009, absences)
         writer.write(1010, isStopping)
         writer.write(1011, _replicaDigest)
+        writer.write(1012, peerFailures)
     }
 }
 

@@ -22,6 +22,9 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
     public var standby: UInt64 = 0
     public var scrubbedAt: UInt64 = 0
     public var scrubOverdue = false
+    public var wasActive = false
+    public var storedEpoch: UInt64 = 0
+    public var movedFrom: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -39,6 +42,9 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         case 11: try reader.read(&standby)
         case 14: try reader.read(&scrubbedAt)
         case 15: try reader.read(&scrubOverdue)
+        case 16: try reader.read(&wasActive)
+        case 17: try reader.read(&storedEpoch)
+        case 18: try reader.read(&movedFrom)
         default: reader.keep()
         }
     }
@@ -56,6 +62,9 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         writer.write(11, standby)
         writer.write(14, scrubbedAt)
         writer.write(15, scrubOverdue)
+        writer.write(16, wasActive)
+        writer.write(17, storedEpoch)
+        writer.write(18, movedFrom)
     }
 }
 
@@ -113,6 +122,8 @@ public struct VolumeServerPb_Directive: WireMessage {
     public var rule: UInt32 = 0
     public var savesDisplaced = false
     public var readsAll = false
+    public var storesEpoch = false
+    public var onlyUnhealed = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -131,6 +142,8 @@ public struct VolumeServerPb_Directive: WireMessage {
         case 12: try reader.read(&rule)
         case 13: try reader.read(&savesDisplaced)
         case 14: try reader.read(&readsAll)
+        case 15: try reader.read(&storesEpoch)
+        case 16: try reader.read(&onlyUnhealed)
         default: reader.keep()
         }
     }
@@ -149,6 +162,8 @@ public struct VolumeServerPb_Directive: WireMessage {
         writer.write(12, rule)
         writer.write(13, savesDisplaced)
         writer.write(14, readsAll)
+        writer.write(15, storesEpoch)
+        writer.write(16, onlyUnhealed)
     }
 }
 

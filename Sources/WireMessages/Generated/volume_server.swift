@@ -328,6 +328,7 @@ public struct VolumeServerPb_VolumeDeleteRequest: WireMessage {
     public var keepRemoteData = false
     public var onlyGarbage = false
     public var isFromLeader = false
+    public var keepsDuplicate = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -337,6 +338,7 @@ public struct VolumeServerPb_VolumeDeleteRequest: WireMessage {
         case 3: try reader.read(&keepRemoteData)
         case 4: try reader.read(&onlyGarbage)
         case 1001: try reader.read(&isFromLeader)
+        case 1002: try reader.read(&keepsDuplicate)
         default: reader.keep()
         }
     }
@@ -346,6 +348,7 @@ public struct VolumeServerPb_VolumeDeleteRequest: WireMessage {
         writer.write(3, keepRemoteData)
         writer.write(4, onlyGarbage)
         writer.write(1001, isFromLeader)
+        writer.write(1002, keepsDuplicate)
     }
 }
 

@@ -1,9 +1,13 @@
+internal import Cluster
 internal import Model
+internal import ReplicaControl
 
 /// A volume as the leader's catalog has it, with or without a connected replica.
 struct CatalogVolume: Sendable, Decodable {
     struct Replica: Sendable, Decodable {
-        var node, role, state: String
+        var node: String
+        var role: Reported<RoleName>
+        var state: Reported<ReplicaStateName>
         var grpcPort: Int?
         /// `nil` unless it is open.
         var size, files: UInt64?
@@ -12,6 +16,8 @@ struct CatalogVolume: Sendable, Decodable {
         var issues: [String]
 
         var isOpen: Bool { size != nil }
+
+        func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains(issue.rawValue) }
 
         var address: PeerAddress? {
             PeerAddress(node).map {
@@ -26,7 +32,9 @@ struct CatalogVolume: Sendable, Decodable {
     }
 
     var volume: VolumeID
-    var collection, replication, ttl, diskType, stage, mode: String
+    var collection, replication, ttl, diskType: String
+    var stage: Reported<StageName>
+    var mode: Reported<ModeName>
     var epoch: UInt64?
     var issues: [String]
     /// Why what it needs cannot start.
@@ -35,15 +43,15 @@ struct CatalogVolume: Sendable, Decodable {
     var job: Int?
     var replicas: [Replica]
 
-    var isDeleted: Bool { stage == "deleted" }
+    var isDeleted: Bool { stage == .deleted }
     /// No current replica is connected.
-    var isUnavailable: Bool { has("lost") || has("onlyStale") }
+    var isUnavailable: Bool { has(.lost) || has(.onlyStale) }
     var wanted: Int { (try? ReplicaPlacement(parsing: replication))?.copies ?? 1 }
     /// The members that are open, and those that are not.
-    var members: [Replica] { replicas.filter { $0.role == "member" && $0.isOpen } }
-    var missing: [Replica] { replicas.filter { $0.role == "member" && !$0.isOpen } }
+    var members: [Replica] { replicas.filter { $0.role == .member && $0.isOpen } }
+    var missing: [Replica] { replicas.filter { $0.role == .member && !$0.isOpen } }
     /// Whether the protocol keeps its members equal, so that nobody needs to compare them.
-    var isInSync: Bool { mode != "compatibility" && !has("unreplicatedChanges") }
+    var isInSync: Bool { mode != .compatibility && !has(.unreplicatedChanges) }
 
     /// Says that a replica is absent; `nil` when none is.
     var absence: String? {
@@ -60,7 +68,7 @@ struct CatalogVolume: Sendable, Decodable {
             ttl: (try? TimeToLive(parsing: ttl)) ?? .none, diskType: diskType)
     }
 
-    func has(_ issue: String) -> Bool { issues.contains(issue) }
+    func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains(issue.rawValue) }
 
     /// The replica on a server; an open one if it has several entries.
     func replica(on node: PeerAddress) -> Replica? { replicas.first { $0.node == node.http } }
@@ -83,6 +91,14 @@ extension ClusterClient {
             (volumes, next) = (volumes + page.volumes, page.next)
         }
         return volumes
+    }
+
+    /// The volumes that have one of these issues; with `node`, only those that have a replica there.
+    func catalog(with issues: [VolumeIssue.Kind], on node: PeerAddress? = nil)
+        async throws(CommandFailure) -> [CatalogVolume]
+    {
+        let names = issues.map(\.rawValue).joined(separator: ",")
+        return try await catalog([("issue", names)] + (node.map { [("node", $0.http)] } ?? []))
     }
 
     func catalogVolume(_ id: VolumeID) async throws(CommandFailure) -> CatalogVolume? {

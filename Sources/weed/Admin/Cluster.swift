@@ -70,7 +70,7 @@ struct Cluster: Sendable {
             }
             guard answer.status == 200, let status = answer.decoded(MasterStatus.self) else {
                 reasons.append(
-                    answer.status == 400 && answer.text.contains("requires TLS")
+                    answer.status == 400 && answer.text == PlaintextRefusal.body
                         ? "\(master.http) requires TLS: set [https.client] in security.toml"
                         : "\(master.http) is not a master: it returned status \(answer.status)")
                 continue

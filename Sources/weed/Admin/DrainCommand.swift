@@ -1,5 +1,6 @@
 internal import Flags
 internal import Model
+internal import ReplicaControl
 internal import Wire
 
 /// A volume server, or one of its directories: `host:port` or `host:port:/directory`.
@@ -115,7 +116,7 @@ struct DrainCommand: Runnable {
         defer { tellRemarks() }
         while !drain.safeToRemove {
             tellRemarks()
-            guard drain.state == "running" || blocked < patience else { break }
+            guard drain.state == .running || blocked < patience else { break }
             let start = ContinuousClock.now
             if Terminal.showsStatus { await show(drain, in: bar, client) }
             let found = try await client.ask(
@@ -124,7 +125,7 @@ struct DrainCommand: Runnable {
             guard let next = found.first(where: { $0.directory == place.directory }) else {
                 throw CommandFailure("the drain of \(drain.name) was cancelled")
             }
-            if next.state != "running" { blocked += ContinuousClock.now - start }
+            if next.state != .running { blocked += ContinuousClock.now - start }
             if next.volumesLeft < drain.volumesLeft { blocked = .zero }
             drain = next
         }
@@ -156,7 +157,7 @@ struct DrainCommand: Runnable {
     private static func list(_ drains: [MoveReports.Drain], _ format: OutputFormat) {
         guard format == .json else {
             var table = TextTable("SERVER", "STATE", "PROGRESS")
-            for drain in drains { table.add(drain.name, drain.state, drain.progress) }
+            for drain in drains { table.add(drain.name, "\(drain.state)", drain.progress) }
             return Terminal.out(table.isEmpty ? "no drains" : table.text)
         }
         var json = JSONWriter(pretty: true)
@@ -172,7 +173,7 @@ extension MoveReports.Drain {
         json.object {
             $0.field("node", node)
             if !directory.isEmpty { $0.field("directory", directory) }
-            $0.field("state", state)
+            $0.field("state", "\(state)")
             $0.field("safeToRemove", safeToRemove)
             $0.field("volumes", volumes)
             $0.field("volumesLeft", volumesLeft)

@@ -1,4 +1,7 @@
+internal import ClusterClient
+internal import Cluster
 internal import Model
+internal import ReplicaControl
 
 /// A job of the leader, as `/vol/jobs` lists it.
 struct ListedJob: Sendable, Decodable {
@@ -6,13 +9,17 @@ struct ListedJob: Sendable, Decodable {
     struct All: Sendable, Decodable { var jobs: [ListedJob] }
 
     var id: Int
-    var kind: String
+    var kind: Reported<Job.Kind>
     var volume: VolumeID
-    var state: String
+    var state: Reported<JobState>
     var bytes, copied, asked: UInt64
     var step, source, target, error, remark: String?
     /// The kind of its error.
-    var cause: String?
+    var cause: Reported<CauseName>?
+    /// `nil` from masters of 0.2.
+    var queued: Bool?
+
+    var isRefused: Bool { cause.map { $0 == .refused } ?? false }
 
     /// A new leader numbers its jobs anew.
     func isSame(as other: ListedJob) -> Bool {
@@ -21,7 +28,7 @@ struct ListedJob: Sendable, Decodable {
 
     /// Whether it only waits for its turn.
     var isQueued: Bool {
-        error.map { $0.contains("busy with other") || $0.contains("another job") } ?? true
+        queued ?? error.map(LegacyError.isQueuedJob) ?? true
     }
 }
 
@@ -31,9 +38,9 @@ struct JobFailure: Error {
     /// The master would not do it, as opposed to a fault on the way.
     var isRefusal = false
 
-    init(_ text: String, cause: String? = nil) {
+    init(_ text: String, isRefusal: Bool = false) {
         self.text = text
-        isRefusal = cause == "refused"
+        self.isRefusal = isRefusal
     }
 }
 
@@ -67,15 +74,15 @@ extension Cluster {
                 throw JobFailure(error.description)
             }
             guard let ended else { continue }
-            guard ended.state == "done" else {
-                throw JobFailure(ended.error ?? "the job was stopped", cause: ended.cause)
+            guard ended.state == .done else {
+                throw JobFailure(ended.error ?? "the job was stopped", isRefusal: ended.isRefused)
             }
             return ended
         }
     }
 
     private func submit(_ parameters: [(String, String)]) async throws(JobFailure) -> ListedJob {
-        struct Refusal: Decodable { var cause: String? }
+        struct Refusal: Decodable { var cause: Reported<CauseName> }
         let answer: ClusterClient.Answer
         do throws(CommandFailure) {
             answer = try await client.send("POST", "/vol/job", parameters, isFollowing: true).answer
@@ -83,7 +90,9 @@ extension Cluster {
             throw JobFailure(error.description)
         }
         guard let job = answer.decoded(ListedJob.One.self)?.job else {
-            throw JobFailure(answer.complaint, cause: answer.decoded(Refusal.self)?.cause)
+            throw JobFailure(
+                answer.complaint,
+                isRefusal: answer.decoded(Refusal.self).map { $0.cause == .refused } ?? false)
         }
         return job
     }
@@ -96,8 +105,8 @@ extension Cluster {
             pause = min(pause * 2, MoveReports.pause)
             let found = try await jobs([("id", "\(submitted.id)")])
             guard let job = found.first(where: submitted.isSame) else { return nil }
-            guard job.state == "waiting" || job.state == "running" else { return job }
-            if job.state == "running" || job.isQueued { movedAt = .now }
+            guard job.state == .waiting || job.state == .running else { return job }
+            if job.state == .running || job.isQueued { movedAt = .now }
             guard ContinuousClock.now - movedAt > Cluster.timeout else { continue }
             // What cannot start must not start after the command has failed.
             _ = try await client.ask(
@@ -118,7 +127,7 @@ extension Outcomes {
         each ids: [VolumeID], on node: PeerAddress? = nil,
         _ body: @escaping @Sendable (VolumeID) async throws(CommandFailure) -> String
     ) async {
-        await Work.inOrder(ids, parallel: Cluster.jobsAtOnce) {
+        await OrderedWork.run(ids, parallel: Cluster.jobsAtOnce) {
             id -> (VolumeID, Result<String, CommandFailure>) in
             do throws(CommandFailure) {
                 let text = try await body(id)

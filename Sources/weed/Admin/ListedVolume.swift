@@ -1,3 +1,5 @@
+internal import Cluster
+internal import ClusterClient
 internal import Model
 internal import RPC
 internal import Wire
@@ -96,7 +98,7 @@ extension Cluster {
         guard try await client.hasJobs() else { return listed }
         var found = Dictionary(listed.map { ($0.id, $0) }) { first, _ in first }
         let wanted = Set(ids)
-        for entry in try await client.catalog([("issue", "lost,onlyStale,underReplicated")])
+        for entry in try await client.catalog(with: [.lost, .onlyStale, .underReplicated])
         where (wanted.isEmpty || wanted.contains(entry.volume))
             && collection?.isExactly(entry.collection) ?? true
         {
@@ -130,7 +132,7 @@ extension Cluster {
     /// Volumes with what their servers have at this moment; masters hear of it some seconds later.
     func counted(_ volumes: [ListedVolume]) async -> [ListedVolume] {
         var counted: [ListedVolume] = []
-        await Work.inOrder(volumes, parallel: Cluster.parallel) { volume in
+        await OrderedWork.run(volumes, parallel: Cluster.parallel) { volume in
             var volume = volume
             for place in volume.copies.indices {
                 // who does not answer has what was listed

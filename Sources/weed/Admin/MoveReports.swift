@@ -1,5 +1,6 @@
 internal import Flags
 internal import Model
+internal import ReplicaControl
 
 /// What the leading master says of volumes that move, by the names it gives.
 enum MoveReports {
@@ -33,7 +34,7 @@ enum MoveReports {
 
         var node: String
         var directory: String
-        var state: String
+        var state: Reported<DrainState>
         var safeToRemove: Bool
         var volumes: Int
         var volumesLeft: Int

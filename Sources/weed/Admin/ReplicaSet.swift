@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Model
 internal import RPC
 internal import Wire
@@ -69,6 +70,14 @@ struct ReplicaSet: Sendable {
                 errors.append(error.description)
             }
         }
+    }
+
+    /// Has the servers of some of these replicas verify them, and fetches their indexes.
+    func audit(_ replicas: [Replica], _ cluster: Cluster) async -> ReplicaAudit {
+        await ReplicaAudit(
+            of: replicas.first?.name ?? VolumeName(collection: "", id: id),
+            replicas.map { ReplicaAudit.Replica(address: $0.node, isStale: $0.isStale) },
+            scrubbing: replicas.map(\.node), channels: cluster.channels)
     }
 
     /// Throws if the replicas changed while they were read, which can take hours.

@@ -1,4 +1,5 @@
 internal import Model
+internal import ReplicaControl
 
 /// Deleting through the leader's jobs.
 extension VolumeAdmin.Delete {
@@ -37,25 +38,10 @@ extension VolumeAdmin.Delete {
                 "not deleted: it is the last replica; omit -node to delete the volume and its files"
             )
         }
-        var objection: String?
-        if own.role == "member", own.isOpen, !volume.isDeleted {
-            objection = volume.absence
-            // The leader's proof counts files, and does not see a delete that only this replica took.
-            if objection == nil, !volume.isInSync {
-                objection = try await self.objection(
-                    toDeleting: node, in: try await ReplicaSet(of: id, cluster), cluster)
-            }
-        }
-        // With a server that takes no directives the leader compares only indexes.
-        if own.role != "member", own.isOpen, !volume.members.isEmpty,
-            (volume.members + [own]).contains(where: { $0.state == "open" })
-        {
-            objection = try await self.objection(
-                toDeleting: node, in: try await ReplicaSet(of: id, including: node, cluster),
-                cluster)
-        }
+        var objection =
+            own.role == .member && own.isOpen && !volume.isDeleted ? volume.absence : nil
         do throws(JobFailure) {
-            if let objection { throw JobFailure(objection, cause: "refused") }
+            if let objection { throw JobFailure(objection, isRefusal: true) }
             try await cluster.remove(id, on: node, isForced: false)
             return "deleted"
         } catch {

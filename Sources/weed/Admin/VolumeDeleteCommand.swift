@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import WireMessages
@@ -107,7 +108,7 @@ extension VolumeAdmin {
         }
 
         /// Why the other current replicas cannot stand in for one; `nil` when they can.
-        static func objection(
+        private static func objection(
             toDeleting node: PeerAddress, in set: ReplicaSet, _ cluster: Cluster
         ) async throws(CommandFailure) -> String? {
             guard let own = set.replicas.first(where: { $0.node == node }) else {
@@ -116,8 +117,10 @@ extension VolumeAdmin {
             if let absence = set.absence { return absence }
             let others = set.current.filter { $0.node != node }
             guard !others.isEmpty else { return "all other replicas are stale" }
-            var audit = await ReplicaAudit(others + [own], cluster)
-            if let objection = await audit.objections(toKeeping: others, deleting: [own]).first {
+            var audit = await set.audit(others + [own], cluster)
+            if let objection = await audit.objections(
+                toKeeping: others.map(\.node), deleting: [node]
+            ).first {
                 return objection
             }
             try await set.checkUnchanged(cluster)

@@ -1,5 +1,6 @@
 internal import Flags
 internal import Model
+internal import ReplicaControl
 internal import Wire
 
 extension VolumeAdmin {
@@ -54,8 +55,8 @@ extension VolumeAdmin {
                 let copied = "\(Quantity.size(job.copied)) of \(Quantity.size(job.bytes))"
                 let details = [job.step == "copy" ? copied : job.step, job.error, job.remark]
                 table.add(
-                    "\(job.id)", job.kind, "\(job.volume)", job.source ?? "", job.target ?? "",
-                    job.state, details.compactMap(\.self).joined(separator: "; "))
+                    "\(job.id)", "\(job.kind)", "\(job.volume)", job.source ?? "", job.target ?? "",
+                    "\(job.state)", details.compactMap(\.self).joined(separator: "; "))
             }
             Terminal.out(table.isEmpty ? "no jobs" : table.text)
         }
@@ -66,9 +67,9 @@ extension VolumeAdmin {
                 for job in jobs {
                     json.object { json in
                         json.field("id", job.id)
-                        json.field("kind", job.kind)
+                        json.field("kind", "\(job.kind)")
                         json.field("volume", job.volume)
-                        json.field("state", job.state)
+                        json.field("state", "\(job.state)")
                         json.field("bytes", job.bytes)
                         json.field("copied", job.copied)
                         let texts = [

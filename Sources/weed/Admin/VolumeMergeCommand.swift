@@ -1,6 +1,8 @@
+internal import Cluster
 internal import Flags
 internal import Model
 internal import RPC
+internal import ReplicaControl
 internal import Sockets
 
 extension VolumeAdmin {
@@ -84,15 +86,13 @@ extension VolumeAdmin {
             try await cluster.requireJobs()
             if ids.isEmpty {
                 guard let node else {
-                    return try await cluster.client.catalog([("issue", "diverged")])
+                    return try await cluster.client.catalog(with: [.diverged])
                 }
-                return try await cluster.client.catalog([
-                    ("issue", "diverged,uniqueFiles"), ("node", node.http),
-                ])
-                .filter {
-                    $0.has("diverged")
-                        || $0.replica(on: node)?.issues.contains("uniqueFiles") == true
-                }
+                return try await cluster.client.catalog(with: [.diverged, .uniqueFiles], on: node)
+                    .filter {
+                        $0.has(.diverged)
+                            || $0.replica(on: node)?.has(.uniqueFiles) == true
+                    }
             }
             var volumes: [CatalogVolume] = []
             for id in ids {
@@ -115,7 +115,7 @@ extension VolumeAdmin {
                 guard let replica = volume.replica(on: node), replica.isOpen else {
                     throw CommandFailure("\(node.http) has no open replica of it")
                 }
-                if replica.role != "member" { replicas.append(replica) }
+                if replica.role != .member { replicas.append(replica) }
             }
             let sides = replicas.compactMap(\.address).map {
                 ServerSide(address: $0, channels: channels)

@@ -1,5 +1,6 @@
 internal import Flags
 internal import Model
+internal import ReplicaControl
 
 extension VolumeAdmin {
     /// `weed volume move`.
@@ -106,7 +107,7 @@ extension VolumeAdmin {
             var move = move
             do throws(CommandFailure) {
                 let members = try await client.requireVolume(move.volume).replicas
-                    .filter { $0.role == "member" }.map(\.node)
+                    .filter { $0.role == .member }.map(\.node)
                 guard move.source.isEmpty || members.contains(move.source) else {
                     move.state = .done
                     if !members.contains(move.target) { move.target = members.listed(8) }

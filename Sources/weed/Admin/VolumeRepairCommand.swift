@@ -1,3 +1,4 @@
+internal import Cluster
 internal import Flags
 internal import Model
 
@@ -36,9 +37,9 @@ extension VolumeAdmin {
                 try await cluster.requireJobs()
                 let ids =
                     named.isEmpty
-                    ? try await cluster.client.catalog([("issue", "lost,onlyStale,underReplicated")]
-                    ).map(
-                        \.volume)
+                    ? try await cluster.client.catalog(with: [.lost, .onlyStale, .underReplicated])
+                        .map(
+                            \.volume)
                     : named
                 await outcomes.note(each: ids) { id async throws(CommandFailure) in
                     try await Repair.repair(id, cluster)
@@ -85,8 +86,8 @@ extension VolumeAdmin {
                 weed volume accept -node=10.0.0.1:8080 3
 
                 Changes that only the missing replicas have are no longer served. If such a \
-                replica returns it is kept, and `weed volume merge -node=<server> <volume>` takes \
-                its files.
+                replica returns with changes of its own it is kept, and `weed volume merge \
+                -node=<server> <volume>` takes them.
                 """, Accept.init)
 
         let admin: AdminFlags
@@ -106,9 +107,10 @@ extension VolumeAdmin {
             try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()
                 await outcomes.note(each: ids) { id async throws(CommandFailure) in
-                    try await cluster.accept(id, on: node)
+                    let remark = try await cluster.accept(id, on: node)?.remark
                     let members = try await cluster.client.requireVolume(id).members
                     return "goes on with \(members.map(\.node).joined(separator: ", "))"
+                        + (remark.map { ", but \($0)" } ?? "")
                 }
             }
             try outcomes.finish()
@@ -171,9 +173,12 @@ extension VolumeAdmin {
 
 extension Cluster {
     /// Has a volume go on without its missing members; with the replica on `node` if none is connected.
-    func accept(_ id: VolumeID, on node: PeerAddress? = nil) async throws(CommandFailure) {
+    @discardableResult
+    func accept(_ id: VolumeID, on node: PeerAddress? = nil) async throws(CommandFailure)
+        -> ListedJob?
+    {
         do throws(JobFailure) {
-            try await perform("accept", id, node.map { [("node", $0.http)] } ?? []) {
+            return try await perform("accept", id, node.map { [("node", $0.http)] } ?? []) {
                 $0.map { $0.missing.isEmpty && !$0.members.isEmpty } ?? false
             }
         } catch {

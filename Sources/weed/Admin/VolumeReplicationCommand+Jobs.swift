@@ -1,4 +1,6 @@
+internal import Cluster
 internal import Model
+internal import ReplicaControl
 
 /// Changing the replication through the leader's jobs.
 extension VolumeAdmin.Replication {
@@ -68,9 +70,10 @@ extension VolumeAdmin.Replication {
             let volume = try await cluster.client.requireVolume(id)
             var job: ListedJob?
             if let number = volume.job { job = try await cluster.jobs([("id", "\(number)")]).first }
-            let isShort = volume.absence != nil || volume.has("misplaced")
+            let isShort = volume.absence != nil || volume.has(.misplaced)
             // A missing member is waited for until the repair delay ends.
-            guard isShort && volume.missing.isEmpty || job?.kind == "placement" else {
+            guard isShort && volume.missing.isEmpty || job.map({ $0.kind == .placement }) == true
+            else {
                 return volume
             }
             let state =
@@ -97,7 +100,7 @@ extension VolumeAdmin.Replication {
             ("added on", new.filter { !old.contains($0) }),
             (
                 "stale and left alone on",
-                after.replicas.filter { $0.role == "unlisted" }.map(\.node)
+                after.replicas.filter { $0.role == .unlisted }.map(\.node)
             ),
         ]
         var text = "replication \(after.replication)"
@@ -107,6 +110,6 @@ extension VolumeAdmin.Replication {
         if case let missing = after.wanted - new.count, missing > 0 {
             text += ", \(Quantity.count(missing, "replica")) to be created"
         }
-        return after.has("misplaced") ? text + ", replicas to be moved" : text
+        return after.has(.misplaced) ? text + ", replicas to be moved" : text
     }
 }

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import WireMessages
@@ -146,11 +147,11 @@ extension VolumeAdmin {
                     "not changed: no \(replication.copies) of its replicas are placed as \(replication) "
                         + "requires; first choose a replication that they satisfy")
             }
-            var audit = await ReplicaAudit(set.current, cluster)
+            var audit = await set.audit(set.current, cluster)
             // A replica that has this replication already took the writes while another was absent.
             func rank(_ replica: Replica) -> (Int, Int, UInt64, UInt64) {
                 (
-                    audit.isIntact(replica) ? 1 : 0,
+                    audit.isIntact(replica.node) ? 1 : 0,
                     replica.copy.info.replication == replication ? 1 : 0,
                     replica.status.datFileTimestampSeconds, replica.status.datFileSize
                 )
@@ -160,7 +161,8 @@ extension VolumeAdmin {
             for kept in choices(ranked[...], for: replication) {
                 let deleted = ranked.filter { replica in !kept.contains { $0.node == replica.node }
                 }
-                let objections = await audit.objections(toKeeping: kept, deleting: deleted)
+                let objections = await audit.objections(
+                    toKeeping: kept.map(\.node), deleting: deleted.map(\.node))
                 if objections.isEmpty {
                     try await set.checkUnchanged(cluster)
                     return kept

@@ -1,5 +1,7 @@
+internal import Cluster
 internal import Flags
 internal import Model
+internal import ReplicaControl
 internal import WireMessages
 
 extension VolumeAdmin {
@@ -108,7 +110,7 @@ extension Cluster {
     /// The vacuum jobs that were tried and failed.
     fileprivate func failedVacuums() async throws(CommandFailure) -> [ListedJob] {
         try await jobs([]).filter {
-            $0.kind == "vacuum" && $0.state == "failed" && $0.cause != "refused"
+            $0.kind == .vacuum && $0.state == .failed && !$0.isRefused
         }
     }
 }

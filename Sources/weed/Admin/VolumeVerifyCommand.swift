@@ -1,5 +1,8 @@
+internal import Cluster
+internal import ClusterClient
 internal import Flags
 internal import Model
+internal import ReplicaControl
 internal import Synchronization
 internal import Wire
 internal import WireMessages
@@ -69,14 +72,14 @@ extension VolumeAdmin {
                 var entries = volumes.compactMap(\.entry)
                 if try await cluster.client.hasJobs() {
                     let others = Set(volumes.filter { $0.entry == nil }.map(\.id))
-                    entries += try await cluster.client.catalog([("issue", "diverged")])
+                    entries += try await cluster.client.catalog(with: [.diverged])
                         .filter { others.contains($0.volume) }
                 }
                 var findings = Verify.known(entries, on: node)
                 for finding in findings where format == .text {
                     progress.differs(Terminal.line("\(finding.node): \(finding.problems[0])"))
                 }
-                await Work.inOrder(
+                await OrderedWork.run(
                     work.sorted { $0.key.http < $1.key.http }, parallel: Verify.parallel
                 ) {
                     node, volumes in
@@ -108,16 +111,17 @@ extension VolumeAdmin {
             for entry in entries {
                 func add(_ replicas: [CatalogVolume.Replica], _ problem: (String) -> String) {
                     findings += replicas.filter { node == nil || $0.node == node?.http }.map {
-                        Finding(volume: entry.volume, node: $0.node, problems: [problem($0.state)])
+                        Finding(
+                            volume: entry.volume, node: $0.node, problems: [problem("\($0.state)")])
                     }
                 }
                 let what = entry.isUnavailable ? "is unavailable" : "was not verified here"
                 // With three replicas, one that is down is excluded as soon as a change waits for it.
-                let excluded = entry.replicas.filter { $0.role == "excluded" && !$0.isOpen }
-                add(entry.missing + (entry.has("underReplicated") ? excluded : [])) {
+                let excluded = entry.replicas.filter { $0.role == .excluded && !$0.isOpen }
+                add(entry.missing + (entry.has(.underReplicated) ? excluded : [])) {
                     "volume \(entry.volume) \(what): \($0)"
                 }
-                guard entry.has("diverged") else { continue }
+                guard entry.has(.diverged) else { continue }
                 add(entry.members) { _ in
                     "the replicas differ: see `weed volume merge \(entry.volume)`"
                 }

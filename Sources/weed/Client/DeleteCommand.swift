@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import Wire
@@ -40,7 +41,7 @@ struct DeleteCommand: Runnable {
         let outcomes = try ClusterClient.with(masters: master, isVerbose: isVerbose) {
             client async throws(CommandFailure) in
             var outcomes: [Outcome] = []
-            await Work.inOrder(fids, parallel: DeleteCommand.parallelFiles) { fid in
+            await OrderedWork.run(fids, parallel: DeleteCommand.parallelFiles) { fid in
                 await DeleteCommand.delete(fid, client)
             } deliver: {
                 outcomes.append($0)

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Platform
 internal import Wire
@@ -53,7 +54,7 @@ struct DownloadCommand: Runnable {
             let downloader = Downloader(
                 cluster: client, directory: directory, progress: countsBytes ? bar : nil)
             var outcomes: [Outcome] = []
-            await Work.inOrder(fids, parallel: DownloadCommand.parallelFiles) { fid -> Outcome in
+            await OrderedWork.run(fids, parallel: DownloadCommand.parallelFiles) { fid -> Outcome in
                 let result = await downloader.fetch(fid)
                 return (fid, result)
             } deliver: { outcome in

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import Wire
@@ -40,7 +41,7 @@ struct UndeleteCommand: Runnable {
         let results = try ClusterClient.with(masters: master, isVerbose: isVerbose) {
             client async throws(CommandFailure) in
             var results: [Result<Reply, ClusterError>] = []
-            await Work.inOrder(fids, parallel: DeleteCommand.parallelFiles) { fid in
+            await OrderedWork.run(fids, parallel: DeleteCommand.parallelFiles) { fid in
                 await UndeleteCommand.undelete(fid, isDryRun: isDryRun, client)
             } deliver: {
                 results.append($0)

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Dispatch
 internal import Flags
 
@@ -118,7 +119,7 @@ struct UploadCommand: Runnable {
                 let end = min(files.count, start + UploadCommand.assignLimit)
                 let place = try await uploader.cluster.assign(uploader.wish, count: end - start)
                 let numbered = files[start..<end].enumerated()
-                await Work.inOrder(numbered, parallel: UploadCommand.parallelFiles) {
+                await OrderedWork.run(numbered, parallel: UploadCommand.parallelFiles) {
                     [name] number, path in
                     await uploader.store(argument: path, as: name, at: place.at(number))
                 } deliver: {
@@ -147,7 +148,7 @@ struct UploadCommand: Runnable {
         var failed = 0
         // A file whose id cannot be printed could never be read or deleted.
         let entries = tree.lazy.prefix { _ in Terminal.outputFailure == nil }
-        await Work.inOrder(entries, parallel: UploadCommand.parallelFiles) { entry in
+        await OrderedWork.run(entries, parallel: UploadCommand.parallelFiles) { entry in
             switch entry {
             case .unreadable(let path, let why):
                 return UploadResult(fileName: path, error: why, path: tree.relative(path))

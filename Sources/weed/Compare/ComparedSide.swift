@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Model
 internal import Needles
 
@@ -16,43 +17,6 @@ protocol ComparedSide: Sendable {
         _ key: NeedleKey, in volume: VolumeName, listed: FileListing.Entry?,
         _ progress: ComparisonProgress
     ) async -> FoundFile
-}
-
-/// What one side says of a file.
-enum FoundFile: Sendable, Equatable {
-    /// It is not there, or deleted.
-    case missing
-    /// It is there; a size of 0 is an empty file, of which nothing else counts.
-    case there(cookie: UInt32, checksum: UInt32, size: UInt32)
-    /// It cannot be read, and why.
-    case unreadable(String)
-    /// The side does not answer any more.
-    case unreachable(String)
-
-    /// What a list says.
-    init(_ entry: FileListing.Entry?) {
-        self =
-            entry.map {
-                .there(cookie: $0.cookie, checksum: $0.checksum, size: $0.size)
-            } ?? .missing
-    }
-
-    /// Whether both are the same file, or none.
-    static func == (one: FoundFile, other: FoundFile) -> Bool {
-        switch (one, other) {
-        case (.missing, .missing): true
-        case (.there(let cookie, let checksum, let size), .there(let others, let sum, let length)):
-            switch (
-                VolumeContents.isEmptyFile(size: size, checksum: checksum),
-                VolumeContents.isEmptyFile(size: length, checksum: sum)
-            ) {
-            case (true, true): true
-            case (false, false): cookie == others && VolumeContents.isSame(checksum, sum)
-            default: false
-            }
-        default: false
-        }
-    }
 }
 
 /// The directories of one volume server, whether it runs or not.

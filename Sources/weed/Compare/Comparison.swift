@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Model
 
 /// Compares volumes of two sides, one after the other.
@@ -6,14 +7,13 @@ struct Comparison {
     let right: any ComparedSide
     let progress: ComparisonProgress
 
-    /// Files that are asked for at once.
-    static let parallel = 32
-
     /// Compares the files of a volume that both sides have.
     ///
     /// What the lists do not settle is looked at, so a file that changed meanwhile is no difference.
     func compare(_ volume: VolumeName) throws(CommandFailure) {
-        let (one, other) = (try FileListing(), try FileListing())
+        let (one, other) = try CommandFailure.wrapping { () throws(ClientFailure) in
+            (try FileListing(), try FileListing())
+        }
         try left.list(volume, in: one, progress)
         try right.list(volume, in: other, progress)
         var pairs = ListingPairs(one, other)
@@ -25,7 +25,11 @@ struct Comparison {
             if isSame { same += 1 }
             return !isSame && (pair.left?.live ?? pair.right?.live) != nil
         }
-        while let open = try pairs.next(where: isOpen) { try look(at: open, in: volume) }
+        while let open = try CommandFailure.wrapping({ () throws(ClientFailure) in
+            try pairs.next(where: isOpen)
+        }) {
+            try look(at: open, in: volume)
+        }
         progress.compared(same)
     }
 
@@ -34,7 +38,7 @@ struct Comparison {
         let (left, right, progress) = (left, right, progress)
         let lost = try Work.run { () async throws(CommandFailure) -> String? in
             var lost: String?
-            await Work.inOrder(pairs, parallel: Comparison.parallel) { pair in
+            await OrderedWork.run(pairs, parallel: ReplicaAudit.parallel) { pair in
                 async let one = left.look(pair.key, in: volume, listed: pair.left?.live, progress)
                 async let other = right.look(
                     pair.key, in: volume, listed: pair.right?.live, progress)
@@ -53,41 +57,10 @@ struct Comparison {
                     progress.collide()
                 }
                 progress.differs(
-                    Comparison.text(volume, key, (left.name, one), (right.name, other)))
+                    FoundFile.difference(volume, key, (left.name, one), (right.name, other)))
             }
             return lost
         }
         if let lost { throw CommandFailure("volume \(volume): \(lost)") }
-    }
-
-    /// What to say of a file that is not the same on both sides.
-    static func text(
-        _ volume: VolumeName, _ key: NeedleKey, _ left: (name: String, file: FoundFile),
-        _ right: (name: String, file: FoundFile)
-    ) -> String {
-        let sides = [left, right]
-        var cookie: UInt32 = 0
-        for case .there(let found, _, _) in sides.map(\.file) { cookie = found }
-        let id = "\(FileID(volume: volume.id, key: key, cookie: cookie))"
-        for side in sides {
-            if case .unreadable(let why) = side.file {
-                return "\(id) cannot be read on \(side.name): \(why)"
-            }
-        }
-        if let side = sides.first(where: { $0.file == .missing }) {
-            return "\(id) is not on \(side.name)"
-        }
-        let facts = sides.map { side in
-            guard case .there(let cookie, let checksum, let size) = side.file else { return "" }
-            return
-                "checksum \(Comparison.hex(checksum)), cookie \(Comparison.hex(cookie)) and size "
-                + "\(size) on \(side.name)"
-        }
-        return "\(id) differs: \(facts.joined(separator: "; "))"
-    }
-
-    private static func hex(_ number: UInt32) -> String {
-        let digits = String(number, radix: 16)
-        return String(repeating: "0", count: 8 - digits.count) + digits
     }
 }

@@ -1,21 +1,19 @@
+internal import ClusterClient
 internal import Model
 internal import RPC
-internal import Wire
-internal import WireMessages
 
 /// A volume server of either kind, asked over HTTP and gRPC.
 struct ServerSide: ComparedSide {
     let address: PeerAddress
     let channels: PeerChannels
 
-    /// How long a server may take to read a file.
-    private static let timeout = Duration.seconds(60)
     /// Bytes of the longest list of volumes.
     private static let statusLimit = 256 << 20
     /// Bytes of a record beside its size field.
     private static let recordBytes: UInt64 = 32
 
     var name: String { address.http }
+    private var reader: ReplicaReader { ReplicaReader(address: address, channels: channels) }
 
     func volumes() throws(CommandFailure) -> [VolumeName: UInt64] {
         let masters = MasterList(masters: [address])
@@ -57,23 +55,12 @@ struct ServerSide: ComparedSide {
     func list(
         _ volume: VolumeName, in listing: FileListing, _ progress: ComparisonProgress
     ) throws(CommandFailure) {
-        let side = self
-        try Work.run { () async throws(CommandFailure) in
-            try await side.fetch(volume, into: listing)
-        }
-    }
-
-    /// Adds the index of a volume to a listing.
-    func fetch(_ volume: VolumeName, into listing: FileListing) async throws(CommandFailure) {
-        do throws(PeerError) {
-            try await channels.readIndex(of: volume, on: address, timeout: nil) { row in
-                try listing.append(
-                    FileListing.Entry(
-                        key: row.key, size: row.isDelete ? 0 : UInt32(row.size),
-                        state: row.isDelete ? .deleted : .listed))
+        try Work.run { [reader] () async throws(CommandFailure) in
+            do throws(ClientFailure) {
+                try await reader.fetch(volume, into: listing)
+            } catch {
+                throw CommandFailure(error.description)
             }
-        } catch {
-            throw CommandFailure("volume \(volume) of \(name): \(error)")
         }
     }
 
@@ -82,34 +69,6 @@ struct ServerSide: ComparedSide {
         _ progress: ComparisonProgress
     ) async -> FoundFile {
         if let listed { progress.advance(UInt64(listed.size) + ServerSide.recordBytes) }
-        return await stat(key, in: volume).file
+        return await reader.stat(key, in: volume).file
     }
-
-    /// A file as the server has it now, and its modification time in unix seconds.
-    func stat(_ key: NeedleKey, in volume: VolumeName) async -> (file: FoundFile, modified: UInt64)
-    {
-        do throws(PeerError) {
-            let found = try await channels.call(
-                address, timeout: ServerSide.timeout, Pb.volumeNeedleStatus,
-                .with {
-                    $0.volumeID = volume.id
-                    $0.needleID = key
-                })
-            return (
-                .there(cookie: found.cookie, checksum: found.crc, size: found.size),
-                found.lastModified
-            )
-        } catch {
-            let text = error.description
-            let absent = ["no needle", "not found", "already deleted"]
-            // a volume that is gone says nothing about the file
-            if error.kind == .unreachable || text.contains("volume not found") {
-                return (.unreachable(text), 0)
-            }
-            let isMissing = error.kind == .notFound || absent.contains(where: text.contains)
-            return (isMissing ? .missing : .unreadable(text), 0)
-        }
-    }
-
-    private typealias Pb = VolumeServerPb_VolumeServer
 }

@@ -14,13 +14,6 @@ enum Checked {
     /// Bytes of the largest upload: a record's size is a signed 32-bit number, and includes its metadata.
     static let fileSizeLimit: UInt64 = 2047 << 20
 
-    /// Where files go when nobody says.
-    static var temporaryDirectory: String {
-        guard let value = unsafe getenv("TMPDIR") else { return "/tmp" }
-        let path = unsafe String(cString: value)
-        return path.isEmpty ? "/tmp" : path
-    }
-
     /// The parts of a list with commas, without blanks around them.
     static func list(_ text: String) -> [String] {
         text.split(separator: ",").map { part in

@@ -1,4 +1,5 @@
 internal import Flags
+internal import Platform
 
 /// `weed master`: a master in a process of its own.
 struct MasterCommand: Runnable, ServesBlobs {
@@ -20,7 +21,7 @@ struct MasterCommand: Runnable, ServesBlobs {
         flags.table("master", ["mdir": "dir"])
         // as in `weed server`, unless an earlier start left the state in the default place
         flags.derive("mdir", from: ["dir"]) { values in
-            StoreFiles.holdsMaster(Checked.temporaryDirectory)
+            StoreFiles.holdsMaster(PosixDisk.temporaryDirectory)
                 ? nil : values[0].flatMap { Checked.list($0).first }
         }
         process = ProcessFlags(flags)
@@ -32,7 +33,7 @@ struct MasterCommand: Runnable, ServesBlobs {
     /// The flags, checked.
     func settings() throws -> (ProcessSettings, MasterSettings) {
         let process = try ProcessSettings(process, idleTimeout: 30)
-        let directory = master.dir ?? Checked.temporaryDirectory
+        let directory = master.dir ?? PosixDisk.temporaryDirectory
         return (process, try MasterSettings(master, process, directory: directory))
     }
 

@@ -1,3 +1,6 @@
+internal import Model
+internal import RaftLog
+
 /// What `weed server` was asked to do, checked.
 struct ServerConfiguration: Sendable {
     /// What both servers were told.
@@ -14,7 +17,8 @@ struct ServerConfiguration: Sendable {
         volume = try VolumeSettings(flags.volume, flags.store, masters: .standard)
         master = try MasterSettings(
             flags.master, process,
-            directory: flags.master.dir ?? volume.directories[0].path)
+            directory: flags.master.dir
+                ?? ServerConfiguration.masterDirectory(among: volume.directories.map(\.path)))
         try Checked.distinct([
             ("master.port", master.ports.http), ("master.port.grpc", master.ports.grpc),
             ("volume.port", volume.ports.http), ("volume.port.grpc", volume.ports.grpc),
@@ -24,5 +28,19 @@ struct ServerConfiguration: Sendable {
                 volume.ports.readOnly == volume.ports.http ? 0 : volume.ports.readOnly
             ),
         ])
+    }
+
+    /// The data directory that has the master's state, whatever the order of `-dir`; at the first start, the first one.
+    private static func masterDirectory(among directories: [String]) throws(CommandFailure)
+        -> String
+    {
+        let found = directories.filter(RaftLog.hasState)
+        guard found.count <= 1 else {
+            throw .state(
+                "\(found.listed(separator: " and ")) each hold the state of a master: name the one that "
+                    + "this cluster uses with -master.dir; `weed raft status -mdir=<directory>` shows each"
+            )
+        }
+        return found.first ?? directories[0]
     }
 }

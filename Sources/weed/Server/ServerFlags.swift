@@ -123,7 +123,8 @@ struct MasterFlags {
         dir = flags.path(
             isPart ? "master.dir" : "mdir", or: isPart ? "mdir" : nil,
             "Directory of the master's state. Default: "
-                + (isPart ? "the first -dir." : "the temporary directory."))
+                + (isPart ? "the -dir that has it, or else the first." : "the temporary directory.")
+        )
         volumeSizeLimitMB = flags.value(
             prefix + "volumeSizeLimitMB", default: 30720,
             "Volume size limit in megabytes; a larger volume accepts no new files.")

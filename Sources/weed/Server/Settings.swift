@@ -1,6 +1,7 @@
 internal import Flags
 internal import Model
 internal import Needles
+internal import Platform
 internal import Raft
 internal import Security
 
@@ -236,7 +237,7 @@ struct VolumeSettings: Sendable {
     private static func directories(
         _ flags: VolumeFlags, _ store: StoreFlags
     ) throws -> [Directory] {
-        let paths = store.dir.map(Checked.list) ?? [Checked.temporaryDirectory]
+        let paths = store.dir.map(Checked.list) ?? [PosixDisk.temporaryDirectory]
         guard (1...Checked.directoryLimit).contains(paths.count) else {
             throw UsageError(
                 "-dir lists \(paths.count) directories; expected 1 to \(Checked.directoryLimit)")

@@ -1,4 +1,5 @@
 internal import Model
+internal import Platform
 internal import Sockets
 
 /// What a start found and did, for the lines it prints; parts that did not start are `nil`.
@@ -66,7 +67,7 @@ struct StartReport {
             master.settings.directory != facts.volume?.settings.directories.first?.path
         {
             add("master state", master.settings.directory)
-            if master.settings.directory == Checked.temporaryDirectory {
+            if master.settings.directory == PosixDisk.temporaryDirectory {
                 add("", "the system may clear this directory, and volume servers reject a master")
                 add("", "that has lost its state: set -mdir=<directory>")
             }

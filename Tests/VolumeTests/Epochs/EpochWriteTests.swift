@@ -217,6 +217,20 @@ struct EpochWriteTests {
         }
     }
 
+    @Test("a filer's cleanup on one replica deletes the file on all members")
+    func filerCleanup() async throws {
+        try await CopiesFixture.withCatalog(2) { cluster in
+            try await cluster.activate([0, 1], 1)
+            #expect(try await cluster[0].post(Self.path, [1]).status == 201)
+            #expect(
+                try await cluster[1].send("DELETE", Self.path + "?type=replicate").status == 202)
+            for index in 0..<2 {
+                #expect(try cluster.stored(index, Self.id) == nil)
+                #expect(try !cluster.status(index).hasUnreplicatedChanges)
+            }
+        }
+    }
+
     @Test("a change without an epoch is reported; hints wait for compatibility mode")
     func compatibility() async throws {
         try await CopiesFixture.withCatalog(2) { cluster in

@@ -1,3 +1,4 @@
+internal import Cluster
 internal import FoundationEssentials
 internal import Model
 internal import RPC
@@ -97,7 +98,7 @@ extension Cluster {
         return VolumeMembers(
             info: volume.info,
             nodes: (witnesses.isEmpty ? volume.members : witnesses).compactMap(\.address),
-            epoch: volume.epoch, differ: volume.has("diverged"), isDeleted: volume.isDeleted)
+            epoch: volume.epoch, differ: volume.has(.diverged), isDeleted: volume.isDeleted)
     }
 
     /// The cluster's topology id; empty if its leader tells none.

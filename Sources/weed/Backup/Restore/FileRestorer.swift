@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Model
 internal import Needles
 internal import RPC
@@ -45,7 +46,7 @@ struct FileRestorer: Sendable {
         while let first = next {
             let page = try image.keys(from: first, limit: FileRestorer.page)
             var failure: String?
-            await Work.inOrder(page.keys, parallel: FileRestorer.parallel) { key in
+            await OrderedWork.run(page.keys, parallel: FileRestorer.parallel) { key in
                 await restore(key)
             } deliver: { id, outcome in
                 bar.advance()
@@ -112,7 +113,7 @@ struct FileRestorer: Sendable {
             size: needle.length == 0 ? 0 : needle.recordSize)
         var differing: [(node: PeerAddress, found: FoundFile)] = []
         for node in members {
-            let found = await ServerSide(address: node, channels: channels)
+            let found = await ReplicaReader(address: node, channels: channels)
                 .stat(needle.id, in: volume.backup.name).file
             if case .unreachable(let text) = found { throw CommandFailure(text) }
             if found != own { differing.append((node, found)) }

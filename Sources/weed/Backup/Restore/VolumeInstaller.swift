@@ -1,6 +1,7 @@
 internal import Model
 internal import Needles
 internal import RPC
+internal import ReplicaControl
 internal import Wire
 internal import WireMessages
 
@@ -55,7 +56,7 @@ struct VolumeInstaller {
         var row = row
         var attempts = 8
         // else the leader would wait for the other replicas to come back
-        while row.members.isEmpty || row.stage == "adopting" && row.members.count < row.wanted {
+        while row.members.isEmpty || row.stage == .adopting && row.members.count < row.wanted {
             do throws(CommandFailure) {
                 try await cluster.accept(row.volume, on: node)
                 break
@@ -126,7 +127,7 @@ struct VolumeInstaller {
             let found = try await cluster.client.catalogVolume(id)
             let replicas = found?.replicas.filter { $0.node == node.http } ?? []
             if let found, replicas.contains(where: \.isOpen) { return found }
-            if replicas.contains(where: { $0.state == "opening" }) {
+            if replicas.contains(where: { $0.state == .opening }) {
                 deadline = .now + Cluster.timeout
             }
             try await Task.sleep(for: .milliseconds(20))

@@ -1,21 +1,21 @@
 internal import Bytes
-internal import Model
+package import Model
 internal import Platform
 internal import Synchronization
 
 /// What one side has of a volume, in the order in which it changed: 24 bytes for a change, in a nameless file, so
 /// that memory does not grow with the volume.
-final class FileListing: Sendable {
+package final class FileListing: Sendable {
     /// A file that was stored or deleted.
-    struct Entry: Sendable, Equatable {
-        var key: NeedleKey
-        var cookie: UInt32 = 0
-        var checksum: UInt32 = 0
+    package struct Entry: Sendable, Equatable {
+        package var key: NeedleKey
+        package var cookie: UInt32 = 0
+        package var checksum: UInt32 = 0
         /// Size field of the record; 0 for an empty file.
-        var size: UInt32
-        var state: State
+        package var size: UInt32
+        package var state: State
 
-        enum State: UInt32 {
+        package enum State: UInt32, Sendable {
             case deleted
             /// With its checksum.
             case known
@@ -25,8 +25,16 @@ final class FileListing: Sendable {
 
         static let bytes = 24
 
+        package init(
+            key: NeedleKey, cookie: UInt32 = 0, checksum: UInt32 = 0, size: UInt32, state: State
+        ) {
+            (self.key, self.cookie, self.checksum, self.size, self.state) = (
+                key, cookie, checksum, size, state
+            )
+        }
+
         /// The file; `nil` if it was deleted.
-        var live: Entry? { state == .deleted ? nil : self }
+        package var live: Entry? { state == .deleted ? nil : self }
     }
 
     private let file: any DiskFile
@@ -36,31 +44,31 @@ final class FileListing: Sendable {
     private static let piece = Entry.bytes << 15
 
     /// An empty list.
-    init() throws(CommandFailure) {
-        let directory = Checked.temporaryDirectory
+    package init() throws(ClientFailure) {
+        let directory = PosixDisk.temporaryDirectory
         do {
             file = try PosixDisk().openNameless(in: directory)
         } catch {
-            throw CommandFailure(
+            throw ClientFailure(
                 "cannot create a temporary file in \(directory): \(error); set TMPDIR to another "
                     + "directory")
         }
     }
 
     /// Entries so far.
-    var count: Int {
+    package var count: Int {
         progress.withLock { Int($0.written) + $0.buffer.readableBytes } / Entry.bytes
     }
 
     /// Adds a change.
-    func append(_ entry: Entry) throws(CommandFailure) {
+    package func append(_ entry: Entry) throws(ClientFailure) {
         let problem = progress.withLock { progress -> DiskError? in
             progress.buffer.writeMultipleIntegers(
                 entry.key, entry.cookie, entry.checksum, entry.size, entry.state.rawValue)
             guard progress.buffer.readableBytes >= FileListing.piece else { return nil }
             return flush(&progress)
         }
-        if let problem { throw CommandFailure("cannot write the file list: \(problem)") }
+        if let problem { throw ClientFailure("cannot write the file list: \(problem)") }
     }
 
     private func flush(_ progress: inout (buffer: ByteBuffer, written: UInt64)) -> DiskError? {
@@ -75,13 +83,13 @@ final class FileListing: Sendable {
     }
 
     /// The last change of each key, deletes included, of one of `parts` parts of all keys.
-    fileprivate func lastChanges(part: Int, of parts: Int) throws(CommandFailure) -> [NeedleKey:
+    fileprivate func lastChanges(part: Int, of parts: Int) throws(ClientFailure) -> [NeedleKey:
         Entry]
     {
         var found: [NeedleKey: Entry] = [:]
         var offset: UInt64 = 0
         let (problem, length) = progress.withLock { (flush(&$0), $0.written) }
-        if let problem { throw CommandFailure("cannot write the file list: \(problem)") }
+        if let problem { throw ClientFailure("cannot write the file list: \(problem)") }
         var buffer = ByteBuffer(capacity: FileListing.piece)
         while offset < length {
             let count = Int(min(UInt64(FileListing.piece), length - offset))
@@ -93,7 +101,7 @@ final class FileListing: Sendable {
                         into: UnsafeMutableRawBufferPointer(rebasing: memory[..<count]), at: offset)
                 }
             } catch {
-                throw CommandFailure("cannot read the file list: \(error)")
+                throw ClientFailure("cannot read the file list: \(error)")
             }
             while let (key, cookie, checksum, size, state) = buffer.readMultipleIntegers(
                 as: (UInt64, UInt32, UInt32, UInt32, UInt32).self)
@@ -116,11 +124,11 @@ final class FileListing: Sendable {
 }
 
 /// Pairs the last changes of two listings by key, in parts that fit into memory.
-struct ListingPairs {
+package struct ListingPairs {
     /// A key as the two listings have it, deletes included.
-    struct Pair: Sendable {
-        let key: NeedleKey
-        let left, right: FileListing.Entry?
+    package struct Pair: Sendable {
+        package let key: NeedleKey
+        package let left, right: FileListing.Entry?
     }
 
     private let left, right: FileListing
@@ -128,13 +136,13 @@ struct ListingPairs {
     private var part = 0
 
     /// About `keys` keys of each side are held at once.
-    init(_ left: FileListing, _ right: FileListing, keys: Int = 1 << 20) {
+    package init(_ left: FileListing, _ right: FileListing, keys: Int = 1 << 20) {
         (self.left, self.right) = (left, right)
         parts = max(left.count, right.count) / keys + 1
     }
 
     /// The pairs of the next part that are `wanted`, in key order; `nil` behind the last part.
-    mutating func next(where wanted: (Pair) -> Bool) throws(CommandFailure) -> [Pair]? {
+    package mutating func next(where wanted: (Pair) -> Bool) throws(ClientFailure) -> [Pair]? {
         guard part < parts else { return nil }
         let one = try left.lastChanges(part: part, of: parts)
         let other = try right.lastChanges(part: part, of: parts)

@@ -1,0 +1,94 @@
+internal import Allocation
+package import Model
+internal import ReplicaControl
+
+/// The commands that end a volume's issues, in the order in which an operator has to give them.
+///
+/// Status prints them, and the simulated operator runs nothing else, so each is known to work.
+package struct Remedies<Map: ClusterMap> {
+    private let planner: Planner<Map>
+
+    package init(_ map: Map, _ scheduler: Scheduler, _ conditions: Conditions) {
+        planner = Planner(map: map, conditions: conditions, scheduler: scheduler)
+    }
+
+    /// Empty if the issue passes by itself, or no command ends it.
+    package func commands(for issue: VolumeIssue, of volume: VolumeHealth) -> [JobRequest] {
+        let set = volume.set
+        let server = issue.directory.flatMap(set.replica(in:))?.server.key
+        switch issue.kind {
+        case .lost: return [.forget]
+        case .onlyStale: return newestReplica(of: set).map { [.accept($0.server.key)] } ?? []
+        case .underReplicated: return completion(of: volume)
+        case .inactive: return !set.hasSource && !set.missing.isEmpty ? [.accept(nil)] : []
+        case .diverged: return withAllMembers(set, .merge(including: nil))
+        case .uniqueFiles: return withAllMembers(set, .merge(including: server))
+        case .overReplicated:
+            return resize(set, to: set.row.replication)
+        case .misplaced:
+            guard set.isWhole, volume.job == nil,
+                case .failure(let obstacle) = Result(catching: { () throws(Obstacle) in
+                    try planner.correctPlacement(of: set)
+                }), obstacle.kind == .refused, !set.row.hasDiverged
+            else { return [] }
+            return makeRoom(in: volume)
+        case .stale, .orphan:
+            guard let server else { return [] }
+            let removal = JobRequest.remove(server, .proof, isTool: false)
+            return set.isLive && !set.hasSource ? withAllMembers(set, removal) : [removal]
+        default: return []
+        }
+    }
+
+    /// The command that deletes a replica which its server cannot open, so that it can be copied again.
+    package func removal(ofUnopenable id: VolumeID, on server: ServerKey) -> JobRequest {
+        guard let set = ReplicaSet(id, in: planner.map),
+            set.replicas.contains(where: { $0.server?.key == server && !$0.hasVanished })
+        else { return .discard(server) }
+        return .remove(server, set.hasSource ? .proof : .force, isTool: false)
+    }
+
+    /// A repair if some server can take the replica.
+    private func completion(of volume: VolumeHealth) -> [JobRequest] {
+        do throws(Obstacle) {
+            _ = try planner.plan(.repair, for: volume.set.id)
+        } catch {
+            if error.kind == .refused, volume.set.isManaged { return makeRoom(in: volume) }
+        }
+        return [.repair]
+    }
+
+    /// Frees a server that an unlisted replica occupies, or else asks for no more than the members provide.
+    private func makeRoom(in volume: VolumeHealth) -> [JobRequest] {
+        let set = volume.set
+        for issue in volume.issues where [.uniqueFiles, .stale].contains(issue.kind) {
+            guard set.unlisted.contains(where: { $0.directory == issue.directory }) else {
+                continue
+            }
+            return commands(for: issue, of: volume)
+        }
+        guard !volume.has(.uncompared) else { return [] }
+        let provided = ReplicaPlacement(providedBy: set.members.map(\.server.location))
+        return resize(set, to: provided)
+    }
+
+    private func resize(_ set: ReplicaSet, to replication: ReplicaPlacement) -> [JobRequest] {
+        guard set.row.hasDiverged else { return withAllMembers(set, .setReplication(replication)) }
+        return withAllMembers(set, .merge(including: nil)) + [.setReplication(replication)]
+    }
+
+    /// A command that needs every member comes after the missing ones were given up.
+    private func withAllMembers(_ set: ReplicaSet, _ command: JobRequest) -> [JobRequest] {
+        set.missing.isEmpty ? [command] : [.accept(nil), command]
+    }
+
+    private func newestReplica(of set: ReplicaSet) -> ObservedReplica? {
+        func age(_ replica: ObservedReplica) -> (Epoch, Int64) {
+            let stored = replica.status.flatMap {
+                ReplicaEvidence.storedEpoch($0, authority: set.authority)
+            }
+            return (stored ?? 0, replica.info.modifiedAtSecond)
+        }
+        return set.replicas.compactMap(\.observed).max { age($0) < age($1) }
+    }
+}

@@ -1,0 +1,145 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// The one check before a replica that is no member is overwritten or deleted, whoever has asked for that.
+///
+/// A replica passes if the catalog proves it stale, or if a comparison finds nothing that the members lack. Only an
+/// operator's force goes around the gate.
+struct ReplicaGate {
+    let job: JobRun
+
+    private var id: VolumeID { job.id }
+
+    init(_ job: JobRun) { self.job = job }
+
+    /// Lets the replica in a directory pass, or throws and leaves it unlisted.
+    ///
+    /// - Returns: the epoch in which it is fenced; `nil` if it is not open or takes no directives.
+    @discardableResult
+    func pass(_ directory: PlaceID, toDelete: Bool) async throws(StepError) -> Epoch? {
+        let set = try job.look()
+        guard set.row[directory] != .member, !ReplicaEvidence(set).isCatalogOutdated else {
+            throw StepError(.stale, "the members of volume \(id) have changed")
+        }
+        guard var replica = set.replica(in: directory) else {
+            guard ReplicaEvidence(set).provesStale(directory, nil) else {
+                throw StepError(
+                    .refused, "the replica of volume \(id) is not open, so it cannot be compared")
+            }
+            return nil
+        }
+        guard replica.status != nil else {
+            // Without fingerprints a comparison reads every file, so it is not repeated for an unchanged replica.
+            if job.comparedSizes[directory] != replica.info.size {
+                try await requireNothingUnique(on: replica)
+            }
+            return nil
+        }
+        var epoch = try await beginEpoch(for: directory, unlisting: false)
+        replica.status = try await job.direct(replica, .fence(resetsChanges: false), epoch: epoch)
+            .status
+        let now = try job.look()
+        if ReplicaEvidence(now).provesStale(replica) {
+            guard toDelete, try await hasOnlyIntactCopy(replica) else { return epoch }
+        } else if now.row.formerMembers.contains(directory), !ReplicaEvidence(now).doesMemberVouch,
+            try await !hasLostProof(now)
+        {
+            // The role cannot be given back, and without it an operator may be needed.
+            throw StepError(.unreachable, "the members of volume \(id) have not reported yet")
+        }
+
+        // The second fence makes the replica forget its own changes, so the catalog has to know first.
+        epoch = try await beginEpoch(for: directory, unlisting: true)
+        try await job.direct(replica, .fence(resetsChanges: true), epoch: epoch)
+        try await requireNothingUnique(on: replica)
+        guard !toDelete else { return epoch }
+        // A catch-up that is interrupted leaves files which a second comparison would take for its own.
+        try await job.update { row throws(StepError) in
+            guard row.members == set.row.members else {
+                throw StepError(.stale, "the members of volume \(id) have changed")
+            }
+            row[directory] = .excluded
+        }
+        return epoch
+    }
+
+    /// Whether no member can vouch for the roles of former members, even after a return or a later heartbeat.
+    func hasLostProof(_ set: ReplicaSet) async throws(StepError) -> Bool {
+        let evidence = ReplicaEvidence(set)
+        guard set.row.mode != .compatibility else { return true }
+        guard set.hasSource, !evidence.doesMemberVouch else { return false }
+        for member in set.responsive where member.status != nil {
+            if evidence.vouches(try await job.direct(member, .prepare).status) { return false }
+        }
+        return true
+    }
+
+    /// Whether a stale replica has a file that is damaged on every member, and that healing could not identify.
+    private func hasOnlyIntactCopy(_ replica: ObservedReplica) async throws(StepError) -> Bool {
+        let members = try job.look().members
+        guard members.allSatisfy({ $0.status?.damagedFiles ?? 0 > 0 }) else { return false }
+        try await job.prepare(members + [replica])
+        let peers = members.compactMap { $0.peer() }
+        return try await job.direct(replica, .compare(with: peers, onlyUnhealed: true)).files > 0
+    }
+
+    private func beginEpoch(for directory: PlaceID, unlisting: Bool) async throws(StepError)
+        -> Epoch
+    {
+        try await job.update { row throws(StepError) in
+            guard row[directory] != .member else {
+                throw StepError(.stale, "the members of volume \(id) have changed")
+            }
+            row.epoch += 1
+            // An adoption would make an unlisted replica a member, and it trusts no role.
+            if unlisting, row.stage != .adopting { row[directory] = nil }
+        }.epoch
+    }
+
+    private func requireNothingUnique(on replica: ObservedReplica) async throws(StepError) {
+        let set = try job.look()
+        guard !set.members.isEmpty else {
+            throw StepError(.unreachable, "no member of volume \(id) is connected")
+        }
+        try await requireNothingUnique(on: replica, beside: set.members, set)
+    }
+
+    /// Throws if a replica has a file or a delete that none of these others has.
+    func requireNothingUnique(
+        on replica: ObservedReplica, beside others: [ObservedReplica], _ set: ReplicaSet
+    ) async throws(StepError) {
+        let count = try await compare(replica, with: others, set, isThorough: true)
+        guard count > 0 else { return }
+        let isMember = set.row[replica.directory] == .member
+        throw StepError(
+            .refused,
+            "\(count) files or deletes of volume \(id) are only on \(replica.server.url): see weed "
+                + "volume merge \(isMember ? "" : "-node=\(replica.server.url.shellWord) ")\(id)")
+    }
+
+    /// Counts the files and deletes that only one replica has, and remembers that for status.
+    ///
+    /// Without fingerprints, only a thorough comparison reads the checksums of the files.
+    func compare(
+        _ replica: ObservedReplica, with others: [ObservedReplica], _ set: ReplicaSet,
+        isThorough: Bool
+    ) async throws(StepError) -> UInt64 {
+        let count: UInt64
+        if (others + [replica]).allSatisfy({ $0.status != nil }) {
+            try await job.prepare(others + [replica])
+            count = try await job.direct(replica, .compare(with: others.compactMap { $0.peer() }))
+                .files
+        } else {
+            let audit = LegacyComparison(
+                volume: VolumeName(collection: set.row.collection, id: id),
+                others: others.map(\.server.address),
+                isMember: set.row[replica.directory] == .member, isThorough: isThorough)
+            count = try await job.call(.countUniqueFiles(audit), on: replica.server).files
+        }
+        job.remember {
+            $0.comparisons[replica.directory] = Comparison(uniqueFiles: count, of: replica, in: set)
+        }
+        return count
+    }
+}

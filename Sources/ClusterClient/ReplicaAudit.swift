@@ -1,0 +1,230 @@
+package import Model
+package import RPC
+
+/// Reads replicas that have no fingerprints, to find out whether one can be deleted without losing a change.
+///
+/// The leader and the commands both use it, so a deletion is equally safe whoever asks for it.
+package struct ReplicaAudit {
+    /// A replica to read.
+    package struct Replica: Sendable {
+        package let address: PeerAddress
+        /// Lookups leave it out, so it is expected to have older versions.
+        package let isStale: Bool
+
+        package init(address: PeerAddress, isStale: Bool) {
+            self.address = address
+            self.isStale = isStale
+        }
+    }
+
+    /// What reading a replica found.
+    private struct Reading: Sendable {
+        let replica: Replica
+        let reader: ReplicaReader
+        /// Its index, or why there is none.
+        let listing: Result<FileListing, ClientFailure>
+        /// Why not every file is known to match its checksum.
+        var problem: String?
+        var isDamaged = false
+
+        var name: String { replica.address.http }
+    }
+
+    /// Left is the replica that is to be deleted.
+    private typealias Pair = ListingPairs.Pair
+
+    /// Files that are asked for at once.
+    package static let parallel = 32
+    /// A file of a member that differs is read this often: a write may be on its way to one replica.
+    private static let attempts = 3
+    private static let retryPause = Duration.milliseconds(300)
+    /// Files compared before a difference ends the comparison.
+    private static let batch = 1024
+    /// Files of equal size that an estimate reads, and files of different sizes; further ones of those count as lost.
+    private static let samples = 16
+    private static let versionLimit = 10_000
+
+    private let volume: VolumeName
+    private var readings: [PeerAddress: Reading] = [:]
+    private var compared: [[PeerAddress]: [String]] = [:]
+
+    /// Fetches the indexes, and has the servers of `scrubbed` verify the checksums of their replicas.
+    package init(
+        of volume: VolumeName, _ replicas: [Replica], scrubbing scrubbed: [PeerAddress],
+        channels: PeerChannels
+    ) async {
+        self.volume = volume
+        await OrderedWork.run(replicas, parallel: ReplicaAudit.parallel) {
+            await ReplicaAudit.read($0, of: volume, scrubs: scrubbed.contains($0.address), channels)
+        } deliver: {
+            readings[$0.replica.address] = $0
+        }
+    }
+
+    /// Whether every file of a replica matched its checksum.
+    package func isIntact(_ replica: PeerAddress) -> Bool { readings[replica]?.problem == nil }
+
+    /// Why each of `kept` cannot stand in for `deleted`; empty when they can.
+    package mutating func objections(toKeeping kept: [PeerAddress], deleting deleted: [PeerAddress])
+        async -> [String]
+    {
+        var objections: [String] = []
+        for keeper in kept.compactMap({ readings[$0] }) {
+            if let problem = keeper.problem {
+                objections.append("\(keeper.name): \(problem)")
+                continue
+            }
+            for address in deleted {
+                do throws(ClientFailure) {
+                    objections += try await losses(of: address, beside: keeper.replica.address)
+                        .prefix(1)
+                } catch {
+                    objections.append(error.description)
+                }
+            }
+        }
+        return objections
+    }
+
+    /// The first files and deletes that would be lost if only `other` remained; every file is read on both servers.
+    package mutating func losses(of own: PeerAddress, beside other: PeerAddress)
+        async throws(ClientFailure) -> [String]
+    {
+        if let known = compared[[own, other]] { return known }
+        var parts = try pairs(own, other)
+        var losses: [String] = []
+        while losses.isEmpty, let pairs = try parts.next(where: ReplicaAudit.mayBeLost) {
+            for start in stride(from: 0, to: pairs.count, by: ReplicaAudit.batch)
+            where losses.isEmpty {
+                losses = try await self.losses(
+                    among: pairs[start...].prefix(ReplicaAudit.batch), own, other)
+            }
+        }
+        compared[[own, other]] = losses
+        return losses
+    }
+
+    /// Estimates the same from the indexes, where versions of one size count as equal.
+    ///
+    /// Two volumes may have one id and equal keys, so a few such files are read: their cookies would differ.
+    package func estimateLosses(of own: PeerAddress, beside other: PeerAddress)
+        async throws(ClientFailure) -> Int
+    {
+        var parts = try pairs(own, other)
+        var (count, equalSizes, samples, versions) = (0, 0, [Pair](), [Pair]())
+        while let pairs = try parts.next(where: ReplicaAudit.mayBeLost) {
+            for pair in pairs {
+                guard let left = pair.left?.live, let right = pair.right else {
+                    count += 1
+                    continue
+                }
+                guard right.state != .deleted else { continue }
+                if left.size == right.size {
+                    equalSizes += 1
+                    if samples.count < ReplicaAudit.samples { samples.append(pair) }
+                } else if versions.count < ReplicaAudit.versionLimit {
+                    versions.append(pair)
+                } else {
+                    count += 1
+                }
+            }
+        }
+        let differing = try await losses(among: samples[...], own, other).count
+        count += differing == samples.count ? equalSizes : differing
+        return count + (try await losses(among: versions[...], own, other)).count
+    }
+
+    private static func read(
+        _ replica: Replica, of volume: VolumeName, scrubs: Bool, _ channels: PeerChannels
+    ) async -> Reading {
+        let reader = ReplicaReader(address: replica.address, channels: channels)
+        var (problem, isDamaged) = (String?.none, false)
+        do throws(ClientFailure) {
+            if scrubs { problem = try await reader.scrub(volume.id) }
+            isDamaged = problem != nil
+        } catch {
+            problem = error.description
+        }
+        let listing: Result<FileListing, ClientFailure>
+        do throws(ClientFailure) {
+            let list = try FileListing()
+            try await reader.fetch(volume, into: list)
+            listing = .success(list)
+        } catch {
+            listing = .failure(error)
+        }
+        return Reading(
+            replica: replica, reader: reader, listing: listing, problem: problem,
+            isDamaged: isDamaged)
+    }
+
+    private func reading(_ address: PeerAddress) throws(ClientFailure) -> Reading {
+        guard let reading = readings[address] else {
+            throw ClientFailure("\(address.http) was not read")
+        }
+        return reading
+    }
+
+    private func pairs(_ own: PeerAddress, _ other: PeerAddress) throws(ClientFailure)
+        -> ListingPairs
+    {
+        ListingPairs(try reading(own).listing.get(), try reading(other).listing.get())
+    }
+
+    private static func mayBeLost(_ pair: Pair) -> Bool {
+        pair.left?.live != nil || pair.left != nil && pair.right?.live != nil
+    }
+
+    private func losses(among pairs: ArraySlice<Pair>, _ own: PeerAddress, _ other: PeerAddress)
+        async throws(ClientFailure) -> [String]
+    {
+        let (own, other, volume) = (try reading(own), try reading(other), volume)
+        var results: [Result<String?, ClientFailure>] = []
+        await OrderedWork.run(pairs, parallel: ReplicaAudit.parallel) { pair in
+            for _ in 1..<(own.replica.isStale ? 1 : ReplicaAudit.attempts) {
+                if case .success(nil) = await ReplicaAudit.loss(pair, of: volume, own, other) {
+                    return .success(nil)
+                }
+                try? await Task.sleep(for: ReplicaAudit.retryPause)
+            }
+            return await ReplicaAudit.loss(pair, of: volume, own, other)
+        } deliver: {
+            results.append($0)
+        }
+        return try results.map { result throws(ClientFailure) in try result.get() }.compactMap(
+            \.self)
+    }
+
+    private static func loss(_ pair: Pair, of volume: VolumeName, _ own: Reading, _ other: Reading)
+        async -> Result<String?, ClientFailure>
+    {
+        async let first = own.reader.stat(pair.key, in: volume)
+        async let second = other.reader.stat(pair.key, in: volume)
+        let (mine, theirs) = await (first, second)
+        let isStale = own.replica.isStale
+        let isSafe =
+            switch (mine.file, theirs.file) {
+            case (.there(let cookie, _, _), .there(let otherCookie, _, _)):
+                // Within one second either version may be the newer one.
+                mine.file == theirs.file
+                    || isStale && cookie == otherCookie && mine.modified < theirs.modified
+            case (.there, .missing): isStale && pair.right?.state == .deleted
+            // Keeping only the other replica would undo a delete.
+            case (.missing, .there): pair.left?.state != .deleted
+            case (.missing, .missing): true
+            // The index is all that tells which version a damaged file was.
+            case (.unreadable, .there(_, _, let size)):
+                own.isDamaged && (isStale || size == pair.left?.size)
+            case (.unreadable, .missing): own.isDamaged && isStale && pair.right?.state == .deleted
+            default: false
+            }
+        guard !isSafe else { return .success(nil) }
+        for case .unreachable(let why) in [mine.file, theirs.file] {
+            return .failure(ClientFailure(why))
+        }
+        return .success(
+            "file "
+                + FoundFile.difference(
+                    volume, pair.key, (own.name, mine.file), (other.name, theirs.file)))
+    }
+}

@@ -1,0 +1,82 @@
+package import Model
+package import RPC
+internal import Wire
+internal import WireMessages
+
+/// Reads the replicas of one volume server, which may run SeaweedFS or any release.
+package struct ReplicaReader: Sendable {
+    private typealias Methods = VolumeServerPb_VolumeServer
+
+    /// How long a server may take to read a file.
+    private static let timeout = Duration.seconds(60)
+    /// SeaweedFS's scrub mode that verifies every checksum.
+    private static let fullScrub: UInt32 = 2
+
+    package let address: PeerAddress
+    private let channels: PeerChannels
+
+    package init(address: PeerAddress, channels: PeerChannels) {
+        self.address = address
+        self.channels = channels
+    }
+
+    /// Adds the index of a volume to a listing.
+    package func fetch(_ volume: VolumeName, into listing: FileListing) async throws(ClientFailure)
+    {
+        do throws(PeerError) {
+            try await channels.readIndex(of: volume, on: address, timeout: nil) { row in
+                try listing.append(
+                    FileListing.Entry(
+                        key: row.key, size: row.isDelete ? 0 : UInt32(row.size),
+                        state: row.isDelete ? .deleted : .listed))
+            }
+        } catch {
+            throw ClientFailure("volume \(volume) of \(address.http): \(error)")
+        }
+    }
+
+    /// A file as the server has it now, and its modification time in unix seconds.
+    package func stat(_ key: NeedleKey, in volume: VolumeName) async -> (
+        file: FoundFile, modified: UInt64
+    ) {
+        do throws(PeerError) {
+            let found = try await channels.call(
+                address, timeout: ReplicaReader.timeout, Methods.volumeNeedleStatus,
+                .with {
+                    $0.volumeID = volume.id
+                    $0.needleID = key
+                })
+            return (
+                .there(cookie: found.cookie, checksum: found.crc, size: found.size),
+                found.lastModified
+            )
+        } catch {
+            let text = error.description
+            // A volume that is gone says nothing about the file.
+            if error.kind == .unreachable || LegacyError.isMissingVolume(text) {
+                return (.unreachable(text), 0)
+            }
+            return (
+                error.kind == .notFound || LegacyError.isMissingFile(text)
+                    ? .missing : .unreadable(text), 0
+            )
+        }
+    }
+
+    /// Has the server verify every checksum of a volume; returns the damage that it has found.
+    func scrub(_ id: VolumeID) async throws(ClientFailure) -> String? {
+        let request = VolumeServerPb_ScrubVolumeRequest.with {
+            $0.mode = ReplicaReader.fullScrub
+            $0.volumeIds = [id]
+        }
+        do throws(PeerError) {
+            let found = try await channels.call(address, timeout: nil) {
+                try await $0.unary(Methods.scrubVolume, request)
+            }
+            return found.details.first
+                ?? (found.brokenVolumeIds.isEmpty ? nil : "the replica is damaged")
+        } catch {
+            throw ClientFailure("the replica could not be verified: \(error)")
+        }
+    }
+}

@@ -1,0 +1,32 @@
+import Cluster
+import Model
+
+/// Words the commands of ``Remedies`` for one volume.
+struct RemedyText {
+    let advice: Advice
+    let id: VolumeID
+
+    /// `nil` for no commands.
+    func text(_ commands: [JobRequest]) -> String? {
+        commands.isEmpty
+            ? nil : commands.map { advice.command(words($0)) }.joined(separator: ", then ")
+    }
+
+    private func node(_ key: ServerKey?) -> String {
+        key.flatMap(advice.view.topology.server).map { " -node=\($0.url.shellWord)" } ?? ""
+    }
+
+    private func words(_ command: JobRequest) -> String {
+        switch command {
+        case .accept(let server): "volume accept\(node(server)) \(id)"
+        case .merge(let server): "volume merge -yes\(node(server)) \(id)"
+        case .remove(let server, .force, _), .discard(let server):
+            "volume delete -yes\(node(server)) \(id)"
+        case .remove(let server, _, _): "volume delete\(node(server)) \(id)"
+        case .setReplication(let replication): "volume replication \(replication) \(id)"
+        case .forget: "volume forget \(id)"
+        case .repair: "volume repair \(id)"
+        case .create, .move, .join, .delete, .deleteInCollection, .vacuum, .audit: "cluster status"
+        }
+    }
+}

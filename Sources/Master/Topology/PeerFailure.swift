@@ -1,0 +1,37 @@
+import Cluster
+
+/// Two connected servers between which changes fail; the leader cannot tell which of them is at fault.
+struct PeerFailure {
+    let server: ServerFacts
+    let peer: ServerFacts
+    let reason: String
+
+    /// A silent server is reported as such, so failures that involve one are left out.
+    static func all(in topology: Topology) -> [PeerFailure] {
+        topology.connectedServers.filter { !$0.isSilent }.flatMap { server in
+            server.peerFailures.sorted { $0.key < $1.key }.compactMap { url, reason in
+                guard let peer = topology.server(at: url)?.facts, !peer.isSilent else { return nil }
+                return PeerFailure(server: server, peer: peer, reason: reason)
+            }
+        }
+    }
+
+    /// One server of each failing pair, the one that is in more of the pairs, with the failure.
+    ///
+    /// New replicated volumes go to the other servers, or growth would fill every slot with unusable ones.
+    static func serversToAvoid(in topology: Topology) -> [ServerKey: String] {
+        let failures = all(in: topology)
+        var counts: [ServerKey: Int] = [:]
+        for failure in failures {
+            for side in [failure.server, failure.peer] { counts[side.key, default: 0] += 1 }
+        }
+        var avoided: [ServerKey: String] = [:]
+        for failure in failures
+        where avoided[failure.server.key] == nil && avoided[failure.peer.key] == nil {
+            let isServerWorse = counts[failure.server.key] ?? 0 > counts[failure.peer.key] ?? 0
+            avoided[isServerWorse ? failure.server.key : failure.peer.key] =
+                "\(failure.server.url) cannot send changes to \(failure.peer.url): \(failure.reason)"
+        }
+        return avoided
+    }
+}

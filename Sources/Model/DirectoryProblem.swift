@@ -1,0 +1,47 @@
+/// The reports of a volume server's directories that a master acts on.
+///
+/// Heartbeats carry them as text, so the phrases that identify them are protocol, and are written and read only here.
+package enum DirectoryProblem {
+    private static let unusablePrefix = "not used"
+    private static let notServed = "not served"
+    private static let unavailable = "is unavailable"
+    private static let separator = "; "
+
+    package static func unusable(_ reason: String) -> String {
+        "\(unusablePrefix), and its volumes are \(notServed): \(reason); restart the server once that is fixed"
+    }
+
+    package static func unsupported(volumes: String) -> String {
+        "\(notServed), as erasure-coded or in a remote tier: volumes \(volumes)"
+    }
+
+    package static func unopenable(_ id: VolumeID, _ reason: String) -> String {
+        "volume \(id) \(unavailable): \(reason)"
+    }
+
+    /// `files` are second copies of volumes that the server has in another directory.
+    package static func duplicates(files: String) -> String {
+        "\(notServed), because the server has another copy of the volume: \(files)"
+    }
+
+    package static func missing(volumes: String, in path: String) -> String {
+        "volumes \(volumes) were in this directory and are missing: mount its disk and restart the "
+            + "server, or wait until they are repaired from other replicas; to accept their loss, run "
+            + "weed volume forget or, if the masters keep no catalog, remove "
+            + "\(path)/\(DirectoryRecord.missingListName)"
+    }
+
+    /// Whether a report means that a place may have files which the master cannot see.
+    package static func hidesContent(_ report: String, at place: String) -> Bool {
+        report.hasPrefix(unusablePrefix) || report.contains(notServed)
+            || report.contains(unavailable)
+            // The first release says this of a volume that it cannot open.
+            || report.contains("cannot be used") && ProblemPlace.isVolumes(place)
+    }
+
+    /// A report without its last part, if that is the list of ``missing(volumes:in:)``.
+    package static func withoutMissingVolumes(_ report: String) -> String {
+        guard report.hasSuffix(DirectoryRecord.missingListName) else { return report }
+        return report.split(separator: separator).dropLast(2).joined(separator: separator)
+    }
+}

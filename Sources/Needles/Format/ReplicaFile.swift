@@ -1,0 +1,111 @@
+internal import Bytes
+internal import Platform
+internal import Synchronization
+
+/// What a replica remembers of its place in a cluster, in `<volume>.replica`.
+///
+/// The file is one sector, so that an overwrite in place is whole or absent after a power failure.
+package struct ReplicaFile: Sendable, Equatable {
+    private static let length = 512
+    /// `WRP` and the format version.
+    private static let magic: UInt32 = 0x5752_5001
+
+    /// The checksum of the id of the replica's directory; 0 if the file was unreadable.
+    package var directory: UInt64
+    /// The masters' authority plus the last epoch in which the replica was known to be current; 0 for none.
+    package var epoch: UInt64 = 0
+    /// Whether the replica was ever allowed to take changes from clients.
+    package var wasActive: Bool
+    /// `host:port` of other members; those that do not fit into the file are left out.
+    package var peers: [String] = []
+
+    /// A file without an epoch.
+    package init(directory: UInt64, wasActive: Bool) {
+        self.directory = directory
+        self.wasActive = wasActive
+    }
+
+    /// Reads the file of a volume whose newest record is of `lastAppend`; `nil` if there is none.
+    ///
+    /// An unreadable file proves nothing, and may be that of an active replica.
+    init?(reading paths: VolumePaths, on disk: any Disk, lastAppend: UInt64) {
+        guard disk.exists(paths.replica) else { return nil }
+        self.init(directory: 0, wasActive: true)
+        guard let bytes = try? disk.readFile(paths.replica, limit: ReplicaFile.length),
+            bytes.count == ReplicaFile.length
+        else { return }
+        var buffer = ByteBuffer(bytes: bytes)
+        guard let checksum = buffer.readInteger(as: UInt32.self),
+            checksum == CRC32C.checksum(buffer.readableBytesSpan),
+            let (magic, directory, epoch, storedAppend, flags) = buffer.readMultipleIntegers(
+                as: (UInt32, UInt64, UInt64, UInt64, UInt8).self), magic == ReplicaFile.magic
+        else { return }
+        (self.directory, wasActive) = (directory, flags & 1 != 0)
+        // An older data file was put here by hand, and has not reached that epoch.
+        if lastAppend >= storedAppend { self.epoch = epoch }
+        while let length = buffer.readInteger(as: UInt8.self), length > 0,
+            let peer = buffer.readString(length: Int(length))
+        {
+            peers.append(peer)
+        }
+    }
+
+    func bytes(lastAppend: UInt64) -> [UInt8] {
+        let room = ReplicaFile.length - 4
+        var body = ByteBuffer(capacity: room)
+        body.writeMultipleIntegers(
+            ReplicaFile.magic, directory, epoch, lastAppend, UInt8(wasActive ? 1 : 0))
+        for peer in peers {
+            guard let length = UInt8(exactly: peer.utf8.count), length > 0,
+                body.readableBytes + Int(length) < room
+            else { continue }
+            body.writeInteger(length)
+            body.writeString(peer)
+        }
+        while body.readableBytes < room { body.writeInteger(UInt8(0)) }
+        var file = ByteBuffer(capacity: ReplicaFile.length)
+        file.writeInteger(CRC32C.checksum(body.readableBytesSpan))
+        file.writeImmutableBuffer(body)
+        return file.readBytes(length: ReplicaFile.length) ?? []
+    }
+}
+
+/// Keeps the replica file of one open volume.
+final class ReplicaFileStore: Sendable {
+    let content = Mutex<ReplicaFile?>(nil)
+    /// Held during a write, so that readers of ``content`` never wait for the disk.
+    let writing = Mutex(())
+}
+
+extension Volume {
+    /// The replica file, from memory; `nil` if the volume has none.
+    package var replicaFile: ReplicaFile? { replicaFileStore.content.withLock { $0 } }
+
+    /// Changes the replica file; `edit` returns whether the change has to survive a power failure.
+    ///
+    /// Blocks. ``replicaFile`` has the change even if it cannot be written.
+    package func updateReplicaFile(_ edit: (inout ReplicaFile?) -> Bool) throws(NeedleError) {
+        try replicaFileStore.writing.withLock { _ throws(NeedleError) in
+            let old = replicaFile
+            var edited = old
+            let isDurable = edit(&edited)
+            guard let new = edited, new != old || isDurable else { return }
+            guard !state.withLock({ $0.isClosed }) else { throw .closed(id) }
+            replicaFileStore.content.withLock { $0 = new }
+            let (bytes, disk) = (new.bytes(lastAppend: lastAppend), environment.disk)
+            try Needles.disk { () throws(DiskError) in
+                let exists = disk.exists(paths.replica)
+                if isDurable, !exists {
+                    return try disk.replaceFile(paths.replica, in: paths.directory, with: bytes)
+                }
+                let file = try disk.open(paths.replica, exists ? .readWrite : .create)
+                try unsafe file.write(bytes.span.bytes, at: 0)
+                if old?.directory == 0 { try file.truncate(to: UInt64(bytes.count)) }
+                guard isDurable else { return }
+                try file.sync()
+                // The file may have been created without a sync.
+                try disk.syncDirectory(paths.directory)
+            }
+        }
+    }
+}

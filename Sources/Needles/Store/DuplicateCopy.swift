@@ -1,0 +1,41 @@
+internal import Model
+internal import Platform
+internal import Synchronization
+
+/// The files of a volume that are not served, because the store serves another copy of that volume.
+struct DuplicateCopy: Sendable, Equatable {
+    let directory: Int
+    let name: VolumeName
+}
+
+extension VolumeStore {
+    /// The second copies of volumes, by the `ProblemPlace` of their directory.
+    package var duplicateProblems: [String: String] {
+        let copies = table.state.withLock { Array($0.duplicates.values.joined()) }
+        var problems: [String: String] = [:]
+        for (number, copies) in Dictionary(grouping: copies, by: \.directory) {
+            let files = copies.sorted { $0.name.id < $1.name.id }.map { "\($0.name).dat" }
+            problems[ProblemPlace.duplicates(in: configuration.directories[number].path)] =
+                DirectoryProblem.duplicates(files: files.listed(UnservedVolume.namedAtOnce))
+        }
+        return problems
+    }
+
+    /// Stops reporting the second copies in a directory that an operator has taken away.
+    ///
+    /// Blocks.
+    package func forgetRemovedDuplicates(in directory: Int) {
+        let gone = table.state.withLock { Array($0.duplicates.values.joined()) }.filter {
+            $0.directory == directory
+                && !configuration.disk.exists(configuration.paths(directory, $0.name).data)
+        }
+        guard !gone.isEmpty else { return }
+        table.state.withLock { state in
+            for copy in gone {
+                let rest = state.duplicates[copy.name.id]?.filter { $0 != copy } ?? []
+                state.duplicates[copy.name.id] = rest.isEmpty ? nil : rest
+            }
+        }
+        changed()
+    }
+}

@@ -1,0 +1,120 @@
+// The values that the masters' JSON gives to stages, modes, roles, states and causes. They are API, so both the
+// masters and the commands take them from here, and no Swift name decides them.
+
+/// A volume's `stage`.
+package enum StageName: String, Sendable, CaseIterable {
+    case creating = "creating"
+    case adopting = "adopting"
+    case established = "established"
+    case deleted = "deleted"
+}
+
+/// A volume's `mode`.
+package enum ModeName: String, Sendable, CaseIterable {
+    case single = "single"
+    case epochs = "epochs"
+    case compatibility = "compatibility"
+
+    package init(_ mode: VolumeMode) {
+        switch mode {
+        case .single: self = .single
+        case .epochs: self = .epochs
+        case .compatibility: self = .compatibility
+        }
+    }
+}
+
+/// A replica's `role`.
+package enum RoleName: String, Sendable, CaseIterable {
+    case member = "member"
+    case joining = "joining"
+    case excluded = "excluded"
+    case redundant = "redundant"
+    case retired = "retired"
+    case unlisted = "unlisted"
+}
+
+/// A replica's `state`: its phase if it is open, or else why it is not.
+package enum ReplicaStateName: String, Sendable, CaseIterable {
+    case inactive = "inactive"
+    case fenced = "fenced"
+    case single = "single"
+    case active = "active"
+    case compatibility = "compatibility"
+    case suspended = "suspended"
+    /// It is open on a server that reports no phase.
+    case open = "open"
+    case opening = "opening"
+    case unmounted = "unmounted"
+    case failed = "failed"
+    case expired = "expired"
+    case removed = "removed"
+    /// Its directory is connected and has no trace of it.
+    case gone = "gone"
+    case disconnected = "disconnected"
+
+    package init(_ phase: ReplicaPhase) {
+        switch phase {
+        case .inactive: self = .inactive
+        case .fenced: self = .fenced
+        case .single: self = .single
+        case .active: self = .active
+        case .compatibility: self = .compatibility
+        case .suspended: self = .suspended
+        }
+    }
+
+    package init(_ absence: Absence) {
+        switch absence {
+        case .opening: self = .opening
+        case .unmounted: self = .unmounted
+        case .failed: self = .failed
+        case .expired: self = .expired
+        case .removed: self = .removed
+        }
+    }
+}
+
+/// The `cause` of a refused request or a failed job.
+package enum CauseName: String, Sendable, CaseIterable {
+    case busy = "busy"
+    case refused = "refused"
+    case notFound = "notFound"
+    case invalid = "invalid"
+    case overloaded = "overloaded"
+    case failed = "failed"
+    case unreachable = "unreachable"
+    case stale = "stale"
+    case cancelled = "cancelled"
+
+    package init(_ kind: StepError.Kind) {
+        switch kind {
+        case .failed: self = .failed
+        case .unreachable: self = .unreachable
+        case .stale: self = .stale
+        case .notFound: self = .notFound
+        case .refused: self = .refused
+        case .cancelled: self = .cancelled
+        }
+    }
+}
+
+/// A job's `state`.
+package enum JobState: String, Sendable, CaseIterable {
+    case waiting = "waiting"
+    case running = "running"
+    case done = "done"
+    case failed = "failed"
+    case stopped = "stopped"
+
+    package var isOver: Bool { self != .waiting && self != .running }
+}
+
+/// A drain's `state`.
+package enum DrainState: String, Sendable, CaseIterable {
+    case running = "running"
+    case stuck = "stuck"
+    case done = "done"
+    case away = "away"
+    case stopped = "stopped"
+}

@@ -1,0 +1,226 @@
+import Model
+
+/// A limit of the guarantees, by its name in `docs/guarantees.md`.
+///
+/// These are the only exceptions that the ``Ledger`` allows.
+enum Limit: String, CaseIterable {
+    case mergeByClocks = "Merge by clocks"
+    case faultAfterVerification = "Fault after verification"
+    case compactedDelete = "Compacted delete"
+    case unfinishedCopy = "Unfinished copy"
+    case restoredSingleReplica = "Restored single replica"
+    case restoredCatalog = "Restored catalog"
+    case changeWithoutEpoch = "Change without an epoch"
+}
+
+/// The newest acknowledged change of each key, and the disks that have it.
+///
+/// The ledger learns only from client replies and from the content of disks. It never sees a role, a mode or an
+/// epoch, so it cannot share a wrong belief with the product.
+final class Ledger {
+    /// Numbers a disk, which keeps its number when it is restored or taken out of its machine.
+    typealias DiskNumber = Int
+
+    /// What a disk has under one key.
+    struct Record: Equatable {
+        var content: Content
+        var isTombstone = false
+    }
+
+    /// What made the content of a disk change.
+    enum Cause {
+        /// A fault, or an operator's explicit command.
+        case outside
+        /// The product; a merge may choose the wrong version, and then has to save the right one.
+        case product(isMerge: Bool)
+    }
+
+    /// What clients have been told about one key.
+    struct Promise {
+        /// The acknowledged change that began last.
+        let change: Operation
+        /// The disks that have acknowledged the change or served it since.
+        var holders: Set<DiskNumber>
+        /// Whether a restored disk acknowledged it without any other replica.
+        let isFromRestoredDisk: Bool
+        /// Whether the server that acknowledged it has ended since.
+        var hasLostCoordinator = false
+        /// When a fault last took the change from a disk.
+        var lastFault: Ticks?
+    }
+
+    /// The loss of the last copy of a change.
+    struct Loss {
+        let key: Int
+        let promise: Promise
+        let record: Record
+        let isMerge: Bool
+        let wasHolder: Bool
+    }
+
+    private struct Key {
+        var promise: Promise?
+        /// The changes that the promised one does not supersede, itself included.
+        var candidates: [Operation] = []
+    }
+
+    private struct Entry {
+        var keys = [Key](repeating: Key(), count: History.keyCount)
+        var disks: [DiskNumber: [Record]] = [:]
+        var restoredDisks: Set<DiskNumber> = []
+    }
+
+    private var volumes: [VolumeID: Entry] = [:]
+    private let now: () -> Ticks
+    private let mayHaveExpired: (Operation) -> Bool
+
+    init(now: @escaping () -> Ticks, mayHaveExpired: @escaping (Operation) -> Bool) {
+        (self.now, self.mayHaveExpired) = (now, mayHaveExpired)
+    }
+
+    // MARK: Clients
+
+    /// Notes a change that may take effect from now on; returns whether a later one had superseded it.
+    @discardableResult
+    func admit(_ change: Operation) -> Bool {
+        guard
+            key(change.key, of: change.volume)?.candidates.contains(where: { $0 === change })
+                != true
+        else { return false }
+        volumes[change.volume, default: Entry()].keys[change.key].candidates.append(change)
+        return true
+    }
+
+    func acknowledge(_ change: Operation) {
+        guard var key = key(change.key, of: change.volume),
+            key.promise?.change.began ?? 0 <= change.began
+        else { return }
+        let isRestored =
+            change.disks.count == 1
+            && volumes[change.volume]?.restoredDisks.isSuperset(of: change.disks) == true
+        key.promise = Promise(
+            change: change, holders: change.disks, isFromRestoredDisk: isRestored)
+        key.candidates.removeAll { $0.ended < change.began }
+        volumes[change.volume]?.keys[change.key] = key
+    }
+
+    /// Notes that clients are sent to a disk.
+    func noteServing(_ disk: DiskNumber, of id: VolumeID) {
+        for key in 0..<History.keyCount where disks(having: key, of: id).contains(disk) {
+            volumes[id]?.keys[key].promise?.holders.insert(disk)
+        }
+    }
+
+    func noteEnd(of server: ObjectIdentifier) {
+        for id in volumes.keys {
+            for key in 0..<History.keyCount
+            where promise(key, of: id)?.change.coordinator == server {
+                volumes[id]?.keys[key].promise?.hasLostCoordinator = true
+            }
+        }
+    }
+
+    // MARK: Disks
+
+    func records(on disk: DiskNumber) -> [VolumeID: [Record]] {
+        volumes.compactMapValues { $0.disks[disk] }
+    }
+
+    /// Replaces what is known of a whole disk; it has acknowledged nothing of its new content.
+    func replace(_ disk: DiskNumber, with records: [VolumeID: [Record]]) {
+        for id in volumes.keys {
+            observe(nil, on: disk, of: id, .outside)
+            observe(records[id], on: disk, of: id, .outside)
+            if records[id] != nil { noteRestored(disk, of: id) }
+        }
+    }
+
+    /// Notes that a disk has the files that some replica had at an earlier time.
+    func noteRestored(_ disk: DiskNumber, of id: VolumeID) {
+        volumes[id]?.restoredDisks.insert(disk)
+    }
+
+    /// Takes what a disk has of a volume now, `nil` for no replica; returns the changes that this loses.
+    @discardableResult
+    func observe(
+        _ records: [Record]?, on disk: DiskNumber, of id: VolumeID, _ cause: Cause
+    ) -> [Loss] {
+        let before = volumes[id]?.disks[disk]
+        guard before != records else { return [] }
+        volumes[id, default: Entry()].disks[disk] = records
+        if records == nil { volumes[id]?.restoredDisks.remove(disk) }
+        guard let before else { return [] }
+        return before.indices.compactMap { key in
+            guard let promise = promise(key, of: id), isCurrent(before[key].content, key, of: id),
+                case let others = disks(having: key, of: id), !others.contains(disk)
+            else { return nil }
+            volumes[id]?.keys[key].promise?.holders.remove(disk)
+            guard case .product(let isMerge) = cause else {
+                noteFault(taking: before[key].content, key, of: id)
+                return nil
+            }
+            let wasHolder = promise.holders.contains(disk)
+            guard others.isEmpty || isMerge && wasHolder else {
+                // The product relies on the other copies from now on.
+                if wasHolder, promise.holders.isDisjoint(with: others) {
+                    volumes[id]?.keys[key].promise?.holders.formUnion(others)
+                }
+                return nil
+            }
+            // A delete is lost only if an older file is left somewhere.
+            guard before[key].content != .absent || hasFile(key, of: id) else { return nil }
+            return Loss(
+                key: key, promise: promise, record: before[key], isMerge: isMerge,
+                wasHolder: wasHolder)
+        }
+    }
+
+    /// A fault that takes the last copy of the promised change ends the promise, whatever failed changes remain.
+    private func noteFault(taking content: Content, _ key: Int, of id: VolumeID) {
+        guard let change = promise(key, of: id)?.change else { return }
+        volumes[id]?.keys[key].promise?.lastFault = now()
+        let promised: Content = change.isDelete ? .absent : .file(change.fileNumber)
+        let isKept = volumes[id]?.disks.values.contains { $0[key].content == promised } == true
+        if content == promised && !isKept || disks(having: key, of: id).isEmpty {
+            release(key, of: id)
+        }
+    }
+
+    // MARK: Questions
+
+    /// `nil` if nothing was acknowledged, or the file may have expired.
+    func promise(_ number: Int, of id: VolumeID) -> Promise? {
+        key(number, of: id)?.promise.flatMap { mayHaveExpired($0.change) ? nil : $0 }
+    }
+
+    /// Gives up a promise to which a limit has applied, or that a fault has broken.
+    func release(_ key: Int, of id: VolumeID) { volumes[id]?.keys[key].promise = nil }
+
+    /// Whether a content is that of the promised change, or of one that may have come after it.
+    func isCurrent(_ content: Content, _ number: Int, of id: VolumeID) -> Bool {
+        key(number, of: id)?.candidates.contains { change in
+            guard change.hasEffect else { return false }
+            return change.isDelete
+                ? content == .absent
+                : content == .file(change.fileNumber)
+                    || content == .absent && mayHaveExpired(change)
+        } ?? false
+    }
+
+    func record(_ key: Int, on disk: DiskNumber, of id: VolumeID) -> Record? {
+        volumes[id]?.disks[disk]?[key]
+    }
+
+    private func disks(having key: Int, of id: VolumeID) -> [DiskNumber] {
+        (volumes[id]?.disks ?? [:]).filter { isCurrent($0.value[key].content, key, of: id) }
+            .map(\.key)
+    }
+
+    private func hasFile(_ key: Int, of id: VolumeID) -> Bool {
+        volumes[id]?.disks.values.contains {
+            if case .file = $0[key].content { true } else { false }
+        } ?? false
+    }
+
+    private func key(_ number: Int, of id: VolumeID) -> Key? { volumes[id]?.keys[number] }
+}

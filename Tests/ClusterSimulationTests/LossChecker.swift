@@ -1,0 +1,214 @@
+import Allocation
+import Model
+import ReplicaControl
+import Synchronization
+
+@testable import Cluster
+@testable import DiskSupport
+@testable import Needles
+
+/// Holds the product to the ``Ledger``: invariant 7, no acknowledged change loses its last copy, and the part of
+/// invariant 5 that a healthy volume serves what was acknowledged.
+final class LossChecker {
+    private unowned let world: World
+    let ledger: Ledger
+    /// By volume and disk: the files that came from another cluster.
+    private var foreignFiles: [VolumeID: [Ledger.DiskNumber: Operation]] = [:]
+    /// When the masters were last restored from a backup.
+    private var catalogRestoredAt: Ticks?
+    /// By volume: the disks that had not reported it when restored masters first changed it.
+    private var absentAfterRestore: [VolumeID: Set<Ledger.DiskNumber>] = [:]
+    private var changedSinceRestore: Set<VolumeID> = []
+
+    init(_ world: World) {
+        self.world = world
+        ledger = Ledger(now: { [unowned world] in world.now }) { [oracle = world.oracle] change in
+            oracle.volumes[change.volume].map { oracle.mayHaveExpired(change, in: $0) } ?? true
+        }
+    }
+
+    // MARK: Events
+
+    func noteForeignFile(_ file: Operation, on machine: Machine) {
+        foreignFiles[file.volume, default: [:]][machine.diskNumber] = file
+    }
+
+    func noteRestoredCatalog() { (catalogRestoredAt, changedSinceRestore) = (world.now, []) }
+
+    func noteCommit(of id: VolumeID, by leader: Leader) {
+        guard catalogRestoredAt != nil, changedSinceRestore.insert(id).inserted else { return }
+        let reported = leader.connections.filter { $0.report.replicas[id] != nil }
+            .map(\.machine.diskNumber)
+        let all = world.machines.flatMap {
+            [$0.diskNumber] + [$0.removedDisk?.number].compactMap(\.self)
+        }
+        absentAfterRestore[id, default: []].formUnion(Set(all).subtracting(reported))
+    }
+
+    /// Notes that a change which no epoch orders has reached a disk, however late.
+    func noteUnordered(_ change: Operation) {
+        if ledger.admit(change) { count(.changeWithoutEpoch) }
+    }
+
+    /// Notes that a disk was wiped or restored.
+    func noteNewContent(_ records: [VolumeID: [Ledger.Record]], on machine: Machine) {
+        for id in foreignFiles.keys { foreignFiles[id]?[machine.diskNumber] = nil }
+        ledger.replace(machine.diskNumber, with: records)
+    }
+
+    /// Reads a replica after a fault has changed it.
+    func noteFault(of id: VolumeID, on machine: Machine) {
+        let records = machine.server?.records(id)
+        if let file = foreignFiles[id]?[machine.diskNumber],
+            records?[file.key].content != .file(file.number)
+        {
+            foreignFiles[id]?[machine.diskNumber] = nil
+        }
+        ledger.observe(records, on: machine.diskNumber, of: id, .outside)
+    }
+
+    // MARK: 7: the last copy
+
+    /// Reads the open replicas of a volume after the product has worked on it.
+    func checkReplicas(of id: VolumeID) {
+        for server in world.servers(with: id) {
+            check(server.records(id), of: id, on: server, isMerge: server.merging.contains(id))
+        }
+    }
+
+    func checkRemoval(of id: VolumeID, on server: Server, isForced: Bool) {
+        checkReplicas(of: id)
+        guard isForced else { return check(nil, of: id, on: server, isMerge: false) }
+        foreignFiles[id]?[server.machine.diskNumber] = nil
+        ledger.observe(nil, on: server.machine.diskNumber, of: id, .outside)
+    }
+
+    private func check(
+        _ records: [Ledger.Record]?, of id: VolumeID, on server: Server, isMerge: Bool
+    ) {
+        let disk = server.machine.diskNumber
+        checkForeignFile(in: records, of: id, on: server)
+        for loss in ledger.observe(records, on: disk, of: id, .product(isMerge: isMerge)) {
+            guard
+                let limit = limit(for: loss, of: id, on: server.machine, isRemoval: records == nil)
+            else {
+                return world.fail(
+                    7,
+                    "\(server.name) \(records == nil ? "deletes" : "overwrites") the last copy of "
+                        + "\(loss.promise.change.text): \(world.describe(id))")
+            }
+            count(limit)
+            ledger.release(loss.key, of: id)
+        }
+    }
+
+    private func checkForeignFile(in records: [Ledger.Record]?, of id: VolumeID, on server: Server)
+    {
+        let disk = server.machine.diskNumber
+        guard let file = foreignFiles[id]?[disk], records?[file.key].content != .file(file.number)
+        else { return }
+        foreignFiles[id]?[disk] = nil
+        // After an adoption or a merge the file is this cluster's, and clients may replace it.
+        let isReplaced = world.oracle.operations[file.number...].contains {
+            $0.volume == id && $0.key == file.key && $0.disks.contains(disk)
+        }
+        let isElsewhere = world.machines.contains {
+            $0 !== server.machine
+                && ledger.record(file.key, on: $0.diskNumber, of: id)?.content == .file(file.number)
+        }
+        guard !isReplaced, !isElsewhere, !server.machine.hasSaved(file.number, of: id) else {
+            return
+        }
+        world.fail(7, "\(server.name) destroys a file of another cluster: \(world.describe(id))")
+    }
+
+    private func limit(for loss: Ledger.Loss, of id: VolumeID, on machine: Machine, isRemoval: Bool)
+        -> Limit?
+    {
+        if !loss.wasHolder { return .unfinishedCopy }
+        if let verified = machine.server?.permits[id]?.verifiedAt, isRemoval,
+            loss.promise.lastFault ?? -1 >= verified
+        {
+            return .faultAfterVerification
+        }
+        if loss.isMerge {
+            guard case .file(let number) = loss.record.content else { return .mergeByClocks }
+            if machine.hasSaved(number, of: id) { return .mergeByClocks }
+        }
+        return limit(for: loss.promise, loss.record, of: id, on: machine.diskNumber)
+    }
+
+    /// Why the product cannot know that a disk has a change which the others lack.
+    private func limit(
+        for promise: Ledger.Promise, _ record: Ledger.Record, of id: VolumeID,
+        on disk: Ledger.DiskNumber
+    ) -> Limit? {
+        if record.content == .absent, !record.isTombstone { return .compactedDelete }
+        if promise.isFromRestoredDisk, promise.hasLostCoordinator { return .restoredSingleReplica }
+        return absentAfterRestore[id]?.contains(disk) == true ? .restoredCatalog : nil
+    }
+
+    // MARK: 5: what a healthy volume serves
+
+    func noteLookup(of id: VolumeID, _ machines: [Machine]) {
+        for machine in machines { ledger.noteServing(machine.diskNumber, of: id) }
+    }
+
+    /// `named` are the servers in the lookup of a volume that status calls healthy.
+    func checkHealthy(_ id: VolumeID, named: [Machine], connected: [Machine]) {
+        for key in 0..<History.keyCount {
+            guard let promise = ledger.promise(key, of: id),
+                let holder = connected.first(where: { promise.holders.contains($0.diskNumber) }),
+                let record = ledger.record(key, on: holder.diskNumber, of: id)
+            else { continue }
+            world.coverage.count("checked healthy keys")
+            for machine in named {
+                // Damage that no read has met yet cannot be known.
+                guard let content = machine.server?.contents(id)?[key], content != .damaged,
+                    !ledger.isCurrent(content, key, of: id),
+                    let history = world.oracle.volumes[id],
+                    !ledger.isCurrent(world.oracle.visible(content, in: history), key, of: id)
+                else { continue }
+                guard let limit = limit(for: promise, record, of: id, on: holder.diskNumber) else {
+                    return world.fail(
+                        5,
+                        "status is healthy while \(machine.address.host) serves \(content) and "
+                            + "\(holder.address.host) has \(promise.change.text): \(world.describe(id))"
+                    )
+                }
+                count(limit)
+                ledger.release(key, of: id)
+                break
+            }
+        }
+    }
+
+    private func count(_ limit: Limit) {
+        world.tell("the limit \"\(limit.rawValue)\" applies")
+        world.coverage.count("limit: \(limit.rawValue)")
+    }
+}
+
+extension Server {
+    /// `nil` unless the volume is open.
+    func records(_ id: VolumeID) -> [Ledger.Record]? {
+        contents(id).map { contents in
+            contents.enumerated().map {
+                Ledger.Record(
+                    content: $1, isTombstone: readings[id]?.tombstones.contains($0) == true)
+            }
+        }
+    }
+}
+
+extension Machine {
+    /// Whether a file lies among the records that reconciliations have saved aside.
+    fileprivate func hasSaved(_ number: Int, of id: VolumeID) -> Bool {
+        let body = Operation.body(of: number)
+        // A record has the length of its data before it, so `7:` is not found in `17:`.
+        let wanted = [UInt8(body.utf8.count >> 8), UInt8(body.utf8.count & 0xff)] + body.utf8
+        return disk.state.withLock { $0.names }.contains { name, inode in
+            name.contains("/\(id).displaced-") && inode.content.firstRange(of: wanted) != nil
+        }
+    }
+}

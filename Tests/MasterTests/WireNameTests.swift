@@ -1,0 +1,41 @@
+import Cluster
+import ReplicaControl
+import Testing
+
+/// These names are in the masters' JSON and metrics, so renaming a Swift case must not change them.
+@Suite struct WireNameTests {
+    private func expect<Name: CaseIterable & RawRepresentable<String>>(
+        _: Name.Type, _ names: String...
+    ) {
+        #expect(
+            Name.allCases.map(\.rawValue).joined(separator: " ") == names.joined(separator: " "))
+    }
+
+    @Test func volumesAndReplicas() {
+        expect(StageName.self, "creating adopting established deleted")
+        expect(ModeName.self, "single epochs compatibility")
+        expect(RoleName.self, "member joining excluded redundant retired unlisted")
+        expect(
+            ReplicaStateName.self,
+            "inactive fenced single active compatibility suspended open opening",
+            "unmounted failed expired removed gone disconnected")
+        expect(
+            VolumeIssue.Kind.self,
+            "lost onlyStale underReplicated damaged incomplete diverged hints",
+            "unreplicatedChanges failing silent peerFailure inactive unverified misplaced",
+            "overReplicated settingsDiffer notAdopted readOnly uniqueFiles uncompared orphan stale",
+            "marked scrubOverdue compatibility expired")
+    }
+
+    @Test func jobsAndDrains() {
+        expect(
+            Job.Kind.self, "record reconfigure notify create repair rejoin join move drain balance",
+            "placement replication prepare heal audit compare merge accept forget cleanup remove",
+            "delete expire vacuum")
+        expect(JobState.self, "waiting running done failed stopped")
+        expect(DrainState.self, "running stuck done away stopped")
+        expect(
+            CauseName.self,
+            "busy refused notFound invalid overloaded failed unreachable stale cancelled")
+    }
+}
