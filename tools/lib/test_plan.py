@@ -12,6 +12,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 # `tools/upgrade-check` starts from this release.
 EARLIER_RELEASE = "de21006"
+LAST_RELEASE = "1ff4f88"
 
 # These targets only compute, so they may get the processor as late as the background does.
 COMPUTING_TARGETS = {"BytesTests", "ClusterSimulationTests", "RaftTests", "SimulationTests"}
@@ -127,14 +128,16 @@ def system() -> list[Step]:
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),
         SEAWEEDFS,
-        Step("earlier-release", f"tools/build-release {EARLIER_RELEASE}", ("setup",), Lane.BACKGROUND, prepares=True),
+        Step("earlier-release", f"tools/build-release {EARLIER_RELEASE} && tools/build-release {LAST_RELEASE}",
+             ("setup",), Lane.BACKGROUND, prepares=True),
         Step("mutants", "tools/mutants", ("setup",), Lane.BACKGROUND),
         Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
         Step("engine-check", "tools/engine-check", ("setup",), Lane.BACKGROUND),
         # These long checks tolerate a busy machine. They go first, while the side lane is in use.
         *process_checks(binary, ("release", SEAWEEDFS.name), {"interop": "tools/interop", "takeover": "tools/takeover"}),
         *process_checks(binary, ("release", "earlier-release"), {
-            "upgrade-check": f"OLD_WEED=$(tools/build-release {EARLIER_RELEASE}) tools/upgrade-check"}),
+            "upgrade-check": f"OLD_WEED=$(tools/build-release {EARLIER_RELEASE}) tools/upgrade-check",
+            "upgrade-check-0.2": f"OLD_WEED=$(tools/build-release {LAST_RELEASE}) tools/upgrade-check --has-catalog"}),
         Step("thread_sanitizer", "Tests/System/thread_sanitizer.py", ("setup",), limit_seconds=5400),
         *process_checks(binary, ("release",), {name: checks[name] for name in waiting}, Lane.SIDE),
         *process_checks(binary, ("release",), {name: checks[name] for name in checks if name not in waiting}),
