@@ -82,14 +82,15 @@ extension BlackBox {
                 let paths = names.map { root.appending(path: $0).path }.joined(separator: ",")
                 return try Child(Child.serverArguments(root) + ["-dir=\(paths)"])
             }
-            func run(_ server: Child) throws -> Substring? {
-                try server.waitUntil("it is ready") { $0.contains("master state") }
+            func foundsCluster(_ server: Child) throws -> Bool {
+                try server.waitUntil("it is ready") { $0.contains("try it:") }
                 server.signal(SIGTERM)
                 #expect(server.wait() == 0)
-                return server.errors.split(separator: "\n").first { $0.contains("master state") }
+                return server.errors.contains("new cluster")
             }
-            #expect(try run(start("a", "b")) == run(start("b", "a")))
-            _ = try run(start("c"))
+            #expect(try foundsCluster(start("a", "b")))
+            #expect(try !foundsCluster(start("b", "a")))
+            #expect(try foundsCluster(start("c")))
             let refused = try start("a", "c")
             #expect(refused.wait() == 78 && refused.errors.contains("-master.dir"))
         }

@@ -30,9 +30,10 @@ extension BlackBox {
             /// Writes or deletes (`nil`) a file on one replica only.
             func change(_ server: Int, _ fid: String, to text: String?) throws {
                 let url = "http://\(try cluster.server(server))/\(fid)?type=replicate"
+                // A delete without a version would go to all members.
                 let method =
                     text.map { ["-XPUT", "-HContent-Type: a/b", "-d", $0] } ?? [
-                        "-XDELETE", "-HX-Change-Version: 1",
+                        "-XDELETE", "-HX-Change-Version: \(Int64.max)",
                     ]
                 _ = try Child.curl(method + [url])
             }
