@@ -271,6 +271,30 @@ import Testing
         }
     }
 
+    /// With its data, its checksum and the index gone, nothing tells healing which version the member had.
+    @Test func aStaleReplicaStaysWhileItHasTheOnlyIntactCopyOfAFile() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(0, on: [0])
+            world.submit(.move(from: nil, to: nil), id)
+            try world.wait(for: "the verification") { world.steps(of: id) == ["verify"] }
+            let (volume, member) = (try world.volume(id, on: 1), world.machines[1])
+            try volume.checkpoint()
+            guard let (generation, entry) = try volume.locate(1),
+                let file = generation.data.file as? SimulatedFile
+            else { throw World.Unmet(description: "the file has no record") }
+            for place in [4, Int(entry.size)] {
+                file.inode.rot(at: Int(entry.offset) + RecordHeader.length + place)
+            }
+            world.oracle.volumes[id]?.keys[0].damagedAt = world.now
+            member.crash()
+            member.loseIndex(of: id)
+            member.start()
+            try world.run(for: 60 * second)
+            try world.expect(world.contents(id, on: 1)?[0] == .damaged, "no repair")
+            try world.expect(world.health(of: id)?.has(.uniqueFiles) == true, "a report")
+        }
+    }
+
     @Test func everyLimitIsDocumented() throws {
         let path = String(
             #filePath.dropLast("Tests/ClusterSimulationTests/IdentityTests.swift".count))

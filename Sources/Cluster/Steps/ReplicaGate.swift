@@ -114,7 +114,8 @@ struct ReplicaGate {
         let isMember = set.row[replica.directory] == .member
         throw StepError(
             .refused,
-            "\(count) files or deletes of volume \(id) are only on \(replica.server.url): see weed "
+            "\(count) of the files and deletes of volume \(id) \(count == 1 ? "is" : "are") only on "
+                + "\(replica.server.url): see weed "
                 + "volume merge \(isMember ? "" : "-node=\(replica.server.url.shellWord) ")\(id)")
     }
 
