@@ -45,6 +45,17 @@ public struct TokenKeys: Sendable {
     /// Whether tokens are issued.
     public var hasKey: Bool { !keys.isEmpty }
 
+    /// Lets the leader compare keys without seeing them; the first is the signing key's, or 0.
+    ///
+    /// The others are those of the keys that a request needs one of; there are none if it needs no token.
+    package var marks: [UInt32] {
+        let all = keys.map { key in
+            HashFunction.sha256.code(for: Array("weed key mark".utf8), key: key).prefix(4)
+                .reduce(UInt32(0)) { $0 << 8 | UInt32($1) } | 1
+        }
+        return [all.first ?? 0] + (isRequired ? all : [])
+    }
+
     /// The time in Unix seconds.
     public static var now: Double { Date().timeIntervalSince1970 }
 

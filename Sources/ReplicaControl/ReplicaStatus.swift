@@ -62,6 +62,8 @@ package struct ReplicaStatus: Sendable, Hashable {
     package var storedEpoch: UInt64 = 0
     /// The checksum of the id of the directory that its files came from; 0 if they were made where they are.
     package var movedFrom: UInt64 = 0
+    /// Its server runs 0.2, which keeps no replica file and counts no deletes in a comparison.
+    package var isEarlierRelease = false
 
     package init(openID: OpenID) { self.openID = openID }
 }

@@ -102,6 +102,9 @@ package enum ReadRule: Sendable, Hashable {
     /// One of these witnesses. If none answers, a member falls back to ``unconfirmed``, and any other replica
     /// answers 503.
     case witnesses([String], isMember: Bool)
+    /// One of the members that the replica file names. If none has the answer, ``unconfirmed``, unless one of them
+    /// has stored a newer epoch.
+    case remembered([String])
     /// Not known yet; see ``ReplicaHost/awaitReadRule(of:_:)``.
     case pending
 }

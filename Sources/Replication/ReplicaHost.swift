@@ -304,7 +304,7 @@ package final class ReplicaHost: Sendable {
     /// A replica that no leader has spoken to may have been excluded, so the members that it remembers go first.
     private static func ruleWithoutLeader(_ volume: Volume) -> ReadRule {
         guard let peers = volume.replicaFile?.peers, !peers.isEmpty else { return .unconfirmed }
-        return .witnesses(peers, isMember: true)
+        return .remembered(peers)
     }
 
     // MARK: The table

@@ -1,3 +1,4 @@
+internal import Access
 import Log
 package import Model
 import Needles
@@ -138,6 +139,7 @@ extension VolumeService {
         report.markedReadOnly = Set(census.open.lazy.filter(\.isMarkedReadOnly).map(\.id))
         report.takesDirectives = true
         report.peerFailures = replicas.peerFailures
+        report.keyMarks = policy.writeTokens.marks
     }
 
     /// The bytes of each disk type; a file system counts once, however many directories it has.

@@ -51,6 +51,8 @@ public struct ServerReport: Sendable, Hashable {
     package var markedReadOnly: Set<VolumeID> = []
     /// Why it cannot send changes to other members of its volumes, by their `host:port`.
     package var peerFailures: [String: String] = [:]
+    /// The `TokenKeys.marks` of its write tokens.
+    package var keyMarks: [UInt32] = []
 
     /// A report.
     public init(

@@ -39,6 +39,16 @@ import Testing
         }
     }
 
+    @Test func foreignFilesInAMembersDirectoryAreReportedAndKept() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            OperatorFaults(world: world).replaceWithForeignFiles(id, on: world.machines[1])
+            world.machines[1].start()
+            try world.wait(for: "a report") { world.health(of: id)?.has(.uniqueFiles) == true }
+            try world.followAdvice(for: id)
+        }
+    }
+
     @Test func anExcludedReplicaWithTheOnlyCopyIsKept() {
         World.play(racks: [3], repairDelay: .seconds(5), catching: [.gate]) { world in
             let id = try world.makeVolume(2, on: [0, 1, 2])
@@ -151,7 +161,7 @@ import Testing
             }
             try world.wait(for: "a rule") { rule.value != nil }
             try world.expect(
-                rule.value == .witnesses(["s0:8080", "s1:8080"], isMember: true), "the members")
+                rule.value == .remembered(["s0:8080", "s1:8080"]), "the members")
         }
     }
 

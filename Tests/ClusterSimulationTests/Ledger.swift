@@ -6,6 +6,7 @@ import Model
 enum Limit: String, CaseIterable {
     case mergeByClocks = "Merge by clocks"
     case faultAfterVerification = "Fault after verification"
+    case damageBesideFailedWrite = "Damage beside a failed write"
     case compactedDelete = "Compacted delete"
     case unfinishedCopy = "Unfinished copy"
     case restoredSingleReplica = "Restored single replica"
@@ -54,6 +55,8 @@ final class Ledger {
         let key: Int
         let promise: Promise
         let record: Record
+        /// What the disk has instead; `nil` if it has no replica any more.
+        let replacement: Content?
         let isMerge: Bool
         let wasHolder: Bool
     }
@@ -170,7 +173,8 @@ final class Ledger {
             // A delete is lost only if an older file is left somewhere.
             guard before[key].content != .absent || hasFile(key, of: id) else { return nil }
             return Loss(
-                key: key, promise: promise, record: before[key], isMerge: isMerge,
+                key: key, promise: promise, record: before[key], replacement: records?[key].content,
+                isMerge: isMerge,
                 wasHolder: wasHolder)
         }
     }

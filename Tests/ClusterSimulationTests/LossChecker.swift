@@ -90,7 +90,7 @@ final class LossChecker {
         checkForeignFile(in: records, of: id, on: server)
         for loss in ledger.observe(records, on: disk, of: id, .product(isMerge: isMerge)) {
             guard
-                let limit = limit(for: loss, of: id, on: server.machine, isRemoval: records == nil)
+                let limit = limit(for: loss, of: id, on: server.machine)
             else {
                 return world.fail(
                     7,
@@ -122,14 +122,19 @@ final class LossChecker {
         world.fail(7, "\(server.name) destroys a file of another cluster: \(world.describe(id))")
     }
 
-    private func limit(for loss: Ledger.Loss, of id: VolumeID, on machine: Machine, isRemoval: Bool)
+    private func limit(for loss: Ledger.Loss, of id: VolumeID, on machine: Machine)
         -> Limit?
     {
         if !loss.wasHolder { return .unfinishedCopy }
-        if let verified = machine.server?.permits[id]?.verifiedAt, isRemoval,
+        if let verified = machine.server?.permits[id]?.verifiedAt, loss.replacement == nil,
             loss.promise.lastFault ?? -1 >= verified
         {
             return .faultAfterVerification
+        }
+        if loss.replacement == .damaged, case .file(let number) = loss.record.content,
+            machine.hasSaved(number, of: id)
+        {
+            return .damageBesideFailedWrite
         }
         if loss.isMerge {
             guard case .file(let number) = loss.record.content else { return .mergeByClocks }

@@ -81,6 +81,17 @@ struct OperatorFaults {
     /// Leaves the machine stopped, with a disk on which another cluster has a volume of the same number.
     func insertForeignDisk(with id: VolumeID, into machine: Machine) {
         machine.wipe()
+        addForeignVolume(id, to: machine)
+    }
+
+    /// The same for the files of one volume, in a directory that keeps its id.
+    func replaceWithForeignFiles(_ id: VolumeID, on machine: Machine) {
+        try? machine.server?.remove(id, isForced: true)
+        machine.stop()
+        addForeignVolume(id, to: machine)
+    }
+
+    private func addForeignVolume(_ id: VolumeID, to machine: Machine) {
         let (builder, file) = (Server(machine), world.oracle.inventForeignFile(in: id))
         guard
             let volume = try? Volume.create(

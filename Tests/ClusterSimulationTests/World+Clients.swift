@@ -294,7 +294,12 @@ extension World {
         server.host.awaitReadRule(of: volume) { [self] rule in
             server.after(0) { [self] in
                 guard server.volumes[id] === volume else { return }
-                if case .witnesses(let urls, _) = rule {
+                let others: [String]? =
+                    switch rule {
+                    case .witnesses(let urls, _), .remembered(let urls): urls
+                    default: nil
+                    }
+                if let urls = others {
                     guard !isProxied,
                         let witness = pick(from: urls).flatMap({ machine(at: $0).server })
                     else { return }

@@ -70,6 +70,16 @@ import Testing
         }
     }
 
+    @Test func aFileThatWasLeftBehindFollowsItsVolume() throws {
+        try open("a").close()
+        try make(in: "b", [1])
+        try scratch.write("a/7.replica", Self.whole)
+        let store = try open("a", "b")
+        defer { store.close() }
+        #expect(store.volume(7)?.replicaFile == expected)
+        #expect(!PosixDisk().exists(scratch.file("a/7.replica")))
+    }
+
     @Test func peersThatDoNotFitAreLeftOut() throws {
         try make(in: "a", [1])
         var file = expected

@@ -62,6 +62,16 @@ extension BlackBox {
             #expect(try cluster.get(fid, on: 3) == "a later version")
         }
 
+        @Test("a server that needs tokens which the master cannot sign is a fault")
+        func otherKey() throws {
+            let cluster = try AdminCluster(servers: 0)
+            let path = cluster.url.appending(path: "security.toml")
+            try Data("[jwt.signing]\nkey = \"a key that only this server has\"\n".utf8).write(
+                to: path)
+            try cluster.start(0, "-config_dir=\(cluster.url.path)")
+            try awaitFault("keys for write tokens differ", in: cluster)
+        }
+
         @Test("the last of two servers goes on alone as status says")
         func lastServer() throws {
             let cluster = try AdminCluster(servers: 2)
@@ -93,6 +103,8 @@ extension BlackBox {
             #expect(try foundsCluster(start("c")))
             let refused = try start("a", "c")
             #expect(refused.wait() == 78 && refused.errors.contains("-master.dir"))
+            let unmounted = try start("empty", "b")
+            #expect(unmounted.wait() == 78 && unmounted.errors.contains("mount the disk"))
         }
     }
 }

@@ -73,6 +73,11 @@ struct ReplicaEvidence {
 extension ReplicaStatus {
     /// Whether it took changes by itself, or its files came from another directory, so that no role describes it.
     var isOutsideCatalog: Bool { hasUnreplicatedChanges || movedFrom != 0 }
+
+    /// Whether nothing shows that a member's files are those that were last activated in its directory.
+    var mayBeForeign: Bool {
+        !isWitness && !isEarlierRelease && (movedFrom != 0 || storedEpoch == 0)
+    }
 }
 
 extension VolumeRow {

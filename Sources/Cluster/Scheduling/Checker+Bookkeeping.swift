@@ -65,9 +65,22 @@ extension Checker {
                 row.stage == .deleted
                 ? running == nil && !observed.info.collection.isExactly(row.collection)
                 : row.stage == .established && replica.role != .member
-                    && observed.status?.isOutsideCatalog == true
+                    && observed.status.map { $0.isOutsideCatalog && !note.isOutdated($0) } == true
             if isStranger { row[replica.directory] = nil }
         }
+        // The other members would overwrite files that were put into a member's directory from elsewhere.
+        guard row.mode == .epochs, row.stage == .established else { return }
+        let strangers = set.members.filter(hasFilesOfAnotherServer)
+        guard !strangers.isEmpty, strangers.count < row.members.count else { return }
+        for stranger in strangers { row[stranger.directory] = nil }
+        row.endEpoch()
+    }
+
+    private func hasFilesOfAnotherServer(_ replica: ObservedReplica) -> Bool {
+        guard let status = replica.status, status.movedFrom != 0, !status.isWitness else {
+            return false
+        }
+        return map.catalog.directories[PlaceID(bits: status.movedFrom)]?.url != replica.server.url
     }
 
     /// A creation that lost its job has handed out no file id, so what it made can go.
@@ -99,7 +112,9 @@ extension Checker {
     private func isSuccessor(_ replica: ObservedReplica, of member: ReplicaSet.Replica) -> Bool {
         let url = member.server?.url ?? map.catalog.directories[member.directory]?.url
         guard url == replica.server.url else { return false }
-        if let status = replica.status { return status.movedFrom == member.directory.bits }
+        if let status = replica.status, !status.isEarlierRelease {
+            return status.movedFrom == member.directory.bits
+        }
         // Without a replica file, only a server that has lost the member in the same step can have moved it.
         return member.server?.key == replica.server.key
     }

@@ -59,6 +59,11 @@ struct Checker<Map: ClusterMap> {
         if set.responsive.allSatisfy({ note.failing.contains($0.directory) }) { note.failing = [] }
         let isDegraded = set.isLive && (!set.isWhole || !note.failing.isEmpty)
         note.degradedSince = isDegraded ? note.degradedSince ?? now : nil
+        note.resets = note.resets.filter { [note, set] openID, _ in
+            set.replicas.compactMap(\.observed?.status).contains {
+                $0.openID == openID && note.isOutdated($0)
+            }
+        }
         note.comparisons = note.comparisons.filter { [note, set] directory, _ in
             note.uniqueFiles(in: directory, of: set) != nil
         }

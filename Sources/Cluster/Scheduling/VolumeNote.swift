@@ -1,5 +1,6 @@
 package import Allocation
 internal import Model
+internal import ReplicaControl
 
 /// How the scheduler is set up.
 package struct SchedulerSettings: Sendable {
@@ -57,6 +58,8 @@ package struct VolumeNote: Sendable {
     package internal(set) var errors: [Job.Kind: String] = [:]
 
     var comparisons: [PlaceID: Comparison] = [:]
+    /// The fences that have ended a replica's own changes, until its heartbeats show that.
+    var resets: [OpenID: Epoch] = [:]
     /// Servers to which a copy has failed, the latest last.
     var failedTargets: [ServerKey] = []
     var backOffs: [Job.Kind: BackOff] = [:]
@@ -70,7 +73,7 @@ package struct VolumeNote: Sendable {
     /// Whether there is nothing to remember.
     var isEmpty: Bool {
         degradedSince == nil && obstacle.isEmpty && comparisons.isEmpty && failing.isEmpty
-            && backOffs.isEmpty && completeSince == nil
+            && resets.isEmpty && backOffs.isEmpty && completeSince == nil
             && emptySince == nil
             && abandonedSince == nil && nextComparison == nil && wakeAt == nil
     }
@@ -82,6 +85,9 @@ package struct VolumeNote: Sendable {
         else { return nil }
         return comparison.uniqueFiles
     }
+
+    /// Whether a status is from before a fence that this leader has sent.
+    func isOutdated(_ status: ReplicaStatus) -> Bool { status.epoch < resets[status.openID] ?? 0 }
 
     /// Whether a moment has come; if not, the volume is checked again then.
     mutating func hasReached(_ moment: Duration, now: Duration) -> Bool {

@@ -149,8 +149,8 @@ extension JobRun {
                 throw StepError(
                     .stale, "the replicas of volume \(id) changed after they were verified")
             }
-            // An unlisted replica stays so, in case this fails.
-            if row[directory] != nil { row[directory] = .redundant }
+            // In case this fails, an unlisted replica stays so, and a copy keeps the role that needs no voucher.
+            if ![nil, .joining].contains(row[directory]) { row[directory] = .redundant }
         }
         guard let replica = victim.observed, let epoch else {
             // A replica that has opened meanwhile may be another one than the gate has seen.

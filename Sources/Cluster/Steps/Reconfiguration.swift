@@ -149,6 +149,7 @@ struct Reconfiguration: Sendable {
             let resets = change.merges || isMember && set.row.mode != .epochs
             let reply = try await job.direct(
                 replica, .fence(resetsChanges: resets), epoch: epoch, timeout: timeout)
+            if resets { job.remember { $0.resets[reply.status.openID] = epoch } }
             var fenced = Fenced(replica: replica, digest: reply.digest)
             fenced.replica.status = reply.status
             return fenced
@@ -327,9 +328,10 @@ struct Reconfiguration: Sendable {
                 isMember: true, witnesses: source.isWitness ? [source.server.url] : [])
             try await job.direct(replica, .standBy(notice), epoch: epoch)
         }
+        let mayBeForeign = replica.status?.mayBeForeign == true
         let mirror = Reconciliation(
             .mirror, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
-            savesDisplaced: isMember && (isMerged || !source.isWitness))
+            savesDisplaced: isMember && (isMerged || !source.isWitness || mayBeForeign))
         report(try await job.direct(replica, .reconcile(mirror), epoch: epoch), of: target)
     }
 

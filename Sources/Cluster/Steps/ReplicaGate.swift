@@ -39,15 +39,12 @@ struct ReplicaGate {
         var epoch = try await beginEpoch(for: directory, unlisting: false)
         replica.status = try await job.direct(replica, .fence(resetsChanges: false), epoch: epoch)
             .status
+        if set.row.formerMembers.contains(directory) { try await awaitVerdictOfMembers() }
         let now = try job.look()
         if ReplicaEvidence(now).provesStale(replica) {
-            guard toDelete, try await hasOnlyIntactCopy(replica) else { return epoch }
-        } else if now.row.formerMembers.contains(directory), !ReplicaEvidence(now).doesMemberVouch,
-            try await !hasLostProof(now)
-        {
-            // The role cannot be given back, and without it an operator may be needed.
-            throw StepError(.unreachable, "the members of volume \(id) have not reported yet")
+            guard toDelete, try await hasOnlyIntactCopy(replica, in: now) else { return epoch }
         }
+        try requireMember(in: now)
 
         // The second fence makes the replica forget its own changes, so the catalog has to know first.
         epoch = try await beginEpoch(for: directory, unlisting: true)
@@ -64,6 +61,22 @@ struct ReplicaGate {
         return epoch
     }
 
+    /// Returns once a member vouches or none can, because a role that has ended cannot be given back.
+    private func awaitVerdictOfMembers() async throws(StepError) {
+        let set = try job.look()
+        if ReplicaEvidence(set).doesMemberVouch { return }
+        if try await hasLostProof(set) { return }
+        guard set.hasSource, try await job.awaitReport({ ReplicaEvidence($0).doesMemberVouch })
+        else {
+            throw StepError(.unreachable, "the members of volume \(id) have not reported yet")
+        }
+    }
+
+    private func requireMember(in set: ReplicaSet) throws(StepError) {
+        guard set.members.isEmpty else { return }
+        throw StepError(.unreachable, "no member of volume \(id) is connected")
+    }
+
     /// Whether no member can vouch for the roles of former members, even after a return or a later heartbeat.
     func hasLostProof(_ set: ReplicaSet) async throws(StepError) -> Bool {
         let evidence = ReplicaEvidence(set)
@@ -76,8 +89,11 @@ struct ReplicaGate {
     }
 
     /// Whether a stale replica has a file that is damaged on every member, and that healing could not identify.
-    private func hasOnlyIntactCopy(_ replica: ObservedReplica) async throws(StepError) -> Bool {
-        let members = try job.look().members
+    private func hasOnlyIntactCopy(_ replica: ObservedReplica, in set: ReplicaSet)
+        async throws(StepError) -> Bool
+    {
+        try requireMember(in: set)
+        let members = set.members
         guard members.allSatisfy({ $0.status?.damagedFiles ?? 0 > 0 }) else { return false }
         try await job.prepare(members + [replica])
         let peers = members.compactMap { $0.peer() }
@@ -99,9 +115,7 @@ struct ReplicaGate {
 
     private func requireNothingUnique(on replica: ObservedReplica) async throws(StepError) {
         let set = try job.look()
-        guard !set.members.isEmpty else {
-            throw StepError(.unreachable, "no member of volume \(id) is connected")
-        }
+        try requireMember(in: set)
         try await requireNothingUnique(on: replica, beside: set.members, set)
     }
 
@@ -126,16 +140,20 @@ struct ReplicaGate {
         _ replica: ObservedReplica, with others: [ObservedReplica], _ set: ReplicaSet,
         isThorough: Bool
     ) async throws(StepError) -> UInt64 {
-        let count: UInt64
-        if (others + [replica]).allSatisfy({ $0.status != nil }) {
+        var count: UInt64 = 0
+        let haveFingerprints = (others + [replica]).allSatisfy { $0.status != nil }
+        if haveFingerprints {
             try await job.prepare(others + [replica])
             count = try await job.direct(replica, .compare(with: others.compactMap { $0.peer() }))
                 .files
-        } else {
+        }
+        // A server of 0.2 does not count its deletes, which its index shows.
+        if count == 0, !haveFingerprints || replica.status?.isEarlierRelease == true {
             let audit = LegacyComparison(
                 volume: VolumeName(collection: set.row.collection, id: id),
                 others: others.map(\.server.address),
-                isMember: set.row[replica.directory] == .member, isThorough: isThorough)
+                isMember: set.row[replica.directory] == .member,
+                isThorough: isThorough && !haveFingerprints)
             count = try await job.call(.countUniqueFiles(audit), on: replica.server).files
         }
         job.remember {

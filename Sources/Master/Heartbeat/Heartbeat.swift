@@ -83,6 +83,8 @@ struct Heartbeat: Sendable {
     var problems: [String: String]?
     /// Why it cannot send changes to other servers, by their address; `nil` says nothing.
     var peerFailures: [String: String]?
+    /// The `TokenKeys.marks` of its write tokens; `nil` says nothing.
+    var keyMarks: [UInt32]?
     /// The cluster it remembers; empty when it does not tell.
     var topologyID = ""
     /// That cluster has no master any more, as far as the server can know.
@@ -176,6 +178,7 @@ extension Topology {
             ("volumes", beat.volumes?.count ?? 0, Topology.serverVolumeLimit),
             ("changed volumes", changes, Topology.serverVolumeLimit),
             ("absent volumes", beat.absences.count, Topology.serverVolumeLimit),
+            ("token keys", beat.keyMarks?.count ?? 0, Topology.serverLimit),
             ("failing peers", beat.peerFailures?.count ?? 0, Topology.serverLimit),
             ("directories", server.disks.count, Topology.directoryLimit),
             ("directory sizes", beat.directorySlots.count, Topology.directoryLimit),

@@ -48,6 +48,7 @@ struct HeartbeatReader {
         if message.hasState { beat.isInMaintenance = message.state.maintenance }
         if isFull {
             (beat.problems, beat.peerFailures) = (message.directoryProblems, message.peerFailures)
+            beat.keyMarks = message.keyMarks
         }
         (beat.takesDirectives, beat.isStopping) = (message.takesDirectives, message.isStopping)
         (beat.statuses, beat.absences) = (message.replicaStatuses, message.volumeAbsences)

@@ -9,7 +9,8 @@ import Wire
 extension Advice {
     var servers: [Trouble] {
         [
-            identityConflicts, peerFailures, duplicates, silentServers, damage, directories,
+            identityConflicts, keyMismatches, peerFailures, duplicates, silentServers, damage,
+            directories,
             fullDisks, absentServers,
         ].compactMap(\.self)
     }
@@ -24,6 +25,16 @@ extension Advice {
                 + "whose files are outdated. If both have taken changes, give one an id of its own by "
                 + "deleting `vol_dir.uuid` and `*.replica` in its directories; its replicas are then compared."
         )
+    }
+
+    private var keyMismatches: Trouble? {
+        let lines = KeyMismatch.all(in: view.topology, leaderMark: view.keyMark)
+        guard !lines.isEmpty else { return nil }
+        return Trouble(
+            .unwritable, "The keys for write tokens differ", reasons: lines.limited,
+            remedy:
+                "Writes to these servers fail. Give all masters and volume servers the same `key` under "
+                + "`[jwt.signing]` in security.toml, and send them SIGHUP.")
     }
 
     private var peerFailures: Trouble? {
@@ -47,8 +58,8 @@ extension Advice {
             .attention, "A volume server has a second copy of a volume", reasons: lines.limited,
             remedy:
                 "That copy may have files that the served one lacks. To have it compared, move its "
-                + "files to a directory of a volume server that has no replica of the volume, and restart "
-                + "that server. To discard it, delete its files.")
+                + "files to a directory of a volume server that has no replica of the volume, which may be a "
+                + "temporary one, and restart that server. To discard it, delete its files.")
     }
 
     private func problems(where isWanted: (String) -> Bool) -> [String] {

@@ -1,3 +1,4 @@
+import Access
 import Allocation
 import Cluster
 import Model
@@ -14,14 +15,17 @@ struct LeaderView {
     let foreigner: String?
     /// Why servers are being rejected that claim another one's id or directory.
     let identityConflicts: [String]
+    /// The mark of the key with which this master signs write tokens; 0 for none.
+    let keyMark: UInt32
     /// Seconds that this leader waits for servers that were there before; `nil` when it does not.
     let secondsLeft: Int?
     /// The addresses of those that have not come.
     let awaited: [String]
 
     /// `nil` unless this master leads.
-    init?(_ shared: MasterShared) {
+    init?(_ shared: MasterShared, keyMark: UInt32) {
         guard let leader = shared.leader else { return nil }
+        self.keyMark = keyMark
         topology = shared.topology
         scheduler = leader.scheduler
         conditions = shared.conditions
@@ -56,7 +60,10 @@ struct ClusterView {
 }
 
 extension MasterCore {
-    var leaderView: LeaderView? { shared.withLock { LeaderView($0) } }
+    var leaderView: LeaderView? {
+        let mark = policy.writeTokens.marks[0]
+        return shared.withLock { LeaderView($0, keyMark: mark) }
+    }
 
     /// Judges every volume, which takes a while; `visit` sees those with an issue.
     func clusterView(visit: (VolumeHealth) -> Void = { _ in }) -> ClusterView {

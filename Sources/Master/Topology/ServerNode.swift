@@ -69,6 +69,8 @@ struct ServerNode {
     private(set) var problems: [String: String] = [:]
     /// Why it cannot send changes to other servers, by their address.
     private(set) var peerFailures: [String: String] = [:]
+    /// The `TokenKeys.marks` of its write tokens; empty if it does not tell.
+    private(set) var keyMarks: [UInt32] = []
     /// It takes no new volumes for as long as its operator says.
     private(set) var isInMaintenance = false
     /// It remembers this cluster, so its volumes are this cluster's.
@@ -147,6 +149,7 @@ struct ServerNode {
         // any other cluster's name is refused
         if !beat.topologyID.isEmpty { isKnown = true }
         if let reported = beat.problems { problems = reported }
+        if let marks = beat.keyMarks { keyMarks = marks }
         if let reported = beat.peerFailures, reported != peerFailures {
             (peerFailures, areFactsStale) = (reported, true)
         }

@@ -6,7 +6,7 @@ internal import Synchronization
 ///
 /// The file is one sector, so that an overwrite in place is whole or absent after a power failure.
 package struct ReplicaFile: Sendable, Equatable {
-    private static let length = 512
+    static let length = 512
     /// `WRP` and the format version.
     private static let magic: UInt32 = 0x5752_5001
 

@@ -106,6 +106,7 @@ extension VolumeStore {
         do throws(NeedleError) {
             if places.count > 1 { number = try newest(places, name) }
             let directory = configuration.directories[number]
+            fetchReplicaFile(of: name, into: number)
             let (volume, found) = try Volume.open(
                 paths: configuration.paths(number, name), environment: environment(number),
                 diskID: UInt32(number), diskType: directory.diskType,
@@ -140,6 +141,24 @@ extension VolumeStore {
         }
         if isClosed, case .open(let volume) = slot { volume.close() }
         changed()
+    }
+
+    /// Takes along a replica file that was left behind when the volume was moved here by hand.
+    private func fetchReplicaFile(of name: VolumeName, into number: Int) {
+        let (disk, paths) = (configuration.disk, configuration.paths(number, name))
+        guard configuration.directories.count > 1, !disk.exists(paths.replica) else { return }
+        for other in configuration.directories.indices
+        where other != number && space.failures[other] == nil
+            && workers[other].monitor?.isSlow != true
+        {
+            let old = configuration.paths(other, name)
+            guard disk.exists(old.replica), !disk.exists(old.data),
+                let bytes = try? disk.readFile(old.replica, limit: ReplicaFile.length),
+                (try? disk.replaceFile(paths.replica, in: paths.directory, with: bytes)) != nil
+            else { continue }
+            try? disk.remove(old.replica)
+            return
+        }
     }
 
     /// Which of several directories has the copy of a volume that was changed last.

@@ -16,6 +16,7 @@ struct HeartbeatComposer {
     private var toldSlots: [DirectorySlots] = []
     private var toldProblems: [String: String] = [:]
     private var toldPeerFailures: [String: String] = [:]
+    private var toldKeyMarks: [UInt32] = []
     private var toldHeld: [VolumeID] = []
     private var toldState: UInt32 = 0
     private var toldStatuses: [VolumeID: ReplicaStatus] = [:]
@@ -70,6 +71,7 @@ struct HeartbeatComposer {
         toldSlots = report.directorySlots
         toldProblems = report.directoryProblems
         toldPeerFailures = report.peerFailures
+        toldKeyMarks = report.keyMarks
         toldHeld = report.heldVolumes
         toldState = report.stateVersion
         toldClosed = report.closedDirectories
@@ -104,6 +106,7 @@ struct HeartbeatComposer {
         message.topologyID = topologyID
         message.directoryProblems = report.directoryProblems
         message.peerFailures = report.peerFailures
+        message.keyMarks = report.keyMarks
         return message
     }
 
@@ -111,6 +114,7 @@ struct HeartbeatComposer {
         report.directorySlots != toldSlots || report.directoryProblems != toldProblems
             || report.stateVersion != toldState || report.heldVolumes != toldHeld
             || report.closedDirectories != toldClosed || report.peerFailures != toldPeerFailures
+            || report.keyMarks != toldKeyMarks
     }
 
     /// The whole list.

@@ -19,6 +19,7 @@ extension ReplicaStatus {
             configured = ReplicaPlacement(stored: UInt8(clamping: message.configured))
         }
         standby = message.standby
+        isEarlierRelease = !message.keepsReplicaFile
         (scrubbedAt, isScrubOverdue) = (message.scrubbedAt, message.scrubOverdue)
         (wasActive, storedEpoch, movedFrom) = (
             message.wasActive, message.storedEpoch, message.movedFrom
@@ -40,6 +41,7 @@ extension ReplicaStatus {
             $0.standby = standby
             $0.scrubbedAt = scrubbedAt
             $0.scrubOverdue = isScrubOverdue
+            $0.keepsReplicaFile = !isEarlierRelease
             $0.wasActive = wasActive
             $0.storedEpoch = storedEpoch
             $0.movedFrom = movedFrom

@@ -67,6 +67,11 @@ struct LocalChunkFetcher: ChunkFetcher {
             switch rule {
             case .local: open(chunk, in: volume, isConfirmed: true, loop, then)
             case .unconfirmed, .pending: unconfirmed(then)
+            case .remembered(let members):
+                guard let remote else { return unconfirmed(then) }
+                then(
+                    .success(remote.reader(of: chunk, at: members, on: loop, fallback: unconfirmed))
+                )
             case .witnesses(let witnesses, let isMember):
                 guard let remote else { return then(.failure(LocalChunkFetcher.stale(chunk))) }
                 guard !witnesses.isEmpty else { return remote.open(chunk, on: loop, then: then) }
@@ -187,7 +192,7 @@ struct LocalChunkFetcher: ChunkFetcher {
             case .local: break
             case .witnesses(_, isMember: false): return nil
             // the read finds out, with or without a witness
-            case .witnesses, .unconfirmed, .pending: return true
+            case .witnesses, .remembered, .unconfirmed, .pending: return true
             }
             if volume.mayBeOutdated(chunk.key) || (try? volume.isLive(chunk.key)) ?? true {
                 return true

@@ -15,6 +15,7 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
     let access: AccessControl
     /// Chunks that need not be asked for again.
     let seen = ChunksSeen()
+    let silentPeers = SilentPeers()
 
     func forward(
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
@@ -22,6 +23,17 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
     ) {
         copies.instruments.handlers.add("proxyReadRequest")
         ReadForward(copies, request, exchange, fileID.volume, locations, otherwise).tryNext()
+    }
+
+    func forwardBriefly(
+        _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
+        otherwise: @escaping (ReadMisses) -> Void
+    ) {
+        copies.instruments.handlers.add("proxyReadRequest")
+        let forward = ReadForward(
+            copies, request, exchange, fileID.volume, silentPeers.others(of: locations), otherwise)
+        forward.silentPeers = silentPeers
+        forward.tryNext()
     }
 
     /// The token with which this server reads a chunk; `nil` without a key.
@@ -159,6 +171,9 @@ private final class ReadForward: AnswerReceiver {
     /// Whether an answer is on its way to the client.
     private var hasBegun = false
     private let body = AnswerStream()
+    /// Set if a server that is slow to begin its answer is given up and noted.
+    var silentPeers: SilentPeers?
+    private var deadline: LoopTimer?
 
     /// How long a server may take to go on with its answer.
     private static let timeout = Duration.seconds(20)
@@ -188,15 +203,26 @@ private final class ReadForward: AnswerReceiver {
                 headers: Passing.headers(of: request)))
         message.isHead = isHead
         message.timeout = ReadForward.timeout
+        if let silentPeers {
+            deadline = exchange.loop.after(SilentPeers.timeout) { [self] in
+                silentPeers.note(location)
+                call?.cancel()
+                tryNext()
+            }
+        }
         call = copies.client.open(message, on: exchange.loop, receiver: self)
     }
 
     // MARK: From the holder
 
     func begin(_ head: AnswerHead) {
+        deadline.take()?.cancel()
         guard head.status != 404, head.status < 500 else {
             if head.status == 404 { misses.hasNotFound = true } else { misses.isUncertain = true }
             if head.status == 500 { misses.hasFailed = true }
+            if let epoch = head.withHeader(ReadMisses.epochHeader, MemberMessage.number) {
+                misses.storedEpochs.append(epoch)
+            }
             // it may not have the volume any more
             if head.status == 503 { copies.holders.doubt(volume) }
             // A short answer is read to its end, so that the connection can serve again.
@@ -234,6 +260,7 @@ private final class ReadForward: AnswerReceiver {
     func end() { body.end() }
 
     func failed(_ error: ClientError) {
+        deadline.take()?.cancel()
         guard hasBegun else {
             misses.isUncertain = true
             copies.holders.doubt(volume)

@@ -15,6 +15,11 @@ protocol ReadForwarder: Sendable {
     func forward(
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
         otherwise: @escaping (ReadMisses) -> Void)
+
+    /// The same for a read that this server could answer itself, and that therefore waits only briefly.
+    func forwardBriefly(
+        _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
+        otherwise: @escaping (ReadMisses) -> Void)
 }
 
 /// What the servers said that did not deliver a file.
@@ -25,6 +30,10 @@ struct ReadMisses {
     var hasFailed = false
     /// One did not say whether the file exists.
     var isUncertain = false
+    /// The stored epochs of replicas that wait for a leader.
+    var storedEpochs: [UInt64] = []
+
+    static let epochHeader: StaticString = "x-stored-epoch"
 }
 
 extension ReadAnswer {
@@ -107,6 +116,27 @@ enum ReadElsewhere {
             // Damage on a witness must not turn into an old version from here.
             if misses.hasFailed { return job.send(.failure(500)) }
             misses.hasNotFound ? job.send(.failure(404)) : otherwise()
+        }
+    }
+
+    /// Answers a read of a replica that no leader has spoken to, and that may have been excluded.
+    static func ask(remembered members: [String], of volume: Volume, _ job: ReadJob) {
+        let epoch = volume.replicaFile?.epoch ?? 0
+        guard !job.request.isFromServer, let forwarder = job.context.forwarder else {
+            var answer = ReadAnswer.unavailable
+            answer.extras.append((ReadMisses.epochHeader, "\(epoch)"))
+            return job.send(answer)
+        }
+        forwarder.forwardBriefly(
+            job.request, job.exchange, fileID: job.fileID, to: members.shuffled()
+        ) { misses in
+            if misses.hasFailed { return job.send(.failure(500)) }
+            if misses.hasNotFound { return job.send(.failure(404)) }
+            // Epochs are offset by the masters' authority, so only a small difference means anything.
+            let isBehind = misses.storedEpochs.contains {
+                $0 != 0 && (1..<1 << 40).contains($0 &- epoch)
+            }
+            isBehind ? job.send(.unavailable) : job.unconfirmed.read(volume)
         }
     }
 

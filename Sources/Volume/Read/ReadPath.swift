@@ -31,6 +31,7 @@ enum ReadPath {
             switch rule {
             case .local: job.read(volume)
             case .unconfirmed, .pending: job.unconfirmed.read(volume)
+            case .remembered(let members): ReadElsewhere.ask(remembered: members, of: volume, job)
             case .witnesses(let witnesses, let isMember):
                 ReadElsewhere.ask(witnesses, job) {
                     isMember ? job.unconfirmed.read(volume) : job.send(.unavailable)

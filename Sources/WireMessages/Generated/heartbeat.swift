@@ -59,6 +59,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     public mutating func clearReplicaDigest() { _replicaDigest = nil }
     private var _replicaDigest: UInt64?
     public var peerFailures: [String: String] = [:]
+    public var keyMarks: [UInt32] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -100,6 +101,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1010: try reader.read(&isStopping)
         case 1011: try reader.read(&_replicaDigest)
         case 1012: try reader.read(&peerFailures)
+        case 1013: try reader.read(&keyMarks)
         default: reader.keep()
         }
     }
@@ -141,6 +143,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1010, isStopping)
         writer.write(1011, _replicaDigest)
         writer.write(1012, peerFailures)
+        writer.write(1013, keyMarks)
     }
 }
 

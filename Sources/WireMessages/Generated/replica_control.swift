@@ -25,6 +25,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
     public var wasActive = false
     public var storedEpoch: UInt64 = 0
     public var movedFrom: UInt64 = 0
+    public var keepsReplicaFile = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -45,6 +46,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         case 16: try reader.read(&wasActive)
         case 17: try reader.read(&storedEpoch)
         case 18: try reader.read(&movedFrom)
+        case 19: try reader.read(&keepsReplicaFile)
         default: reader.keep()
         }
     }
@@ -65,6 +67,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         writer.write(16, wasActive)
         writer.write(17, storedEpoch)
         writer.write(18, movedFrom)
+        writer.write(19, keepsReplicaFile)
     }
 }
 

@@ -48,7 +48,9 @@ struct ClusterFile: Sendable {
             guard memory.topologyID.isEmpty || memory.topologyID == found.topologyID else {
                 throw .state(
                     "\(directory) belongs to cluster \(found.topologyID), \(origin) to "
-                        + "\(memory.topologyID): one server cannot be in both; check -dir")
+                        + "\(memory.topologyID): one server cannot be in both; check -dir, or "
+                        + "delete \(ClusterFile.name) in the directory that is to change its cluster"
+                )
             }
             memory.topologyID = found.topologyID
             memory.epoch = max(memory.epoch, found.epoch)

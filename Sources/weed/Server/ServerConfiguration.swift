@@ -1,4 +1,5 @@
 internal import Model
+internal import Platform
 internal import RaftLog
 
 /// What `weed server` was asked to do, checked.
@@ -18,7 +19,9 @@ struct ServerConfiguration: Sendable {
         master = try MasterSettings(
             flags.master, process,
             directory: flags.master.dir
-                ?? ServerConfiguration.masterDirectory(among: volume.directories.map(\.path)))
+                ?? ServerConfiguration.masterDirectory(
+                    among: volume.directories.map(\.path),
+                    isAlone: ["", "none"].contains(flags.master.peers)))
         try Checked.distinct([
             ("master.port", master.ports.http), ("master.port.grpc", master.ports.grpc),
             ("volume.port", volume.ports.http), ("volume.port.grpc", volume.ports.grpc),
@@ -31,7 +34,8 @@ struct ServerConfiguration: Sendable {
     }
 
     /// The data directory that has the master's state, whatever the order of `-dir`; at the first start, the first one.
-    private static func masterDirectory(among directories: [String]) throws(CommandFailure)
+    private static func masterDirectory(among directories: [String], isAlone: Bool)
+        throws(CommandFailure)
         -> String
     {
         let found = directories.filter(RaftLog.hasState)
@@ -41,6 +45,15 @@ struct ServerConfiguration: Sendable {
                     + "this cluster uses with -master.dir; `weed raft status -mdir=<directory>` shows each"
             )
         }
-        return found.first ?? directories[0]
+        if let directory = found.first { return directory }
+        // A new master would take over the other directories, which could then not go back to their cluster.
+        let known = directories.filter { PosixDisk().exists("\($0)/\(ClusterFile.name)") }
+        guard isAlone, let other = known.first, other != directories[0] else {
+            return directories[0]
+        }
+        throw .state(
+            "\(other) belongs to a cluster, but no -dir has the state of its master: mount the disk of "
+                + "\(directories[0]), or, if that is lost, start a new master with "
+                + "-master.dir=\(directories[0].shellWord)")
     }
 }

@@ -1,7 +1,9 @@
+import HTTPServer
 import Model
 import Needles
 import ReplicaControl
 import Replication
+import Sockets
 import Testing
 
 @testable import Volume
@@ -36,6 +38,32 @@ struct EpochReadTests {
             found.append(answer.status == 200 ? Int(answer.body.first ?? 0) : answer.status)
         }
         return found
+    }
+
+    @Test(
+        "without a leader, a replica serves its own content unless a peer has stored a newer epoch")
+    func rememberedMembers() async throws {
+        try await CopiesFixture.withCatalog(2) { cluster in
+            try await FakeHolder.run { _, exchange in
+                exchange.loop.after(.seconds(30)) { exchange.respond(500, body: .empty) }
+            } _: { silent, holder in
+                for index in 0..<2 {
+                    try await cluster.plant([UInt8(index)], as: Self.changed, on: index)
+                    var content = ReplicaFile(directory: 1, wasActive: true)
+                    content.epoch = CopiesFixture.authority + 2 - UInt64(index)
+                    content.peers = [cluster[1 - index].service.url] + (index == 0 ? [silent] : [])
+                    try cluster.volume(index).updateReplicaFile { file in
+                        file = content
+                        return false
+                    }
+                }
+                #expect(try await cluster[1].send("GET", "/\(Self.changed)").status == 503)
+                for _ in 0..<3 {
+                    #expect(try await cluster[0].send("GET", "/\(Self.changed)").body == [0])
+                }
+                #expect(holder.requests.count == 1)
+            }
+        }
     }
 
     @Test(

@@ -1,0 +1,33 @@
+import Model
+
+/// Finds the volume servers that refuse the write tokens of the leader, or of a server that shares a volume with them.
+///
+/// This needs no failed write, and also covers volumes in compatibility mode, whose servers do not check each other.
+enum KeyMismatch {
+    /// One line for each refusing server; `leaderMark` is that of the leader's signing key, or 0.
+    static func all(in topology: Topology, leaderMark: UInt32) -> [String] {
+        let servers = topology.sortedServers.filter { !$0.keyMarks.isEmpty }
+        let signers = Dictionary(grouping: servers) { $0.keyMarks[0] }
+        return servers.filter { $0.keyMarks.count > 1 }.compactMap { server in
+            let accepted = server.keyMarks.dropFirst()
+            guard accepted.contains(leaderMark) else {
+                return "\(server.url) needs write tokens, and the leader has "
+                    + describe(leaderMark)
+            }
+            for (mark, peers) in signers.sorted(by: { $0.key < $1.key })
+            where !accepted.contains(mark) {
+                guard let peer = peers.first(where: { sharesVolume($0, server) }) else { continue }
+                return "\(server.url) needs write tokens, and \(peer.url) has " + describe(mark)
+            }
+            return nil
+        }
+    }
+
+    private static func describe(_ mark: UInt32) -> String { mark == 0 ? "no key" : "another key" }
+
+    private static func sharesVolume(_ one: ServerNode, _ other: ServerNode) -> Bool {
+        one.volumes.values.contains {
+            $0.info.replication.copies > 1 && other.volumes[$0.info.id] != nil
+        }
+    }
+}
