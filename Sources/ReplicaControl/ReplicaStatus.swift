@@ -58,7 +58,7 @@ package struct ReplicaStatus: Sendable, Hashable {
 
     /// It was allowed to take changes from clients at some time.
     package var wasActive = false
-    /// The masters' authority plus the last epoch in which it was known to be current; 0 for none.
+    /// The masters' authority plus the last epoch in which it was a member; 0 for none.
     package var storedEpoch: UInt64 = 0
     /// The checksum of the id of the directory that its files came from; 0 if they were made where they are.
     package var movedFrom: UInt64 = 0

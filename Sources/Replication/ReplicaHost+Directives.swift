@@ -130,7 +130,7 @@ extension ReplicaHost {
         }
         guard !isDone else { return }
         let (volume, recorder) = (replica.volume, recorder(replica))
-        let epoch = activation.mode == .compatibility ? nil : storedEpoch(of: directive, replica)
+        let epoch = storedEpoch(of: directive, replica)
         try await whileFenced(replica, directive) {
             // A directory that is full or cannot be written must not keep its replicas from serving.
             try? recorder.activate(epoch: epoch, peers: activation.peers)

@@ -34,12 +34,12 @@ struct ReplicaRecorder: Sendable {
         }
     }
 
-    /// `epoch` is `nil` in compatibility mode, where an activation says nothing about the content.
-    func activate(epoch: UInt64?, peers: [String]) throws(NeedleError) {
+    /// The epoch of compatibility mode vouches for nothing, but it shows that a restored catalog is out of date.
+    func activate(epoch: UInt64, peers: [String]) throws(NeedleError) {
         try volume.updateReplicaFile { file in
             let old = file
             var new = ReplicaFile(directory: directory, wasActive: true)
-            (new.epoch, new.peers) = (epoch ?? old?.epoch ?? 0, peers)
+            (new.epoch, new.peers) = (epoch, peers)
             file = new
             return old.map { !$0.wasActive || $0.directory != directory } ?? false
         }

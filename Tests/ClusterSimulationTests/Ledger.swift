@@ -170,8 +170,6 @@ final class Ledger {
                 }
                 return nil
             }
-            // A delete is lost only if an older file is left somewhere.
-            guard before[key].content != .absent || hasFile(key, of: id) else { return nil }
             return Loss(
                 key: key, promise: promise, record: before[key], replacement: records?[key].content,
                 isMerge: isMerge,
@@ -215,15 +213,14 @@ final class Ledger {
         volumes[id]?.disks[disk]?[key]
     }
 
+    /// What all disks have under a key.
+    func contents(_ key: Int, of id: VolumeID) -> [Content] {
+        volumes[id]?.disks.values.map { $0[key].content } ?? []
+    }
+
     private func disks(having key: Int, of id: VolumeID) -> [DiskNumber] {
         (volumes[id]?.disks ?? [:]).filter { isCurrent($0.value[key].content, key, of: id) }
             .map(\.key)
-    }
-
-    private func hasFile(_ key: Int, of id: VolumeID) -> Bool {
-        volumes[id]?.disks.values.contains {
-            if case .file = $0[key].content { true } else { false }
-        } ?? false
     }
 
     private func key(_ number: Int, of id: VolumeID) -> Key? { volumes[id]?.keys[number] }

@@ -89,6 +89,10 @@ final class LossChecker {
         let disk = server.machine.diskNumber
         checkForeignFile(in: records, of: id, on: server)
         for loss in ledger.observe(records, on: disk, of: id, .product(isMerge: isMerge)) {
+            // A delete is lost only if an older file is left somewhere.
+            guard loss.record.content != .absent || hasUnexpiredFile(loss.key, of: id) else {
+                continue
+            }
             guard
                 let limit = limit(for: loss, of: id, on: server.machine)
             else {
@@ -102,19 +106,26 @@ final class LossChecker {
         }
     }
 
+    private func hasUnexpiredFile(_ key: Int, of id: VolumeID) -> Bool {
+        guard let history = world.oracle.volumes[id] else { return false }
+        return ledger.contents(key, of: id).contains {
+            if case .file = world.oracle.visible($0, in: history) { true } else { false }
+        }
+    }
+
     private func checkForeignFile(in records: [Ledger.Record]?, of id: VolumeID, on server: Server)
     {
         let disk = server.machine.diskNumber
-        guard let file = foreignFiles[id]?[disk], records?[file.key].content != .file(file.number)
-        else { return }
-        foreignFiles[id]?[disk] = nil
-        // After an adoption or a merge the file is this cluster's, and clients may replace it.
-        let isReplaced = world.oracle.operations[file.number...].contains {
-            $0.volume == id && $0.key == file.key && $0.disks.contains(disk)
-        }
+        guard let file = foreignFiles[id]?[disk] else { return }
+        // After an adoption or a merge the file is this cluster's, and may be copied or replaced.
         let isElsewhere = world.machines.contains {
             $0 !== server.machine
                 && ledger.record(file.key, on: $0.diskNumber, of: id)?.content == .file(file.number)
+        }
+        guard isElsewhere || records?[file.key].content != .file(file.number) else { return }
+        foreignFiles[id]?[disk] = nil
+        let isReplaced = world.oracle.operations[file.number...].contains {
+            $0.volume == id && $0.key == file.key && $0.disks.contains(disk)
         }
         guard !isReplaced, !isElsewhere, !server.machine.hasSaved(file.number, of: id) else {
             return
@@ -164,7 +175,8 @@ final class LossChecker {
         for key in 0..<History.keyCount {
             guard let promise = ledger.promise(key, of: id),
                 let holder = connected.first(where: { promise.holders.contains($0.diskNumber) }),
-                let record = ledger.record(key, on: holder.diskNumber, of: id)
+                let record = ledger.record(key, on: holder.diskNumber, of: id),
+                ledger.isCurrent(record.content, key, of: id)
             else { continue }
             world.coverage.count("checked healthy keys")
             for machine in named {

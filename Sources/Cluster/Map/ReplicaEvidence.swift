@@ -52,6 +52,9 @@ struct ReplicaEvidence {
         guard !isCatalogOutdated else { return false }
         if let replica {
             guard let status = replica.status, !status.isOutsideCatalog else { return false }
+            // It was a member under other masters, of which this catalog knows nothing.
+            let stored = ReplicaEvidence.storedEpoch(status, authority: set.authority)
+            guard status.storedEpoch == 0 || stored != nil else { return false }
         }
         switch set.row[directory] {
         case nil, .member: return false

@@ -230,7 +230,10 @@ struct Checker<Map: ClusterMap> {
 
     /// A volume with a TTL goes when its last file expires; one that never had a file would stay for ever.
     private mutating func expiry() -> Job? {
-        guard !set.row.ttl.isNone, set.isWhole,
+        let haveOthersExpired =
+            !set.members.isEmpty && !set.missing.isEmpty
+            && set.missing.allSatisfy { $0.absence == .expired }
+        guard !set.row.ttl.isNone, set.isWhole || haveOthersExpired,
             set.members.allSatisfy({ $0.info.fileCount == 0 && $0.info.size <= 8 })
         else {
             note.emptySince = nil

@@ -7,8 +7,10 @@ extension JobRun {
     /// Has each damaged member fetch its files from any other replica.
     func heal() async throws(StepError) {
         let set = try look()
+        var stillDamaged = 0
         for member in set.responsive where set.needsHealing(member) {
             let reply = try await heal(member, in: set, readsAll: false)
+            if reply.status.damagedFiles > 0 { stillDamaged += 1 }
             guard reply.files > 0 else { continue }
             // Only damage that stays is worth a longer pause.
             remember { $0.backOffs[.heal] = nil }
@@ -16,6 +18,9 @@ extension JobRun {
                 .info, "volume \(id): repaired \(reply.files) damaged files on \(member.server.url)"
             )
         }
+        // A member that cannot tell which version it has lost gets that of an intact member by a reconfiguration.
+        guard set.isAuditable, (1..<set.members.count).contains(stillDamaged) else { return }
+        try await update { row in if row.mode == .epochs { row.endEpoch() } }
     }
 
     private func heal(

@@ -30,6 +30,12 @@ extension Reconfiguration {
         guard witnesses.count == set.row.members.count else {
             return .unknown("a member that is away or restarted may have left a change unfinished")
         }
+        let stored = witnesses.compactMap(\.replica.status).compactMap {
+            ReplicaEvidence.storedEpoch($0, authority: set.authority)
+        }
+        if stored.max() ?? .max < set.row.memberEpoch, set.row.members.count < set.wanted {
+            return .unknown("a member that was removed may have left a change unfinished")
+        }
         let results = await witnesses.inParallel { witness throws(StepError) in
             let peers = witnesses.filter { $0.directory != witness.directory }
                 .compactMap { $0.replica.peer(fence: epoch) }

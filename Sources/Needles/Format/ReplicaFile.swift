@@ -12,7 +12,7 @@ package struct ReplicaFile: Sendable, Equatable {
 
     /// The checksum of the id of the replica's directory; 0 if the file was unreadable.
     package var directory: UInt64
-    /// The masters' authority plus the last epoch in which the replica was known to be current; 0 for none.
+    /// The masters' authority plus the last epoch in which the replica was a member; 0 for none.
     package var epoch: UInt64 = 0
     /// Whether the replica was ever allowed to take changes from clients.
     package var wasActive: Bool
