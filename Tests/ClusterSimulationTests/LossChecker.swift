@@ -142,15 +142,13 @@ final class LossChecker {
         {
             return .faultAfterVerification
         }
-        if loss.replacement == .damaged, case .file(let number) = loss.record.content,
-            machine.hasSaved(number, of: id)
-        {
-            return .damageBesideFailedWrite
+        // A delete has no record to save.
+        var isSaved = true
+        if case .file(let number) = loss.record.content {
+            isSaved = machine.hasSaved(number, of: id)
         }
-        if loss.isMerge {
-            guard case .file(let number) = loss.record.content else { return .mergeByClocks }
-            if machine.hasSaved(number, of: id) { return .mergeByClocks }
-        }
+        if isSaved, loss.replacement == .damaged { return .damageBesideFailedWrite }
+        if isSaved, loss.isMerge { return .mergeByClocks }
         return limit(for: loss.promise, loss.record, of: id, on: machine.diskNumber)
     }
 
