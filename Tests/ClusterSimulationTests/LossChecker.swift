@@ -124,8 +124,9 @@ final class LossChecker {
         }
         guard isElsewhere || records?[file.key].content != .file(file.number) else { return }
         foreignFiles[id]?[disk] = nil
-        let isReplaced = world.oracle.operations[file.number...].contains {
+        let isReplaced = world.oracle.operations.contains {
             $0.volume == id && $0.key == file.key && $0.disks.contains(disk)
+                && $0.ended >= file.began
         }
         guard !isReplaced, !isElsewhere, !server.machine.hasSaved(file.number, of: id) else {
             return

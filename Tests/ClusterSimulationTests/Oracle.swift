@@ -160,7 +160,7 @@ final class Oracle {
     func inventForeignFile(in id: VolumeID) -> Operation {
         let file = Operation(
             number: operations.count, volume: id, key: operations.count % History.keyCount,
-            isDelete: false, began: 0)
+            isDelete: false, began: now())
         file.ended = 0
         operations.append(file)
         return file

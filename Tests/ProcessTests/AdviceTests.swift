@@ -117,7 +117,7 @@ extension BlackBox {
             } else {
                 #expect(
                     try cluster.succeed(try cluster.advice("volume delete")).contains(
-                        "although 1 file"))
+                        "although 1 of the files"))
             }
             try cluster.awaitHealth()
         }
