@@ -159,6 +159,9 @@ extension World {
         }
         if plant == .roles {
             status.storedEpoch = register.catalog.authority &+ row.memberEpoch
+        } else if row[server.machine.directory] == .member {
+            // The leader would otherwise unlist the new member again.
+            status.movedFrom = 0
         } else if row[server.machine.directory] == nil {
             let directories = register.catalog.directories
             status.movedFrom =
