@@ -73,13 +73,17 @@ let package = Package(
                 "Access", "HTTPServer", "HTTPClient", "Wire", "Metrics", "Model", "Needles",
                 "Platform",
                 "CGzip", "Bytes", "Sockets", "Log", "Digests", "Pages", "RPC", "WireMessages",
-                "Replication", "ReplicaControl", "Images",
+                "Replication", "ReplicaControl", "Images", "ClusterClient",
             ], swiftSettings: strict),
         library("Replication", ["Model", "Needles", "ReplicaControl"]),
         library("Cluster", ["Allocation", "Model", "ReplicaControl"]),
         library(
             "ClusterClient",
-            ["Bytes", "Model", "Needles", "Platform", "RPC", "Wire", "WireMessages"]),
+            [
+                "Access", "Bytes", "Cluster", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
+                "Platform",
+                "RPC", "ReplicaControl", "Sockets", "Wire", "WireMessages",
+            ]),
         library("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library("RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
         .target(
@@ -145,7 +149,7 @@ let package = Package(
                 "Access", "Volume", "HTTPServer", "HTTPClient", "Needles", "Wire", "WireMessages",
                 "RPC",
                 "Model", "Platform", "Bytes", "Sockets", "Log", "Digests", "TestSupport",
-                "Replication", "ReplicaControl",
+                "Replication", "ReplicaControl", "ClusterClient",
             ]),
         tests(
             "ReplicationTests",

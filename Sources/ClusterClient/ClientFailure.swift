@@ -1,7 +1,47 @@
-/// Why work on a cluster's servers did not succeed.
+package import Needles
+
+/// Why an operation on a cluster or on local files did not succeed.
 package struct ClientFailure: Error, CustomStringConvertible {
     /// What, where, and what to do next.
     package let description: String
+    /// Whether a setting or the state on disk has to change before another attempt can succeed.
+    package private(set) var isPermanent = false
 
-    init(_ description: String) { self.description = description }
+    /// A failure at run time.
+    package init(_ description: String) { self.description = description }
+
+    /// A failure that another attempt will not cure.
+    package static func state(_ description: String) -> ClientFailure {
+        var failure = ClientFailure(description)
+        failure.isPermanent = true
+        return failure
+    }
+
+    /// A failure of the storage engine.
+    package init(_ error: NeedleError) {
+        switch error {
+        case .inUse, .damaged, .invalid: self = .state(error.description)
+        default: self.init(error.description)
+        }
+    }
+
+    /// Any error.
+    package init(thrown error: any Error) {
+        switch error {
+        case let error as ClientFailure: self = error
+        case let error as NeedleError: self.init(error)
+        default: self.init("\(error)")
+        }
+    }
+
+    /// Runs `body`, and converts whatever it throws.
+    package static func catching<Value>(
+        _ body: () async throws -> Value
+    ) async throws(ClientFailure) -> Value {
+        do {
+            return try await body()
+        } catch {
+            throw ClientFailure(thrown: error)
+        }
+    }
 }

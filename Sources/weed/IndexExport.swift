@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Log
 internal import Model

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Dispatch
 internal import Model
 internal import Synchronization
@@ -6,20 +7,11 @@ internal import Synchronization
 ///
 /// It is drawn only on a terminal, five times a second however often it is advanced. Lines printed through
 /// `Terminal` or `StandardOutput` erase it first. Any thread may call it.
-final class ProgressBar: Sendable {
-    /// What is counted.
-    enum Unit: Equatable {
-        case bytes
-        /// Things, by their plural: `files`.
-        case items(String)
-        /// A fraction without a meaningful amount: only the percentage and the time left are shown.
-        case share
-    }
-
+final class ProgressBar: ProgressMeter {
     /// Everything that the line shows.
     struct Snapshot {
         var label: String
-        var unit = Unit.bytes
+        var unit = ProgressUnit.bytes
         var done: UInt64 = 0
         /// `nil` while it is not known.
         var total: UInt64?
@@ -44,7 +36,7 @@ final class ProgressBar: Sendable {
     private let state: Mutex<State>
 
     /// Starts a bar; it shows until `finish()` or until it is released.
-    init(_ label: String, total: UInt64? = nil, unit: Unit = .bytes) {
+    init(_ label: String, total: UInt64? = nil, unit: ProgressUnit = .bytes) {
         state = Mutex(State(shown: Snapshot(label: label, unit: unit, total: total)))
         if Terminal.showsStatus { schedule() }
     }

@@ -1,6 +1,6 @@
 import Bytes
 import Model
-import Needles
+@testable import Needles
 import Platform
 import Sockets
 import Synchronization

@@ -1,3 +1,5 @@
+import ClusterClient
+import Model
 import Testing
 
 @testable import weed
@@ -34,6 +36,6 @@ import Testing
         let task = try Line.read(
             VolumeAdmin.List.self, ["volume", "list", "9", "3-5", "4-6"])
         #expect(try task.numbers.ids() == [3, 4, 5, 6, 9])
-        #expect(VolumeNumbers.text([9, 4, 3, 5]) == "3-5, 9")
+        #expect(([9, 4, 3, 5] as [VolumeID]).ranges == "3-5, 9")
     }
 }

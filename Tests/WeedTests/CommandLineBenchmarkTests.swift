@@ -1,4 +1,5 @@
 import Bytes
+@testable import ClusterClient
 import Foundation
 import Model
 import TestSupport

@@ -1,4 +1,4 @@
-import ClusterClient
+@testable import ClusterClient
 import Glibc
 import Platform
 import Synchronization

@@ -1,4 +1,5 @@
 import Access
+@testable import ClusterClient
 import Model
 import RPC
 import Testing

@@ -1,4 +1,4 @@
-import ClusterClient
+@testable import ClusterClient
 import Model
 import Testing
 

@@ -1,3 +1,4 @@
+@testable import ClusterClient
 import Log
 import Sockets
 import Synchronization

@@ -1,3 +1,4 @@
+@testable import ClusterClient
 import Testing
 
 @testable import weed

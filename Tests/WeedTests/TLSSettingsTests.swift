@@ -1,3 +1,4 @@
+@testable import ClusterClient
 import Foundation
 import Security
 import Sockets

@@ -296,3 +296,18 @@ final class ChunkManifestReader: ContentReader {
         }
     }
 }
+
+extension ChunkManifest {
+    /// The chunks that parts of the whole touch, in order, none twice.
+    func chunks(in ranges: [ByteRange]) -> [FileID] {
+        var taken = Set<Int>()
+        for range in ranges where range.length > 0 {
+            var index = index(endingBehind: range.start)
+            while index < chunks.count, chunks[index].offset < range.start + range.length {
+                taken.insert(index)
+                index += 1
+            }
+        }
+        return taken.sorted().map { chunks[$0].fileID }
+    }
+}

@@ -48,7 +48,7 @@ enum ManifestDeletion {
         _ needle: StoredNeedle, pool: WorkerPool, chunks resolver: some ChunkResolver
     ) async -> Result<UInt64?, ChunkDeletionError> {
         do {
-            guard let parsed = try await pool.run({ try parse(needle) }) else {
+            guard let parsed = try await pool.run({ try needle.listedChunks() }) else {
                 return .success(nil)
             }
             try await delete(parsed.chunks, resolver)
@@ -68,25 +68,5 @@ enum ManifestDeletion {
             }
             try await group.waitForAll()
         }
-    }
-
-    /// Reads a manifest; `nil` for bytes that no reader can follow as one.
-    ///
-    /// Any upload can carry `cm=true`, and must stay deletable. Blocks.
-    static func parse(_ needle: StoredNeedle) throws -> (size: UInt64, chunks: [FileID])? {
-        do {
-            return try ManifestJSON.withBytes(of: needle) { try parse(json: $0) }
-        } catch is InflateError, is ChunkManifestError, is JSONScanner.Invalid {
-            return nil
-        }
-    }
-
-    private static func parse(json: ByteBuffer) throws -> (size: UInt64, chunks: [FileID]) {
-        var ids: [FileID] = []
-        let fields = try ManifestJSON(json) { chunk in
-            // what is no file id names nothing that could be deleted
-            if let id = try? FileID(chunk.fid) { ids.append(id) }
-        }
-        return (UInt64(clamping: fields.size), ids)
     }
 }

@@ -1,3 +1,4 @@
+internal import ClusterClient
 import Log
 import Model
 import Needles

@@ -1,4 +1,5 @@
 import Bytes
+internal import ClusterClient
 import Log
 import Model
 import Needles

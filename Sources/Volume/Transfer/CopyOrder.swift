@@ -1,3 +1,4 @@
+internal import ClusterClient
 import Needles
 import Synchronization
 import WireMessages

@@ -125,7 +125,7 @@ struct Undelete: Sendable {
 
     /// Restores none unless all can be; returns how many were deleted.
     private func restoreChunks(of manifest: StoredNeedle) async throws(Failure) -> Int {
-        let ids = try await onDisk { try ManifestDeletion.parse(manifest)?.chunks ?? [] }
+        let ids = try await onDisk { try manifest.listedChunks()?.chunks ?? [] }
         let deleted = try await undelete(chunks: ids, isDryRun: true)
         if !isDryRun { _ = try await undelete(chunks: deleted, isDryRun: false) }
         return deleted.count

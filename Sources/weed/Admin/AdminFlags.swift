@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Glibc
 internal import Model
@@ -61,20 +62,6 @@ struct VolumeNumbers: Sendable {
         }
         return ids.sorted()
     }
-
-    /// Numbers as people write them: `1-5, 7`.
-    static func text(_ ids: [VolumeID]) -> String {
-        var parts: [(first: VolumeID, last: VolumeID)] = []
-        for id in ids.sorted() {
-            if let last = parts.last?.last, last + 1 == id {
-                parts[parts.count - 1].last = id
-            } else {
-                parts.append((id, id))
-            }
-        }
-        return parts.map { $0.first == $0.last ? "\($0.first)" : "\($0.first)-\($0.last)" }
-            .joined(separator: ", ")
-    }
 }
 
 /// Asks before something is gone for good.
@@ -94,5 +81,23 @@ enum Confirmation {
         guard ["y", "yes"].contains(readLine()?.lowercased() ?? "") else {
             throw CommandFailure("nothing was deleted")
         }
+    }
+}
+
+extension MasterList: FlagValue {
+    /// The flag by which commands are told the masters.
+    init(_ flags: FlagReader, _ more: String = "") {
+        self = flags.value(
+            "master", or: "server", default: .standard,
+            "Comma-separated host:port of one or more masters\(more).")
+    }
+}
+
+extension MoveReports {
+    /// The flag that says how long nothing may move.
+    static func patience(_ flags: FlagReader) -> Int {
+        flags.value(
+            "patience", default: 60,
+            "Timeout in seconds: fail if nothing can be moved for this long.")
     }
 }

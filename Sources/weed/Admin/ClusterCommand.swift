@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import Platform
@@ -33,7 +34,7 @@ enum ClusterCommand {
             let answer = try ClusterClient.with(masters: masters, answerLimit: Status.answerLimit) {
                 client async throws(CommandFailure) in
                 // without a leader the first one says what is missing
-                let leader = try await Cluster.findLeader(masters, client)?.http
+                let leader = try await AdminSession.findLeader(masters, client)?.http
                 return try await Status.ask(leader, client)
             }
             guard let report = answer.decoded(ClusterReport.self) else {

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import Wire
@@ -20,7 +21,8 @@ enum CollectionCommand {
         init(_ flags: FlagReader) { admin = AdminFlags(flags) }
 
         func run() throws {
-            let found = try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            let found = try AdminSession.with(admin.masters) {
+                cluster async throws(CommandFailure) in
                 try await cluster.collections()
             }
             guard admin.format == .json else {
@@ -81,7 +83,8 @@ enum CollectionCommand {
 
         func run() throws {
             let name = name
-            let found = try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            let found = try AdminSession.with(admin.masters) {
+                cluster async throws(CommandFailure) in
                 await cluster.counted(try await cluster.volumesIncludingLost(collection: name))
             }
             guard !found.isEmpty else {
@@ -95,7 +98,7 @@ enum CollectionCommand {
                 "collection \(name): \(Quantity.count(found.count, "volume")), "
                 + "\(Quantity.count(files, "file")), \(Quantity.size(bytes))"
             try Confirmation.ask(fact, isGiven: isConfirmed)
-            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 func delete() async throws(CommandFailure) {
                     _ = try await cluster.ask(
                         MasterPb_Seaweed.collectionDelete, .with { $0.name = name },
@@ -121,7 +124,7 @@ enum CollectionCommand {
     }
 }
 
-extension Cluster {
+extension AdminSession {
     fileprivate func collections() async throws(CommandFailure) -> [MasterPb_CollectionStatistics] {
         try await ask(MasterPb_Seaweed.collectionStatistics, .init()).collections
             .sorted { $0.collection < $1.collection }

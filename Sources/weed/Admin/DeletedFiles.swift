@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Model
 internal import Wire
 
@@ -26,7 +27,7 @@ struct ListedDeletedFile: Decodable {
     }
 }
 
-extension Cluster {
+extension AdminSession {
     /// Hands on the files of one replica that were deleted within some seconds, or with 0 at any time.
     func deletedFiles(
         of id: VolumeID, on node: PeerAddress, within seconds: UInt64,

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Model
 internal import Synchronization
 internal import Wire
@@ -57,6 +58,29 @@ final class Outcomes: Sendable {
         let failures = items.count { !$0.isDone }
         guard failures == 0 else {
             throw CommandFailure("\(failures) of \(items.count) failed")
+        }
+    }
+}
+
+extension Outcomes {
+    /// Works on several volumes at a time, and tells in their order what came of it.
+    func note(
+        each ids: [VolumeID], on node: PeerAddress? = nil,
+        _ body: @escaping @Sendable (VolumeID) async throws(CommandFailure) -> String
+    ) async {
+        await OrderedWork.run(ids, parallel: AdminSession.jobsAtOnce) {
+            id -> (VolumeID, Result<String, CommandFailure>) in
+            do throws(CommandFailure) {
+                let text = try await body(id)
+                return (id, .success(text))
+            } catch {
+                return (id, .failure(error))
+            }
+        } deliver: { id, result in
+            switch result {
+            case .success(let text): done(id, on: node, text)
+            case .failure(let error): failed(id, on: node, error)
+            }
         }
     }
 }

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Model
 internal import ReplicaControl
 
@@ -5,7 +6,7 @@ internal import ReplicaControl
 extension VolumeAdmin.Delete {
     /// Also on servers that are away, when they return.
     static func submitDeletion(
-        of id: VolumeID, _ cluster: Cluster, _ outcomes: Outcomes
+        of id: VolumeID, _ cluster: AdminSession, _ outcomes: Outcomes
     ) async {
         do throws(CommandFailure) {
             let open = try await cluster.client.requireVolume(id).replicas.filter(\.isOpen)
@@ -24,7 +25,7 @@ extension VolumeAdmin.Delete {
 
     /// Deletes one replica with proof; by force only if the proof is refused and `isConfirmed`.
     static func submitRemoval(
-        of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: Cluster
+        of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: AdminSession
     ) async throws(CommandFailure) -> String {
         let listed = try await cluster.client.catalogVolume(id)
         guard let volume = listed, let own = volume.replica(on: node) else {
@@ -62,7 +63,7 @@ extension VolumeAdmin.Delete {
     /// Deletes a replica that the leader does not list; there is one only if its server cannot open it.
     private static func submitDiscard(
         of id: VolumeID, _ volume: CatalogVolume?, on node: PeerAddress, _ isConfirmed: Bool,
-        _ cluster: Cluster
+        _ cluster: AdminSession
     ) async throws(CommandFailure) -> String {
         let absence =
             volume.map {
@@ -82,7 +83,7 @@ extension VolumeAdmin.Delete {
     }
 }
 
-extension Cluster {
+extension AdminSession {
     /// Has the leader delete one replica.
     func remove(_ id: VolumeID, on node: PeerAddress, isForced: Bool) async throws(JobFailure) {
         try await perform("remove", id, [("node", node.http), ("force", "\(isForced)")]) {

@@ -36,7 +36,7 @@ extension VolumeAdmin {
         func run() throws {
             let (ids, node, isConfirmed) = (try numbers.ids(), node, isConfirmed)
             if node == nil {
-                let volumes = try Cluster.with(admin.masters) {
+                let volumes = try AdminSession.with(admin.masters) {
                     cluster async throws(CommandFailure) in
                     await cluster.counted(
                         try await cluster.volumes(named: ids, includingLost: true))
@@ -44,7 +44,7 @@ extension VolumeAdmin {
                 try Confirmation.ask(Delete.fact(volumes), isGiven: isConfirmed)
             }
             let outcomes = Outcomes(admin.format)
-            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 if try await cluster.client.hasJobs() {
                     try await cluster.checkUnlocked()
                     guard let node else {
@@ -82,9 +82,9 @@ extension VolumeAdmin {
 
         /// Deletes one replica, if the others hold its files.
         private static func replica(
-            of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: Cluster
+            of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: AdminSession
         ) async throws(CommandFailure) -> String {
-            let set = try await ReplicaSet(of: id, including: node, cluster)
+            let set = try await ProbedReplicas(of: id, including: node, cluster)
             let why = set.errors.isEmpty ? "" : " (\(set.errors.joined(separator: "; ")))"
             guard set.replicas.contains(where: { $0.node != node }) else {
                 throw CommandFailure(
@@ -109,7 +109,7 @@ extension VolumeAdmin {
 
         /// Why the other current replicas cannot stand in for one; `nil` when they can.
         private static func objection(
-            toDeleting node: PeerAddress, in set: ReplicaSet, _ cluster: Cluster
+            toDeleting node: PeerAddress, in set: ProbedReplicas, _ cluster: AdminSession
         ) async throws(CommandFailure) -> String? {
             guard let own = set.replicas.first(where: { $0.node == node }) else {
                 return "the replica cannot be read (\(set.errors.joined(separator: "; ")))"
@@ -132,17 +132,18 @@ extension VolumeAdmin {
             let away = volumes.flatMap { $0.entry?.missing.map(\.node) ?? [] }
             let files = volumes.reduce(0) { $0 + $1.files }
             let bytes = volumes.reduce(0) { $0 + $1.info.size }
+            let nodes = Set(volumes.flatMap(\.copies).map(\.node.http) + away).sorted()
+            let ids: [VolumeID] = volumes.map(\.id)
             return
-                "volume\(volumes.count == 1 ? "" : "s") \(VolumeNumbers.text(volumes.map(\.id))): "
+                "volume\(volumes.count == 1 ? "" : "s") \(ids.ranges): "
                 + "\(Quantity.count(files, "file")), \(Quantity.size(bytes)), on "
-                + Set(volumes.flatMap(\.copies).map(\.node.http) + away).sorted().joined(
-                    separator: ", ")
+                + nodes.joined(separator: ", ")
                 + (lost.isEmpty ? "" : "; the files of unavailable volumes are not counted")
         }
     }
 }
 
-extension Cluster {
+extension AdminSession {
     /// Deletes a copy of a volume.
     func delete(_ copy: ListedVolume.Copy) async throws(CommandFailure) {
         _ = try await ask(

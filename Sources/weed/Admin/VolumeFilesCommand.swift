@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import RPC
@@ -49,7 +50,7 @@ extension VolumeAdmin {
         func run() throws {
             let (ids, node, format) = (try numbers.ids(), node, admin.format)
             let (isDeleted, seconds) = (isDeleted, try withinSeconds())
-            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 var count = 0
                 func show(_ line: @autoclosure () -> String, _ json: @autoclosure () -> String) {
                     Terminal.out(format == .json ? (count == 0 ? "[" : ",") + json() : line())
@@ -94,7 +95,7 @@ extension VolumeAdmin {
     }
 }
 
-extension Cluster {
+extension AdminSession {
     /// Hands on every file of a volume, without its data.
     fileprivate func files(
         of id: VolumeID, on node: PeerAddress,

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import WireMessages
@@ -52,7 +53,7 @@ extension VolumeAdmin {
         func run() throws {
             let (wish, format, collection) = (self, admin.format, collection)
             let outcomes = Outcomes(format)
-            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.exclusively("weed volume grow") {
                     () async throws(CommandFailure) in
                     let before = Set(try await cluster.volumes(collection: collection).map(\.id))

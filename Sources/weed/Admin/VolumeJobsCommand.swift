@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import ReplicaControl
@@ -35,7 +36,8 @@ extension VolumeAdmin {
 
         func run() throws {
             let (ids, stop) = (Set(try numbers.ids()), stop)
-            let jobs = try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            let jobs = try AdminSession.with(admin.masters) {
+                cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()
                 guard let stop else {
                     return try await cluster.jobs([]).filter {

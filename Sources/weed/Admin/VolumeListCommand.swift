@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import Wire
@@ -58,7 +59,8 @@ enum VolumeAdmin {
 
         func run() throws {
             let (collection, node, state, ids) = (collection, node, state, try numbers.ids())
-            let found = try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            let found = try AdminSession.with(admin.masters) {
+                cluster async throws(CommandFailure) in
                 try await cluster.volumesIncludingLost(collection: collection, ids).filter {
                     volume in
                     state.takes(volume)

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import WireMessages
@@ -40,7 +41,7 @@ extension VolumeAdmin {
         func run() throws {
             let (ids, isReadOnly, node) = (try numbers.ids(), isReadOnly, node)
             let outcomes = Outcomes(admin.format)
-            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.exclusively("weed volume mark") {
                     () async throws(CommandFailure) in
                     for volume in try await cluster.volumes(named: ids, includingLost: true) {
@@ -64,7 +65,7 @@ extension VolumeAdmin {
         }
 
         private static func set(
-            _ id: VolumeID, isReadOnly: Bool, _ node: PeerAddress, _ cluster: Cluster
+            _ id: VolumeID, isReadOnly: Bool, _ node: PeerAddress, _ cluster: AdminSession
         ) async throws(CommandFailure) -> String {
             guard isReadOnly else {
                 _ = try await cluster.ask(
@@ -79,19 +80,6 @@ extension VolumeAdmin {
                 })
             return "read-only"
         }
-    }
-}
-
-extension ListedVolume {
-    /// Its copies, or the one on a server; throws when that has none.
-    func copies(on node: PeerAddress?) throws(CommandFailure) -> [Copy] {
-        let chosen = node.map { node in copies.filter { $0.node == node } } ?? copies
-        guard !chosen.isEmpty else {
-            throw CommandFailure(
-                "volume \(id) is not on \(node?.http ?? "any server"), but on "
-                    + copies.map(\.node.http).joined(separator: ", "))
-        }
-        return chosen
     }
 }
 

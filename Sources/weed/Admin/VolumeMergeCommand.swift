@@ -1,4 +1,5 @@
 internal import Cluster
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import RPC
@@ -45,7 +46,8 @@ extension VolumeAdmin {
 
         func run() throws {
             let (ids, node, outcomes) = (try numbers.ids(), node, Outcomes(admin.format))
-            let volumes = try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            let volumes = try AdminSession.with(admin.masters) {
+                cluster async throws(CommandFailure) in
                 try await Merge.find(ids, node, cluster, outcomes)
             }
             let channels = PeerChannels(loops: Loops.shared)
@@ -62,7 +64,7 @@ extension VolumeAdmin {
                     outcomes.failed(volume.volume, error)
                 }
             }
-            try Cluster.with(admin.masters) { [merged] cluster async throws(CommandFailure) in
+            try AdminSession.with(admin.masters) { [merged] cluster async throws(CommandFailure) in
                 await channels.close()
                 await outcomes.note(each: merged) { id async throws(CommandFailure) in
                     do throws(JobFailure) {
@@ -81,7 +83,7 @@ extension VolumeAdmin {
         }
 
         private static func find(
-            _ ids: [VolumeID], _ node: PeerAddress?, _ cluster: Cluster, _ outcomes: Outcomes
+            _ ids: [VolumeID], _ node: PeerAddress?, _ cluster: AdminSession, _ outcomes: Outcomes
         ) async throws(CommandFailure) -> [CatalogVolume] {
             try await cluster.requireJobs()
             if ids.isEmpty {

@@ -1,4 +1,5 @@
 internal import Cluster
+internal import ClusterClient
 internal import Flags
 internal import Model
 
@@ -33,7 +34,7 @@ extension VolumeAdmin {
 
         func run() throws {
             let (named, outcomes) = (try numbers.ids(), Outcomes(admin.format))
-            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()
                 let ids =
                     named.isEmpty
@@ -55,7 +56,8 @@ extension VolumeAdmin {
         private static let failureLimit = 3
 
         /// Each job adds one replica.
-        private static func repair(_ id: VolumeID, _ cluster: Cluster) async throws(CommandFailure)
+        private static func repair(_ id: VolumeID, _ cluster: AdminSession)
+            async throws(CommandFailure)
             -> String
         {
             var volume = try await cluster.client.requireVolume(id)
@@ -104,7 +106,7 @@ extension VolumeAdmin {
 
         func run() throws {
             let (ids, node, outcomes) = (try numbers.ids(), node, Outcomes(admin.format))
-            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()
                 await outcomes.note(each: ids) { id async throws(CommandFailure) in
                     let remark = try await cluster.accept(id, on: node)?.remark
@@ -150,7 +152,7 @@ extension VolumeAdmin {
 
         func run() throws {
             let (ids, node, outcomes) = (try numbers.ids(), node, Outcomes(admin.format))
-            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()
                 if let node {
                     _ = try await cluster.client.ask(
@@ -167,22 +169,6 @@ extension VolumeAdmin {
             }
             if let node, admin.format == .text { Terminal.out("\(node.http): forgotten") }
             try outcomes.finish()
-        }
-    }
-}
-
-extension Cluster {
-    /// Has a volume go on without its missing members; with the replica on `node` if none is connected.
-    @discardableResult
-    func accept(_ id: VolumeID, on node: PeerAddress? = nil) async throws(CommandFailure)
-        -> ListedJob?
-    {
-        do throws(JobFailure) {
-            return try await perform("accept", id, node.map { [("node", $0.http)] } ?? []) {
-                $0.map { $0.missing.isEmpty && !$0.members.isEmpty } ?? false
-            }
-        } catch {
-            throw CommandFailure("not accepted: \(error.text)")
         }
     }
 }

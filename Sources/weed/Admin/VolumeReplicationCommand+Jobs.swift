@@ -1,15 +1,12 @@
 internal import Cluster
+internal import ClusterClient
 internal import Model
 internal import ReplicaControl
 
 /// Changing the replication through the leader's jobs.
 extension VolumeAdmin.Replication {
-    /// How long an obstacle has to last, and a copy to stand still, before the command stops waiting.
-    private static let obstacleTime = Duration.seconds(4)
-    private static let stallTime = Duration.seconds(8)
-
     static func submit(
-        _ replication: ReplicaPlacement, of id: VolumeID, isConfirmed: Bool, _ cluster: Cluster
+        _ replication: ReplicaPlacement, of id: VolumeID, isConfirmed: Bool, _ cluster: AdminSession
     ) async throws(CommandFailure) -> String {
         let before = try await cluster.client.requireVolume(id)
         if let absence = before.absence,
@@ -42,14 +39,15 @@ extension VolumeAdmin.Replication {
             try await removeSurplus(of: id, for: replication, isConfirmed, cluster)
             isChosen = true
         }
-        return text(before, try await awaitPlacement(of: id, cluster))
+        return text(before, try await cluster.awaitPlacement(of: id))
     }
 
     /// Among replicas that may differ, the leader does not look for the one that has every file.
     private static func removeSurplus(
-        of id: VolumeID, for replication: ReplicaPlacement, _ isConfirmed: Bool, _ cluster: Cluster
+        of id: VolumeID, for replication: ReplicaPlacement, _ isConfirmed: Bool,
+        _ cluster: AdminSession
     ) async throws(CommandFailure) {
-        let set = try await ReplicaSet(of: id, cluster)
+        let set = try await ProbedReplicas(of: id, cluster)
         let kept = try await choose(from: set, for: replication, isConfirmed, cluster).map(\.node)
         for replica in set.current where !kept.contains(replica.node) {
             do throws(JobFailure) {
@@ -57,39 +55,6 @@ extension VolumeAdmin.Replication {
             } catch {
                 throw CommandFailure("not changed: \(error.text)")
             }
-        }
-    }
-
-    /// Waits while the leader adds and moves replicas; it goes on with a copy that stands still.
-    private static func awaitPlacement(
-        of id: VolumeID, _ cluster: Cluster
-    ) async throws(CommandFailure) -> CatalogVolume {
-        var (last, since) = ("", ContinuousClock.now)
-        var pause = Duration.milliseconds(20)
-        while true {
-            let volume = try await cluster.client.requireVolume(id)
-            var job: ListedJob?
-            if let number = volume.job { job = try await cluster.jobs([("id", "\(number)")]).first }
-            let isShort = volume.absence != nil || volume.has(.misplaced)
-            // A missing member is waited for until the repair delay ends.
-            guard isShort && volume.missing.isEmpty || job.map({ $0.kind == .placement }) == true
-            else {
-                return volume
-            }
-            let state =
-                "\(volume.members.count) \(job?.id ?? 0) \(job?.step ?? "") \(job?.copied ?? 0)"
-            if state != last { (last, since) = (state, .now) }
-            let waited = ContinuousClock.now - since
-            if let obstacle = volume.obstacle, waited > obstacleTime {
-                throw CommandFailure(
-                    "replication \(volume.replication) is set, but its replicas cannot be placed: "
-                        + "\(obstacle); the master keeps trying")
-            }
-            if job == nil ? waited > Cluster.timeout : job?.step == "copy" && waited > stallTime {
-                return volume
-            }
-            try? await Task.sleep(for: pause)
-            pause = min(pause * 2, MoveReports.pause)
         }
     }
 

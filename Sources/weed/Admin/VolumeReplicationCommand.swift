@@ -6,7 +6,7 @@ internal import WireMessages
 extension VolumeAdmin {
     /// `weed volume replication`.
     struct Replication: Runnable {
-        typealias Replica = ReplicaSet.Replica
+        typealias Replica = ProbedReplicas.Replica
 
         static let command = Command(
             "replication", "Change the replication setting of existing volumes.",
@@ -61,7 +61,7 @@ extension VolumeAdmin {
             let wanted = try ReplicaPlacement(parsing: replication)
             let (collection, ids, isConfirmed) = (collection, try numbers.ids(), isConfirmed)
             let outcomes = Outcomes(admin.format)
-            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 let volumes =
                     ids.isEmpty
                     ? try await cluster.volumesIncludingLost(collection: collection)
@@ -90,9 +90,10 @@ extension VolumeAdmin {
         }
 
         private static func set(
-            _ replication: ReplicaPlacement, of id: VolumeID, isConfirmed: Bool, _ cluster: Cluster
+            _ replication: ReplicaPlacement, of id: VolumeID, isConfirmed: Bool,
+            _ cluster: AdminSession
         ) async throws(CommandFailure) -> String {
-            let set = try await ReplicaSet(of: id, cluster)
+            let set = try await ProbedReplicas(of: id, cluster)
             let isRepeated =
                 set.errors.isEmpty
                 && set.current.allSatisfy { $0.copy.info.replication == replication }
@@ -139,8 +140,8 @@ extension VolumeAdmin {
 
         /// The replicas to keep: intact ones that hold every file of the others or, if confirmed, the best.
         static func choose(
-            from set: ReplicaSet, for replication: ReplicaPlacement, _ isConfirmed: Bool,
-            _ cluster: Cluster
+            from set: ProbedReplicas, for replication: ReplicaPlacement, _ isConfirmed: Bool,
+            _ cluster: AdminSession
         ) async throws(CommandFailure) -> [Replica] {
             guard !choices(set.current[...], for: replication).isEmpty else {
                 throw CommandFailure(

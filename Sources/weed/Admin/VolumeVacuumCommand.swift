@@ -1,4 +1,5 @@
 internal import Cluster
+internal import ClusterClient
 internal import Flags
 internal import Model
 internal import ReplicaControl
@@ -42,7 +43,7 @@ extension VolumeAdmin {
         func run() throws {
             let (ids, garbage, collection) = (try numbers.ids(), garbage, collection)
             let outcomes = Outcomes(admin.format)
-            try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+            try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.checkUnlocked()
                 let wanted = collection.isEmpty ? nil : collection
                 let before =
@@ -106,7 +107,7 @@ extension VolumeAdmin {
     }
 }
 
-extension Cluster {
+extension AdminSession {
     /// The vacuum jobs that were tried and failed.
     fileprivate func failedVacuums() async throws(CommandFailure) -> [ListedJob] {
         try await jobs([]).filter {

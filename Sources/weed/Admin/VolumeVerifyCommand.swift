@@ -55,7 +55,7 @@ extension VolumeAdmin {
 
         func run() throws {
             let (ids, node, format) = (try numbers.ids(), node, admin.format)
-            let findings = try Cluster.with(admin.masters) {
+            let findings = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) -> [Finding] in
                 let volumes =
                     ids.isEmpty
@@ -130,7 +130,7 @@ extension VolumeAdmin {
         }
 
         private static func verify(
-            _ id: VolumeID, on node: PeerAddress, _ cluster: Cluster
+            _ id: VolumeID, on node: PeerAddress, _ cluster: AdminSession
         ) async -> Finding {
             var finding = Finding(volume: id, node: node.http)
             do throws(CommandFailure) {

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 
@@ -69,7 +70,7 @@ struct BackupCommand: Runnable {
     func run() throws {
         let (options, outcomes) = (try options(), Outcomes(output))
         let directory = BackupDirectory(path: directory)
-        let generation = try Cluster.with(masters) { cluster async throws(CommandFailure) in
+        let generation = try AdminSession.with(masters) { cluster async throws(CommandFailure) in
             try await CommandFailure.catching {
                 let lock = try directory.lock()
                 defer { withExtendedLifetime(lock) {} }

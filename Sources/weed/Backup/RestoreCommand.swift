@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Flags
 internal import Model
 
@@ -97,7 +98,7 @@ struct RestoreCommand: Runnable {
             throw CommandFailure(thrown: error)
         }
         guard !isVerifying else { return try outcomes.finish() }
-        try Cluster.with(admin.masters) { cluster async throws(CommandFailure) in
+        try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
             try await CommandFailure.catching {
                 let run = RestoreRun(cluster: cluster, reader: reader, options: options)
                 guard files.isEmpty else { return try await run.restore(files, outcomes) }

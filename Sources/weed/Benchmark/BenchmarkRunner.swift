@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Dispatch
 internal import HTTPClient
 internal import Model

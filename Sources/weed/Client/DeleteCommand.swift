@@ -38,7 +38,9 @@ struct DeleteCommand: Runnable {
         let fids = fids
         let bar = ProgressBar("delete", total: UInt64(fids.count), unit: .items("files"))
         defer { bar.finish() }
-        let outcomes = try ClusterClient.with(masters: master, isVerbose: isVerbose) {
+        let outcomes = try ClusterClient.with(
+            masters: master, console: .terminal, isVerbose: isVerbose
+        ) {
             client async throws(CommandFailure) in
             var outcomes: [Outcome] = []
             await OrderedWork.run(fids, parallel: DeleteCommand.parallelFiles) { fid in

@@ -49,7 +49,9 @@ struct DownloadCommand: Runnable {
             ? ProgressBar("download")
             : ProgressBar("download", total: UInt64(fids.count), unit: .items("files"))
         defer { bar.finish() }
-        let outcomes = try ClusterClient.with(masters: master, isVerbose: isVerbose) {
+        let outcomes = try ClusterClient.with(
+            masters: master, console: .terminal, isVerbose: isVerbose
+        ) {
             client async throws(CommandFailure) in
             let downloader = Downloader(
                 cluster: client, directory: directory, progress: countsBytes ? bar : nil)

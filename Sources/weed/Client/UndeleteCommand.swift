@@ -38,7 +38,9 @@ struct UndeleteCommand: Runnable {
 
     func run() throws {
         let (fids, isDryRun) = (fids, isDryRun)
-        let results = try ClusterClient.with(masters: master, isVerbose: isVerbose) {
+        let results = try ClusterClient.with(
+            masters: master, console: .terminal, isVerbose: isVerbose
+        ) {
             client async throws(CommandFailure) in
             var results: [Result<Reply, ClusterError>] = []
             await OrderedWork.run(fids, parallel: DeleteCommand.parallelFiles) { fid in

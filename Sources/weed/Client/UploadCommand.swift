@@ -89,7 +89,9 @@ struct UploadCommand: Runnable {
     func run() throws {
         let (command, progress) = (self, ProgressBar("upload"))
         defer { progress.finish() }
-        let failed = try ClusterClient.with(masters: master, isVerbose: isVerbose) {
+        let failed = try ClusterClient.with(
+            masters: master, console: .terminal, isVerbose: isVerbose
+        ) {
             client async throws(CommandFailure) in
             let uploader = Uploader(
                 cluster: client, wish: command.wish,
@@ -165,7 +167,7 @@ struct UploadCommand: Runnable {
     }
 
     /// Adds up a tree's sizes in the background, so that the upload starts at once.
-    private static func measure(_ tree: FileTree, for progress: ProgressBar) {
+    private static func measure(_ tree: FileTree, for progress: any ProgressMeter) {
         DispatchQueue(label: "weed.measure").async {
             var total: UInt64 = 0
             for case .file(let path) in tree { total += (try? ChunkReader.size(of: path)) ?? 0 }
@@ -174,9 +176,17 @@ struct UploadCommand: Runnable {
     }
 }
 
-extension Assignment {
-    /// The assignment of the id with the number `index`.
-    func at(_ index: Int) -> Assignment {
-        Assignment(fid: fid(index), url: url, publicURL: publicURL, token: token)
+extension UploadResult {
+    /// Prints results: a JSON array, or a line for each with errors on standard error.
+    static func print(_ results: [UploadResult], as format: OutputFormat) {
+        guard format == .text else { return Terminal.out(json(results)) }
+        for result in results {
+            let name = Terminal.line(result.path ?? result.fileName)
+            if let error = result.error {
+                Terminal.error("weed: \(name): \(Terminal.line(error))")
+            } else {
+                Terminal.out("\(result.fid)\t\(name)")
+            }
+        }
     }
 }

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Model
 internal import Needles
 internal import Platform
@@ -18,7 +19,7 @@ final class ClusterSource: ExportSource {
         self.masters = masters
         self.node = node
         // also those without a connected replica: an export that lacks them must not succeed
-        let listed = try Cluster.with(masters) { cluster async throws(CommandFailure) in
+        let listed = try AdminSession.with(masters) { cluster async throws(CommandFailure) in
             guard let id else { return try await cluster.volumesIncludingLost([]) }
             return try await cluster.volumes(named: [id], includingLost: true)
         }
@@ -35,7 +36,7 @@ final class ClusterSource: ExportSource {
     func open(_ index: Int) throws -> ReadOnlyVolume {
         let (name, node, scratch) = (volumes[index], node, try ScratchDirectory())
         defer { withExtendedLifetime(scratch) {} }
-        try Cluster.with(masters) { cluster async throws(CommandFailure) in
+        try AdminSession.with(masters) { cluster async throws(CommandFailure) in
             var reasons: [String] = []
             for replica in try await cluster.readableReplicas(of: name.id, on: node) {
                 do throws(PeerError) {
@@ -59,7 +60,7 @@ final class ClusterSource: ExportSource {
     }
 }
 
-extension Cluster {
+extension AdminSession {
     /// The replica on `node`, or else those that the master gives to readers: others may be stale.
     fileprivate func readableReplicas(
         of id: VolumeID, on node: PeerAddress?

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import ClusterClient
 internal import Model
 internal import Needles
 internal import Volume

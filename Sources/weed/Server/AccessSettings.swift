@@ -1,4 +1,5 @@
 internal import Access
+internal import ClusterClient
 internal import Security
 internal import Sockets
 internal import Synchronization

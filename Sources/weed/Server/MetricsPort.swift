@@ -1,4 +1,5 @@
 internal import Bytes
+internal import ClusterClient
 internal import HTTPServer
 internal import Log
 internal import Sockets

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Glibc
 internal import Platform
 internal import Sockets

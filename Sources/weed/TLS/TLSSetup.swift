@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Log
 internal import Platform
 internal import Security

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Model
 internal import Needles
 internal import Platform
@@ -29,7 +30,7 @@ struct BackupRun {
     /// Failures in a row after which a server is not asked any more: each may have cost a timeout.
     private static let failureLimit = 3
 
-    private let cluster: Cluster
+    private let cluster: AdminSession
     private let directory: BackupDirectory
     private let options: BackupOptions
     private let outcomes: Outcomes
@@ -41,7 +42,7 @@ struct BackupRun {
 
     /// Begins a generation in a locked directory, or goes on with an interrupted one.
     init(
-        _ cluster: Cluster, _ directory: BackupDirectory, _ options: BackupOptions,
+        _ cluster: AdminSession, _ directory: BackupDirectory, _ options: BackupOptions,
         _ outcomes: Outcomes
     ) async throws {
         (self.cluster, self.directory, self.options) = (cluster, directory, options)

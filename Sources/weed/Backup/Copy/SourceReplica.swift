@@ -1,4 +1,5 @@
 internal import Cluster
+internal import ClusterClient
 internal import FoundationEssentials
 internal import Model
 internal import RPC
@@ -60,7 +61,7 @@ struct SourceReplica: Sendable {
         guard end > count else { return nil }
         var request = VolumeServerPb_CopyFileRequest(".dat", of: status)
         (request.startOffset, request.stopOffset) = (end - UInt64(count), end)
-        return try await channels.call(node, timeout: Cluster.timeout) { [request] client in
+        return try await channels.call(node, timeout: AdminSession.timeout) { [request] client in
             try await client.serverStreaming(VolumeServerPb_VolumeServer.copyFile, request) {
                 pieces -> [UInt8]? in
                 for try await piece in pieces where !piece.fileContent.isEmpty {
@@ -83,7 +84,7 @@ struct VolumeMembers: Sendable {
     var isDeleted = false
 }
 
-extension Cluster {
+extension AdminSession {
     /// The members of a volume; `nil` if the leader does not know it.
     func members(of id: VolumeID, hasCatalog: Bool) async throws -> VolumeMembers? {
         guard hasCatalog else {
@@ -114,7 +115,7 @@ extension Cluster {
     /// Waits until a new leader has heard from its volume servers, or has given up on them.
     func awaitWarmUp() async throws {
         struct Page: Decodable { var isWarmingUp: Bool }
-        let deadline = ContinuousClock.now + Cluster.timeout
+        let deadline = ContinuousClock.now + AdminSession.timeout
         while ContinuousClock.now < deadline,
             try await client.ask(
                 Page.self, "GET", "/vol/replicas", [("limit", "1")], isFollowing: true

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import FoundationEssentials
 internal import Log
 internal import Model

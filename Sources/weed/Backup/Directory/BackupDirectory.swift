@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Glibc
 internal import Model
 internal import Needles
@@ -86,27 +87,5 @@ struct BackupDirectory: Sendable {
     static var scratch: String {
         let base = Weed.variable("TMPDIR").flatMap { $0.isEmpty ? nil : $0 } ?? "/var/tmp"
         return "\(base)/weed-index-\(String(UInt64.random(in: .min ... .max), radix: 16))"
-    }
-}
-
-extension CommandFailure {
-    /// Any error of a backup or a restore.
-    init(thrown error: any Error) {
-        switch error {
-        case let error as CommandFailure: self = error
-        case let error as NeedleError: self.init(error)
-        default: self.init("\(error)")
-        }
-    }
-
-    /// Runs `body`, and throws what it throws as a failure of the command.
-    static func catching<Value>(
-        _ body: () async throws -> Value
-    ) async throws(CommandFailure) -> Value {
-        do {
-            return try await body()
-        } catch {
-            throw CommandFailure(thrown: error)
-        }
     }
 }

@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Model
 internal import Needles
 
@@ -18,7 +19,7 @@ struct RestoreRun {
     /// Masters issue no key from here on.
     private static let keyLimit: NeedleKey = 1 << 63
 
-    let cluster: Cluster
+    let cluster: AdminSession
     let reader: GenerationReader
     let options: RestoreOptions
 

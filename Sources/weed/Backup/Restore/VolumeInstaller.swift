@@ -1,3 +1,4 @@
+internal import ClusterClient
 internal import Model
 internal import Needles
 internal import RPC
@@ -9,7 +10,7 @@ internal import WireMessages
 struct VolumeInstaller {
     private typealias Pb = VolumeServerPb_VolumeServer
 
-    let cluster: Cluster
+    let cluster: AdminSession
     let volume: VerifiedVolume
     let replication: ReplicaPlacement
     let diskType: String
@@ -51,7 +52,7 @@ struct VolumeInstaller {
     /// Makes the replica on `node` a member, and waits until the leader has made the others.
     static func replicate(
         _ row: CatalogVolume, from node: PeerAddress?, as replication: ReplicaPlacement,
-        _ cluster: Cluster
+        _ cluster: AdminSession
     ) async throws {
         var row = row
         var attempts = 8
@@ -122,13 +123,13 @@ struct VolumeInstaller {
 
     /// The volume once the leader has heard of the new replica.
     private func awaitReplica(on node: PeerAddress) async throws -> CatalogVolume {
-        var deadline = ContinuousClock.now + Cluster.timeout
+        var deadline = ContinuousClock.now + AdminSession.timeout
         while ContinuousClock.now < deadline {
             let found = try await cluster.client.catalogVolume(id)
             let replicas = found?.replicas.filter { $0.node == node.http } ?? []
             if let found, replicas.contains(where: \.isOpen) { return found }
             if replicas.contains(where: { $0.state == .opening }) {
-                deadline = .now + Cluster.timeout
+                deadline = .now + AdminSession.timeout
             }
             try await Task.sleep(for: .milliseconds(20))
         }

@@ -1,0 +1,115 @@
+internal import HTTPClient
+package import Model
+package import RPC
+internal import Sockets
+internal import Wire
+package import WireMessages
+
+/// The cluster as its leading master knows it, and the servers in it; masters and servers may be of either kind.
+package struct AdminSession: Sendable {
+    /// Who leads.
+    package let leader: PeerAddress
+    package let channels: PeerChannels
+    package let client: ClusterClient
+
+    /// How long masters may have no leader: one that ends hands over in far less.
+    private static let election = Duration.seconds(10)
+    /// How long a question may take, and a change that does not depend on how much is stored.
+    package static let timeout = Duration.seconds(60)
+
+    /// Bytes of the longest answer: a page of volumes, or all jobs.
+    private static let answerLimit = 64 << 20
+
+    /// Runs `body` with the cluster that one of these masters belongs to.
+    package static func with<Value: Sendable>(
+        _ masters: MasterList,
+        _ body: @escaping @Sendable (AdminSession) async throws(ClientFailure) -> Value
+    ) throws(ClientFailure) -> Value {
+        try ClusterClient.with(masters: masters, answerLimit: answerLimit) {
+            client async throws(ClientFailure) in
+            let channels = PeerChannels(loops: Loops.shared)
+            let cluster = AdminSession(
+                leader: try await awaitLeader(masters, client), channels: channels, client: client)
+            let result: Result<Value, ClientFailure>
+            do throws(ClientFailure) {
+                result = .success(try await body(cluster))
+            } catch {
+                result = .failure(error)
+            }
+            await channels.close()
+            return try result.get()
+        }
+    }
+
+    private static func awaitLeader(
+        _ masters: MasterList, _ client: ClusterClient
+    ) async throws(ClientFailure) -> PeerAddress {
+        let end = ContinuousClock.now + election
+        while true {
+            if let leader = try await findLeader(masters, client) { return leader }
+            guard ContinuousClock.now < end else {
+                throw ClientFailure("no leader: run `weed cluster status` for details")
+            }
+            try? await Task.sleep(for: ClusterClient.pause)
+        }
+    }
+
+    /// Who leads; `nil` when masters answer and nobody does.
+    package static func findLeader(
+        _ masters: MasterList, _ client: ClusterClient
+    ) async throws(ClientFailure) -> PeerAddress? {
+        var reasons: [String] = []
+        for master in masters.masters {
+            let answer: ClusterClient.Answer
+            do throws(ClusterError) {
+                answer = try await client.ask(
+                    "finding the leader", ClusterRequest(master.http, "/cluster/status"))
+            } catch {
+                reasons.append(error.why)
+                continue
+            }
+            guard answer.status == 200, let status = answer.decoded(MasterStatus.self) else {
+                reasons.append(
+                    answer.status == 400 && answer.text == PlaintextRefusal.body
+                        ? "\(master.http) requires TLS: set [https.client] in security.toml"
+                        : "\(master.http) is not a master: it returned status \(answer.status)")
+                continue
+            }
+            guard let leader = status.leader.flatMap({ PeerAddress($0) }) else { continue }
+            guard status.isLeader == true else { return leader }
+            // where it was asked it is reached from here
+            let isUsual = master.grpcPort == master.port + PeerAddress.grpcOffset
+            return PeerAddress(
+                host: master.host, port: master.port,
+                grpcPort: isUsual ? leader.grpcPort : master.grpcPort)
+        }
+        guard reasons.count < masters.masters.count else {
+            throw ClientFailure("\(ClusterError.noMaster(reasons))")
+        }
+        return nil
+    }
+}
+
+extension AdminSession {
+    /// Asks the leading master.
+    package func ask<Request, Response>(
+        _ method: UnaryMethod<Request, Response>, _ request: Request,
+        within timeout: Duration? = AdminSession.timeout
+    ) async throws(ClientFailure) -> Response {
+        try await ask(leader, method, request, within: timeout)
+    }
+
+    /// Asks a server.
+    package func ask<Request, Response>(
+        _ server: PeerAddress, _ method: UnaryMethod<Request, Response>, _ request: Request,
+        within timeout: Duration? = AdminSession.timeout
+    ) async throws(ClientFailure) -> Response {
+        do throws(PeerError) {
+            return try await channels.call(server, timeout: timeout) {
+                try await $0.unary(method, request)
+            }
+        } catch {
+            throw ClientFailure("\(error)")
+        }
+    }
+}

@@ -1,0 +1,119 @@
+package import Cluster
+package import Model
+package import ReplicaControl
+
+/// A volume as the leader's catalog has it, with or without a connected replica.
+package struct CatalogVolume: Sendable, Decodable {
+    package struct Replica: Sendable, Decodable {
+        package var node: String
+        package var role: Reported<RoleName>
+        package var state: Reported<ReplicaStateName>
+        package var grpcPort: Int?
+        /// `nil` unless it is open.
+        package var size, files: UInt64?
+        /// Whether its disk is known not to have been swapped for an older one.
+        package var witness: Bool?
+        var issues: [String]
+
+        package var isOpen: Bool { size != nil }
+
+        package func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains(issue.rawValue) }
+
+        package var address: PeerAddress? {
+            PeerAddress(node).map {
+                PeerAddress(host: $0.host, port: $0.port, grpcPort: grpcPort ?? $0.grpcPort)
+            }
+        }
+    }
+
+    fileprivate struct Page: Sendable, Decodable {
+        var volumes: [CatalogVolume]
+        var next: VolumeID?
+    }
+
+    package var volume: VolumeID
+    package var collection, replication, ttl, diskType: String
+    package var stage: Reported<StageName>
+    package var mode: Reported<ModeName>
+    package var epoch: UInt64?
+    var issues: [String]
+    /// Why what it needs cannot start.
+    var obstacle: String?
+    /// The job that is working on it.
+    package var job: Int?
+    package var replicas: [Replica]
+
+    package var isDeleted: Bool { stage == .deleted }
+    /// No current replica is connected.
+    package var isUnavailable: Bool { has(.lost) || has(.onlyStale) }
+    package var wanted: Int { (try? ReplicaPlacement(parsing: replication))?.copies ?? 1 }
+    /// The members that are open, and those that are not.
+    package var members: [Replica] { replicas.filter { $0.role == .member && $0.isOpen } }
+    package var missing: [Replica] { replicas.filter { $0.role == .member && !$0.isOpen } }
+    /// Whether the protocol keeps its members equal, so that nobody needs to compare them.
+    package var isInSync: Bool { mode != .compatibility && !has(.unreplicatedChanges) }
+
+    /// Says that a replica is absent; `nil` when none is.
+    package var absence: String? {
+        guard members.count < wanted || !missing.isEmpty else { return nil }
+        let all = max(wanted, members.count + missing.count)
+        return "only \(members.count) of \(all) replicas are connected and current"
+    }
+
+    /// Its settings, without content.
+    package var info: VolumeInfo {
+        VolumeInfo(
+            id: volume, collection: collection,
+            replication: (try? ReplicaPlacement(parsing: replication)) ?? .single,
+            ttl: (try? TimeToLive(parsing: ttl)) ?? .none, diskType: diskType)
+    }
+
+    package func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains(issue.rawValue) }
+
+    /// The replica on a server; an open one if it has several entries.
+    package func replica(on node: PeerAddress) -> Replica? {
+        replicas.first { $0.node == node.http }
+    }
+}
+
+extension ClusterClient {
+    /// Whether the leader runs jobs; SeaweedFS and earlier releases do not.
+    package func hasJobs() async throws(ClientFailure) -> Bool {
+        try await send("GET", "/vol/jobs", [("id", "0")]).answer.decoded(ListedJob.All.self) != nil
+    }
+
+    /// The volumes that `/vol/replicas` finds with these parameters.
+    package func catalog(_ parameters: [(String, String)]) async throws(ClientFailure)
+        -> [CatalogVolume]
+    {
+        var (volumes, next) = ([CatalogVolume](), VolumeID?(0))
+        while let first = next {
+            let page = try await ask(
+                CatalogVolume.Page.self, "GET", "/vol/replicas",
+                parameters + [("from", "\(first)")],
+                isFollowing: true)
+            (volumes, next) = (volumes + page.volumes, page.next)
+        }
+        return volumes
+    }
+
+    /// The volumes that have one of these issues; with `node`, only those that have a replica there.
+    package func catalog(with issues: [VolumeIssue.Kind], on node: PeerAddress? = nil)
+        async throws(ClientFailure) -> [CatalogVolume]
+    {
+        let names = issues.map(\.rawValue).joined(separator: ",")
+        return try await catalog([("issue", names)] + (node.map { [("node", $0.http)] } ?? []))
+    }
+
+    package func catalogVolume(_ id: VolumeID) async throws(ClientFailure) -> CatalogVolume? {
+        try await catalog([("volumeId", "\(id)")]).first
+    }
+
+    /// The same; throws when there is none.
+    package func requireVolume(_ id: VolumeID) async throws(ClientFailure) -> CatalogVolume {
+        guard let volume = try await catalogVolume(id) else {
+            throw ClientFailure("not on any connected server; see `weed volume list`")
+        }
+        return volume
+    }
+}

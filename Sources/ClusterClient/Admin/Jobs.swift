@@ -1,0 +1,121 @@
+package import Cluster
+package import Model
+package import ReplicaControl
+
+/// A job of the leader, as `/vol/jobs` lists it.
+package struct ListedJob: Sendable, Decodable {
+    package struct One: Sendable, Decodable { package var job: ListedJob }
+    package struct All: Sendable, Decodable { package var jobs: [ListedJob] }
+
+    package var id: Int
+    package var kind: Reported<Job.Kind>
+    package var volume: VolumeID
+    package var state: Reported<JobState>
+    package var bytes, copied, asked: UInt64
+    package var step, source, target, error, remark: String?
+    /// The kind of its error.
+    var cause: Reported<CauseName>?
+    /// `nil` from masters of 0.2.
+    var queued: Bool?
+
+    package var isRefused: Bool { cause.map { $0 == .refused } ?? false }
+
+    /// A new leader numbers its jobs anew.
+    package func isSame(as other: ListedJob) -> Bool {
+        (id, volume, asked) == (other.id, other.volume, other.asked)
+    }
+
+    /// Whether it only waits for its turn.
+    var isQueued: Bool {
+        queued ?? error.map(LegacyError.isQueuedJob) ?? true
+    }
+}
+
+/// Why a job was not done.
+package struct JobFailure: Error {
+    package let text: String
+    /// The master would not do it, as opposed to a fault on the way.
+    package var isRefusal = false
+
+    package init(_ text: String, isRefusal: Bool = false) {
+        self.text = text
+        self.isRefusal = isRefusal
+    }
+}
+
+extension AdminSession {
+    /// Volumes that a command works on at a time.
+    package static let jobsAtOnce = 16
+
+    package func requireJobs() async throws(ClientFailure) {
+        guard try await !client.hasJobs() else { return }
+        throw ClientFailure(
+            "\(leader.http) does not offer this: it runs SeaweedFS or an earlier release, or with "
+                + "-disableHttp")
+    }
+
+    /// Submits a job and follows it to its end, also across a change of leader.
+    ///
+    /// - Parameter isDone: Tells from the volume whether a job that the new leader does not know had its effect.
+    /// - Returns: The job, unless it ended under another leader.
+    @discardableResult
+    package func perform(
+        _ kind: String, _ id: VolumeID, _ parameters: [(String, String)] = [],
+        isDone: (CatalogVolume?) -> Bool = { _ in false }
+    ) async throws(JobFailure) -> ListedJob? {
+        while true {
+            let job = try await submit([("kind", kind), ("volumeId", "\(id)")] + parameters)
+            let ended: ListedJob?
+            do throws(ClientFailure) {
+                ended = try await follow(job)
+                if ended == nil, isDone(try await client.catalogVolume(id)) { return nil }
+            } catch {
+                throw JobFailure(error.description)
+            }
+            guard let ended else { continue }
+            guard ended.state == .done else {
+                throw JobFailure(ended.error ?? "the job was stopped", isRefusal: ended.isRefused)
+            }
+            return ended
+        }
+    }
+
+    private func submit(_ parameters: [(String, String)]) async throws(JobFailure) -> ListedJob {
+        struct Refusal: Decodable { var cause: Reported<CauseName> }
+        let answer: ClusterClient.Answer
+        do throws(ClientFailure) {
+            answer = try await client.send("POST", "/vol/job", parameters, isFollowing: true).answer
+        } catch {
+            throw JobFailure(error.description)
+        }
+        guard let job = answer.decoded(ListedJob.One.self)?.job else {
+            throw JobFailure(
+                answer.complaint,
+                isRefusal: answer.decoded(Refusal.self).map { $0.cause == .refused } ?? false)
+        }
+        return job
+    }
+
+    /// The job when it has ended; `nil` when the leader does not know it.
+    private func follow(_ submitted: ListedJob) async throws(ClientFailure) -> ListedJob? {
+        var (pause, movedAt) = (Duration.milliseconds(20), ContinuousClock.now)
+        while true {
+            try? await Task.sleep(for: pause)
+            pause = min(pause * 2, MoveReports.pause)
+            let found = try await jobs([("id", "\(submitted.id)")])
+            guard let job = found.first(where: submitted.isSame) else { return nil }
+            guard job.state == .waiting || job.state == .running else { return job }
+            if job.state == .running || job.isQueued { movedAt = .now }
+            guard ContinuousClock.now - movedAt > AdminSession.timeout else { continue }
+            // What cannot start must not start after the command has failed.
+            _ = try await client.ask(
+                ListedJob.One.self, "POST", "/vol/job/stop", [("id", "\(job.id)")])
+            throw ClientFailure("\(job.error ?? "it did not start"): try again later")
+        }
+    }
+
+    package func jobs(_ parameters: [(String, String)]) async throws(ClientFailure) -> [ListedJob] {
+        try await client.ask(ListedJob.All.self, "GET", "/vol/jobs", parameters, isFollowing: true)
+            .jobs
+    }
+}

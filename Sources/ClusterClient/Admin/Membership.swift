@@ -1,0 +1,58 @@
+internal import Cluster
+package import Model
+internal import ReplicaControl
+
+extension AdminSession {
+    /// How long an obstacle has to last, and a copy to stand still, before the command stops waiting.
+    private static let obstacleTime = Duration.seconds(4)
+    private static let stallTime = Duration.seconds(8)
+
+    /// Has a volume go on without its missing members; with the replica on `node` if none is connected.
+    @discardableResult
+    package func accept(_ id: VolumeID, on node: PeerAddress? = nil) async throws(ClientFailure)
+        -> ListedJob?
+    {
+        do throws(JobFailure) {
+            return try await perform("accept", id, node.map { [("node", $0.http)] } ?? []) {
+                $0.map { $0.missing.isEmpty && !$0.members.isEmpty } ?? false
+            }
+        } catch {
+            throw ClientFailure("not accepted: \(error.text)")
+        }
+    }
+
+    /// Waits while the leader adds and moves replicas; it goes on with a copy that stands still.
+    package func awaitPlacement(
+        of id: VolumeID
+    ) async throws(ClientFailure) -> CatalogVolume {
+        var (last, since) = ("", ContinuousClock.now)
+        var pause = Duration.milliseconds(20)
+        while true {
+            let volume = try await client.requireVolume(id)
+            var job: ListedJob?
+            if let number = volume.job { job = try await jobs([("id", "\(number)")]).first }
+            let isShort = volume.absence != nil || volume.has(.misplaced)
+            // A missing member is waited for until the repair delay ends.
+            guard isShort && volume.missing.isEmpty || job.map({ $0.kind == .placement }) == true
+            else {
+                return volume
+            }
+            let state =
+                "\(volume.members.count) \(job?.id ?? 0) \(job?.step ?? "") \(job?.copied ?? 0)"
+            if state != last { (last, since) = (state, .now) }
+            let waited = ContinuousClock.now - since
+            if let obstacle = volume.obstacle, waited > Self.obstacleTime {
+                throw ClientFailure(
+                    "replication \(volume.replication) is set, but its replicas cannot be placed: "
+                        + "\(obstacle); the master keeps trying")
+            }
+            if job == nil
+                ? waited > AdminSession.timeout : job?.step == "copy" && waited > Self.stallTime
+            {
+                return volume
+            }
+            try? await Task.sleep(for: pause)
+            pause = min(pause * 2, MoveReports.pause)
+        }
+    }
+}

@@ -1,0 +1,114 @@
+package import Model
+internal import RPC
+internal import Wire
+package import WireMessages
+
+/// The replicas of a volume as they are now, for the commands that delete some of them.
+package struct ProbedReplicas: Sendable {
+    /// A replica whose server answers.
+    package struct Replica: Sendable {
+        package var copy: ListedVolume.Copy
+        /// The master leaves it out of lookups.
+        package var isStale: Bool
+        package var status: VolumeServerPb_ReadVolumeFileStatusResponse
+
+        package var node: PeerAddress { copy.node }
+        package var name: VolumeName {
+            VolumeName(collection: status.collection, id: status.volumeID)
+        }
+    }
+
+    package let id: VolumeID
+    package private(set) var replicas: [Replica] = []
+    /// The errors of listed servers that do not answer.
+    package private(set) var errors: [String] = []
+
+    /// The replicas that lookups name.
+    package var current: [Replica] { replicas.filter { !$0.isStale } }
+
+    /// Says that a replica is absent; `nil` when none is.
+    package var absence: String? {
+        let wanted = current.map(\.copy.info.replication.copies).max() ?? 1
+        guard current.count < wanted else { return nil }
+        let why = errors.isEmpty ? "" : " (\(errors.joined(separator: "; ")))"
+        return "only \(current.count) of \(wanted) replicas are connected and current\(why)"
+    }
+
+    /// Asks the master and the servers.
+    ///
+    /// - Parameter node: A server to ask even if the master does not list its replica, as it hides stale
+    ///   replicas that it found redundant. It must have one.
+    package init(
+        of id: VolumeID, including node: PeerAddress? = nil, _ cluster: AdminSession
+    ) async throws(ClientFailure) {
+        self.id = id
+        let volume = try await cluster.volumes(named: [id])[0]
+        var copies = volume.copies
+        if let node, !copies.contains(where: { $0.node == node }) {
+            if let server = try await cluster.server(at: node),
+                (try? await cluster.status(of: id, on: server)) != nil
+            {
+                copies.append(.init(node: server, dataCenter: "", rack: "", info: volume.info))
+            } else {
+                copies = try volume.copies(on: node)
+            }
+        }
+        let named = try await cluster.lookUp(id)
+        for var copy in copies {
+            do throws(ClientFailure) {
+                let status = try await cluster.ask(
+                    copy.node, VolumeServerPb_VolumeServer.readVolumeFileStatus,
+                    .with { $0.volumeID = id })
+                // the master lists a surplus with a replication that keeps tools from deleting it
+                let own = try await cluster.ask(
+                    copy.node, VolumeServerPb_VolumeServer.volumeSyncStatus,
+                    .with { $0.volumeID = id })
+                copy.info.replication =
+                    (try? ReplicaPlacement(parsing: own.replication)) ?? copy.info.replication
+                replicas.append(
+                    Replica(copy: copy, isStale: !named.contains(copy.node), status: status))
+            } catch {
+                errors.append(error.description)
+            }
+        }
+    }
+
+    /// Has the servers of some of these replicas verify them, and fetches their indexes.
+    package func audit(_ replicas: [Replica], _ cluster: AdminSession) async -> ReplicaAudit {
+        await ReplicaAudit(
+            of: replicas.first?.name ?? VolumeName(collection: "", id: id),
+            replicas.map { ReplicaAudit.Replica(address: $0.node, isStale: $0.isStale) },
+            scrubbing: replicas.map(\.node), channels: cluster.channels)
+    }
+
+    /// Throws if the replicas changed while they were read, which can take hours.
+    package func checkUnchanged(_ cluster: AdminSession) async throws(ClientFailure) {
+        // Replicas of a volume with replication 000 do not pass their writes on.
+        func state(_ set: ProbedReplicas) -> [PeerAddress: UInt64] {
+            set.current.reduce(into: [:]) { state, replica in
+                let isAlone = replica.copy.info.replication.copies == 1 && set.current.count > 1
+                state[replica.node] = isAlone ? replica.status.datFileSize : 0
+            }
+        }
+        guard state(try await ProbedReplicas(of: id, cluster)) == state(self) else {
+            throw ClientFailure("nothing was deleted: the replicas changed meanwhile; try again")
+        }
+    }
+}
+
+extension AdminSession {
+    /// The servers that lookups of a volume name.
+    fileprivate func lookUp(_ id: VolumeID) async throws(ClientFailure) -> Set<PeerAddress> {
+        let answer = try await ask(
+            MasterPb_Seaweed.lookupVolume, .with { $0.volumeOrFileIds = ["\(id)"] })
+        return Set(answer.volumeIDLocations.flatMap(\.locations).compactMap { PeerAddress($0.url) })
+    }
+
+    /// A connected volume server with its gRPC port; `nil` when there is none at an address.
+    fileprivate func server(at node: PeerAddress) async throws(ClientFailure) -> PeerAddress? {
+        let answer = try await ask(MasterPb_Seaweed.volumeList, .with { $0.topologyOnly = true })
+        return answer.topologyInfo.dataCenterInfos.flatMap(\.rackInfos).flatMap(\.dataNodeInfos)
+            .first { PeerAddress($0.address.isEmpty ? $0.id : $0.address) == node }
+            .map { PeerAddress(host: node.host, port: node.port, grpcPort: Int($0.grpcPort)) }
+    }
+}

@@ -1,0 +1,91 @@
+package import Model
+internal import Needles
+
+/// One side of a comparison: a volume server, or the directories of one.
+package protocol ComparedSide: Sendable {
+    /// As it is called in what is printed.
+    var name: String { get }
+    /// Its volumes, and how many bytes each has.
+    func volumes() throws(ClientFailure) -> [VolumeName: UInt64]
+    /// Writes down what it has of a volume.
+    func list(
+        _ volume: VolumeName, in listing: FileListing, _ progress: ComparisonProgress
+    ) throws(ClientFailure)
+    /// A file as it is, for what the listings do not settle.
+    func look(
+        _ key: NeedleKey, in volume: VolumeName, listed: FileListing.Entry?,
+        _ progress: ComparisonProgress
+    ) async -> FoundFile
+}
+
+/// The directories of one volume server, whether it runs or not.
+package struct DirectorySide: ComparedSide {
+    package let directories: [String]
+    /// Where indexes are, if not beside the data.
+    package let indexDirectory: String?
+
+    package init(directories: [String], indexDirectory: String?) {
+        (self.directories, self.indexDirectory) = (directories, indexDirectory)
+    }
+
+    package var name: String { directories.joined(separator: ",") }
+
+    package func volumes() throws(ClientFailure) -> [VolumeName: UInt64] {
+        var found: [VolumeName: UInt64] = [:]
+        do throws(NeedleError) {
+            for directory in directories {
+                for name in try VolumeContents.volumes(in: directory) {
+                    found[name] = try open(name, in: directory).length
+                }
+            }
+        } catch {
+            throw ClientFailure(error)
+        }
+        return found
+    }
+
+    private func open(
+        _ name: VolumeName, in directory: String
+    ) throws(NeedleError) -> VolumeContents {
+        try VolumeContents(directory: directory, indexDirectory: indexDirectory, name: name)
+    }
+
+    package func list(
+        _ volume: VolumeName, in listing: FileListing, _ progress: ComparisonProgress
+    ) throws(ClientFailure) {
+        do {
+            for directory in directories
+            where try VolumeContents.volumes(in: directory).contains(volume) {
+                var contents = try open(volume, in: directory)
+                var before: UInt64 = 0
+                while let change = try contents.next() {
+                    try listing.append(
+                        FileListing.Entry(
+                            key: change.key, cookie: change.cookie, checksum: change.checksum,
+                            size: change.size, state: change.isDelete ? .deleted : .known))
+                    progress.advance(contents.position - before)
+                    before = contents.position
+                }
+                progress.advance(contents.length - min(before, contents.length))
+                if contents.damages > 0 {
+                    progress.say(
+                        "\(directory)/\(volume).dat is damaged in \(contents.damages) places")
+                }
+                return
+            }
+        } catch let error as NeedleError {
+            throw ClientFailure(error)
+        } catch let error as ClientFailure {
+            throw error
+        } catch {
+            throw ClientFailure("\(error)")
+        }
+    }
+
+    package func look(
+        _ key: NeedleKey, in volume: VolumeName, listed: FileListing.Entry?,
+        _ progress: ComparisonProgress
+    ) async -> FoundFile {
+        FoundFile(listed)
+    }
+}

@@ -1,0 +1,65 @@
+package import Model
+
+/// Compares volumes of two sides, one after the other.
+package struct Comparison {
+    let left: any ComparedSide
+    let right: any ComparedSide
+    package let progress: ComparisonProgress
+
+    package init(left: any ComparedSide, right: any ComparedSide, progress: ComparisonProgress) {
+        (self.left, self.right, self.progress) = (left, right, progress)
+    }
+
+    /// Compares the files of a volume that both sides have.
+    ///
+    /// What the lists do not settle is looked at, so a file that changed meanwhile is no difference.
+    package func compare(_ volume: VolumeName) throws(ClientFailure) {
+        let (one, other) = (try FileListing(), try FileListing())
+        try left.list(volume, in: one, progress)
+        try right.list(volume, in: other, progress)
+        var pairs = ListingPairs(one, other)
+        var same = 0
+        func isOpen(_ pair: ListingPairs.Pair) -> Bool {
+            let isSame =
+                pair.left?.state == .known && pair.right?.state == .known
+                && FoundFile(pair.left) == FoundFile(pair.right)
+            if isSame { same += 1 }
+            return !isSame && (pair.left?.live ?? pair.right?.live) != nil
+        }
+        while let open = try pairs.next(where: isOpen) {
+            try look(at: open, in: volume)
+        }
+        progress.compared(same)
+    }
+
+    private func look(at pairs: [ListingPairs.Pair], in volume: VolumeName) throws(ClientFailure) {
+        guard !pairs.isEmpty else { return }
+        let (left, right, progress) = (left, right, progress)
+        let lost = try Work.run { () async throws(ClientFailure) -> String? in
+            var lost: String?
+            await OrderedWork.run(pairs, parallel: ReplicaAudit.parallel) { pair in
+                async let one = left.look(pair.key, in: volume, listed: pair.left?.live, progress)
+                async let other = right.look(
+                    pair.key, in: volume, listed: pair.right?.live, progress)
+                let first = await one
+                let second = await other
+                return (pair.key, first, second)
+            } deliver: { key, one, other in
+                for found in [one, other] where lost == nil {
+                    if case .unreachable(let why) = found { lost = why }
+                }
+                guard lost == nil else { return }
+                if one == other { return progress.compared(one == .missing ? 0 : 1) }
+                if case .there(let cookie, _, 1...) = one, case .there(let theirs, _, 1...) = other,
+                    cookie != theirs
+                {
+                    progress.collide()
+                }
+                progress.differs(
+                    FoundFile.difference(volume, key, (left.name, one), (right.name, other)))
+            }
+            return lost
+        }
+        if let lost { throw ClientFailure("volume \(volume): \(lost)") }
+    }
+}

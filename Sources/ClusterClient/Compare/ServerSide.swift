@@ -1,0 +1,73 @@
+package import Model
+package import RPC
+
+/// A volume server of either kind, asked over HTTP and gRPC.
+package struct ServerSide: ComparedSide {
+    package let address: PeerAddress
+    package let channels: PeerChannels
+
+    /// Bytes of the longest list of volumes.
+    private static let statusLimit = 256 << 20
+    /// Bytes of a record beside its size field.
+    private static let recordBytes: UInt64 = 32
+
+    package init(address: PeerAddress, channels: PeerChannels) {
+        (self.address, self.channels) = (address, channels)
+    }
+
+    package var name: String { address.http }
+    private var reader: ReplicaReader { ReplicaReader(address: address, channels: channels) }
+
+    package func volumes() throws(ClientFailure) -> [VolumeName: UInt64] {
+        let masters = MasterList(masters: [address])
+        let answer = try ClusterClient.with(
+            masters: masters, answerLimit: ServerSide.statusLimit
+        ) { client async throws(ClientFailure) in
+            do throws(ClusterError) {
+                return try await client.ask("volumes", ClusterRequest(address.http, "/status"))
+            } catch {
+                throw ClientFailure("\(error)")
+            }
+        }
+        guard let status = answer.decoded(Status.self) else {
+            throw ClientFailure(
+                "\(name) is not a volume server: it returned status \(answer.status)")
+        }
+        guard (status.OpeningVolumes ?? []).isEmpty else {
+            throw ClientFailure("\(name) is still opening its volumes: try again in a moment")
+        }
+        let volumes = (status.Volumes ?? []).map { volume in
+            (VolumeName(collection: volume.Collection ?? "", id: volume.Id), volume.Size ?? 0)
+        }
+        return Dictionary(volumes) { first, _ in first }
+    }
+
+    // names as the original writes them
+    private struct Status: Decodable {
+        var Volumes: [Volume]?
+        var OpeningVolumes: [Opening]?
+
+        struct Volume: Decodable {
+            var Id: VolumeID
+            var Collection: String?
+            var Size: UInt64?
+        }
+        struct Opening: Decodable {}
+    }
+
+    package func list(
+        _ volume: VolumeName, in listing: FileListing, _ progress: ComparisonProgress
+    ) throws(ClientFailure) {
+        try Work.run { [reader] () async throws(ClientFailure) in
+            try await reader.fetch(volume, into: listing)
+        }
+    }
+
+    package func look(
+        _ key: NeedleKey, in volume: VolumeName, listed: FileListing.Entry?,
+        _ progress: ComparisonProgress
+    ) async -> FoundFile {
+        if let listed { progress.advance(UInt64(listed.size) + ServerSide.recordBytes) }
+        return await reader.stat(key, in: volume).file
+    }
+}

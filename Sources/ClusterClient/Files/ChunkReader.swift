@@ -1,0 +1,89 @@
+internal import Bytes
+internal import Glibc
+internal import Platform
+
+/// Cuts what is uploaded into chunks: a regular file into ranges, a pipe into buffers.
+package struct ChunkReader {
+    /// The argument that names standard input.
+    package static let standardInput = "-"
+    /// Largest chunk of a pipe, which is held in memory.
+    static let pipeLimit = 256 << 20
+    /// Bytes of a pipe's chunks that are sent at once, unless one chunk is larger.
+    static let pipeBytesInFlight = 64 << 20
+
+    private enum Source {
+        case file(SourceFile)
+        case pipe(SourcePipe)
+    }
+
+    /// What messages call it.
+    package let path: String
+    /// The name to store.
+    package var name: String
+    /// Seconds since 1970 of its last change.
+    let modified: Int
+    /// Bytes handed out so far.
+    package private(set) var offset: UInt64 = 0
+    private let source: Source
+    private let chunkBytes: UInt64?
+
+    /// Opens a file or, if `takesPipes`, anything else that can be read; `chunkBytes` `nil` never splits.
+    package init(_ path: String, chunkBytes: UInt64?, takesPipes: Bool) async throws(ClusterError) {
+        self.chunkBytes = chunkBytes
+        name = ChunkReader.name(of: path)
+        self.path = path == ChunkReader.standardInput ? "standard input" : path
+        if takesPipes, try ChunkReader.size(of: path) == nil {
+            let pipe = try await FileThreads.run { () throws(ClusterError) in try SourcePipe(path) }
+            source = .pipe(pipe)
+            modified = time(nil)
+        } else {
+            let file = try SourceFile(path)
+            source = .file(file)
+            modified = file.modified
+        }
+    }
+
+    /// The name that an argument is stored under.
+    package static func name(of path: String) -> String {
+        path == standardInput ? "stdin" : PathText.components(path).last ?? path
+    }
+
+    /// The size of a regular file, `nil` for a pipe or device; throws for a directory or a missing file.
+    package static func size(of path: String) throws(ClusterError) -> UInt64? {
+        guard path != standardInput else { return nil }
+        let status = try SourceFile.status(path)
+        return status.st_mode & S_IFMT == S_IFREG ? UInt64(max(0, status.st_size)) : nil
+    }
+
+    /// Whether reading may take any time.
+    var isPipe: Bool { if case .pipe = source { true } else { false } }
+
+    /// How many chunks may be sent at once, at most `limit`.
+    func parallelChunks(_ limit: Int) -> Int {
+        isPipe ? max(1, min(limit, ChunkReader.pipeBytesInFlight / pipeChunkBytes)) : limit
+    }
+
+    private var pipeChunkBytes: Int {
+        Int(min(chunkBytes ?? .max, UInt64(ChunkReader.pipeLimit)))
+    }
+
+    /// The next chunk; `nil` at the end.
+    package mutating func next() async throws(ClusterError) -> UploadBody.Content? {
+        let content: UploadBody.Content
+        switch source {
+        case .file(let file):
+            content = .file(file, offset..<min(file.size, offset + (chunkBytes ?? file.size)))
+        case .pipe(let pipe):
+            let count = pipeChunkBytes
+            content = .bytes(
+                try await FileThreads.run { () throws(ClusterError) in try pipe.read(count) })
+            guard chunkBytes != nil || offset == 0 || content.count == 0 else {
+                throw .local(
+                    path: path,
+                    why: "a pipe of more than \(count >> 20) MB must be split: remove -maxMB=0")
+            }
+        }
+        offset += UInt64(content.count)
+        return content.count == 0 ? nil : content
+    }
+}

@@ -1,0 +1,183 @@
+internal import HTTPClient
+internal import Synchronization
+
+/// Where a file is to be stored.
+package struct StorageWish: Sendable, Equatable {
+    /// The collection; empty for the default one.
+    package var collection = ""
+    /// Copies as `xyz`; empty for the master's default.
+    package var replication = ""
+    /// Time to live; empty for ever.
+    package var ttl = ""
+    /// The data center; empty for any.
+    package var dataCenter = ""
+    /// The disk type; empty for any.
+    package var disk = ""
+
+    package init(
+        collection: String = "", replication: String = "", ttl: String = "",
+        dataCenter: String = "", disk: String = ""
+    ) {
+        (self.collection, self.replication, self.ttl) = (collection, replication, ttl)
+        (self.dataCenter, self.disk) = (dataCenter, disk)
+    }
+
+    /// As it stands in a query.
+    func query(count: Int) -> String {
+        var text = "count=\(count)"
+        let fields = [
+            ("collection", collection), ("replication", replication), ("ttl", ttl),
+            ("dataCenter", dataCenter), ("disk", disk),
+        ]
+        for (name, value) in fields where !value.isEmpty {
+            text += "&\(name)=\(value.queryEscaped)"
+        }
+        return text
+    }
+}
+
+/// File ids to write to.
+package struct Assignment: Sendable, Equatable {
+    /// The first of them.
+    package let fid: String
+    /// `host:port` of the volume server as other servers reach it.
+    package let url: String
+    /// `host:port` of the volume server as clients reach it.
+    package let publicURL: String
+    /// The token that a write has to show, `Bearer …`; `nil` for none.
+    package let token: String?
+
+    /// The id with the number `index`, from 0.
+    package func fid(_ index: Int) -> String { index == 0 ? fid : "\(fid)_\(index)" }
+
+    /// The assignment of the id with the number `index`.
+    package func at(_ index: Int) -> Assignment {
+        Assignment(fid: fid(index), url: url, publicURL: publicURL, token: token)
+    }
+}
+
+/// Who holds a file.
+package struct Locations: Sendable, Equatable {
+    /// `host:port` of each holder.
+    package let urls: [String]
+    /// The token that a request has to show; `nil` for none.
+    package let token: String?
+}
+
+extension ClusterClient {
+    /// Takes `count` file ids of one volume.
+    ///
+    /// Waits while the master makes volumes, at most ``timeoutSeconds``.
+    package func assign(_ wish: StorageWish, count: Int = 1) async throws(ClusterError)
+        -> Assignment
+    {
+        struct Reply: Decodable {
+            var fid: String?
+            var url: String?
+            var publicUrl: String?
+            var error: String?
+        }
+        let what = "assigning a file id"
+        let deadline = ContinuousClock.now + .seconds(ClusterClient.timeoutSeconds)
+        while true {
+            let answer: Answer
+            let master: String
+            do throws(ClusterError) {
+                (answer, master) = try await askMaster(
+                    what, "/dir/assign?\(wish.query(count: count))")
+            } catch {
+                // of several masters a majority may be between two elections
+                guard masters.count > 1, case .noMaster = error,
+                    .now + ClusterClient.pause < deadline
+                else { throw error }
+                try? await Task.sleep(for: ClusterClient.pause)
+                continue
+            }
+            guard let reply = answer.decoded(Reply.self) else {
+                throw .malformed(what: what, address: master, why: answer.complaint)
+            }
+            if (200..<300).contains(answer.status), reply.error ?? "" == "", let fid = reply.fid,
+                let url = reply.url
+            {
+                return Assignment(
+                    fid: fid, url: url, publicURL: reply.publicUrl ?? url,
+                    token: answer.head.header("authorization"))
+            }
+            let seconds = min(answer.head.header("retry-after").flatMap(Int.init) ?? 1, 5)
+            let next = ContinuousClock.now + .milliseconds(max(200, seconds * 500))
+            guard [502, 503].contains(answer.status), next < deadline else {
+                throw .refused(
+                    what: what, address: master, status: answer.status, text: answer.complaint)
+            }
+            reportWait(answer.complaint, until: deadline)
+            try? await Task.sleep(until: next, clock: .continuous)
+        }
+    }
+
+    /// Seconds of waiting for a file id after which the reason is printed.
+    private static let quietSeconds: Int64 = 3
+    private static let hasReportedWait = Atomic(false)
+
+    /// Says once why no file id has been assigned yet.
+    private func reportWait(_ reason: String, until deadline: ContinuousClock.Instant) {
+        guard deadline - .now < .seconds(Self.timeoutSeconds - Self.quietSeconds),
+            !Self.hasReportedWait.exchange(true, ordering: .relaxed)
+        else { return }
+        console?.notice("waiting up to \(Self.timeoutSeconds) s for a file id: \(reason)")
+    }
+
+    /// Who holds a file.
+    package func locate(_ fid: String, forReading: Bool) async throws(ClusterError) -> Locations {
+        struct Reply: Decodable {
+            struct Place: Decodable {
+                var url: String?
+                var publicUrl: String?
+            }
+            var locations: [Place]?
+            var error: String?
+        }
+        let what = "looking up \(fid)"
+        let read = forReading ? "&read=yes" : ""
+        let path = "/dir/lookup?fileId=\(fid.queryEscaped)\(read)"
+        let deadline = ContinuousClock.now + .seconds(ClusterClient.timeoutSeconds)
+        var (answer, master) = try await askMaster(what, path)
+        // a leader that was just elected hears from its volume servers first
+        while answer.status == 503, .now + ClusterClient.pause < deadline {
+            try? await Task.sleep(for: ClusterClient.pause)
+            (answer, master) = try await askMaster(what, path)
+        }
+        guard let reply = answer.decoded(Reply.self) else {
+            throw .malformed(what: what, address: master, why: answer.complaint)
+        }
+        let urls = (reply.locations ?? []).compactMap(\.url)
+        guard answer.status == 200, !urls.isEmpty else {
+            throw .refused(
+                what: what, address: master, status: answer.status, text: answer.complaint)
+        }
+        return Locations(urls: urls, token: answer.head.header("authorization"))
+    }
+
+    /// Deletes a file, the chunks of a chunked one included; returns the size the server tells.
+    package func delete(_ fid: String) async throws(ClusterError) -> Int {
+        struct Reply: Decodable { var size: Int? }
+        let what = "deleting \(fid)"
+        let places = try await locate(fid, forReading: false)
+        var last = ClusterError.badFileID(fid)
+        for url in places.urls {
+            var request = ClusterRequest(url, "/\(fid)", method: "DELETE")
+            request.authorize(places.token)
+            do throws(ClusterError) {
+                let answer = try await ask(what, request)
+                guard [200, 202].contains(answer.status) else {
+                    let text = answer.status == 404 ? "no such file" : answer.complaint
+                    throw .refused(what: what, address: url, status: answer.status, text: text)
+                }
+                return answer.decoded(Reply.self)?.size ?? 0
+            } catch {
+                guard error.isWorthAnotherTry else { throw error }
+                last = error
+            }
+        }
+        throw last
+    }
+}

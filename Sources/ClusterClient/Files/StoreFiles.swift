@@ -1,0 +1,36 @@
+internal import Platform
+
+/// Recognizes the directories and files of servers.
+package enum StoreFiles {
+    /// Whether a directory has volumes, their indexes or a master's state.
+    @Sendable package static func holdsData(_ directory: String) -> Bool {
+        let names = (try? PosixDisk().list(directory)) ?? []
+        let endings = [".dat", ".idx", ".lmdb", ".ecx", ".vif"]
+        return holdsMaster(directory)
+            || names.contains { endings.contains(where: $0.hasSuffix) && isReserved($0) }
+    }
+
+    /// Whether a directory has a master's state.
+    package static func holdsMaster(_ directory: String) -> Bool {
+        PosixDisk().exists("\(directory)/raft/IDENTITY")
+    }
+
+    /// Whether a server has used a directory, even if it stored nothing there.
+    static func belongsToServer(_ directory: String) -> Bool {
+        let marks = ["vol_dir.uuid", "volume.lock", "state.pb", "owner.lock", "raft/owner.lock"]
+        return marks.contains { PosixDisk().exists("\(directory)/\($0)") }
+    }
+
+    /// Whether a server could mistake a file of this name for its own.
+    static func isReserved(_ name: String) -> Bool {
+        let ofVolume =
+            #"(.*_)?\d+\.(dat|idx|vif|cp[cdx]|cpldb|[lr]db|sdx|held|note|ec[0-9a-z]+|(\d+\.)?lmdb"#
+            + #"|(torn|displaced)-[-\d]+)(\.copy)?(-lock)?"#
+        let ofDirectory =
+            #"(volume|owner)\.lock|vol_dir\.uuid|volume-inventory|missing-volumes|space\.reserve"#
+            + #"|cluster\.json|state\.pb|scrub\.progress|copies\.(owed|underway)|security\.[a-z]+"#
+            + #"|raft|IDENTITY|ballast|data\.mdb(\.copy)?(-lock)?"#
+        let pattern = try? Regex(#"(?s)(\#(ofVolume)|\#(ofDirectory))(\.tmp)?|.*\.incoming"#)
+        return pattern.flatMap { name.wholeMatch(of: $0.matchingSemantics(.unicodeScalar)) } != nil
+    }
+}

@@ -1,0 +1,164 @@
+package import Bytes
+internal import Glibc
+internal import HTTPClient
+internal import Platform
+internal import Sockets
+internal import Synchronization
+
+/// A file of this machine that is being downloaded: invisible under its name until it is whole.
+package final class TargetFile: Sendable {
+    private let directory: String
+    private let temporary: String
+    private let descriptor: CInt
+    private let isOpen = Mutex(true)
+    private let progress: (any ProgressMeter)?
+
+    /// Creates a directory with its parents if it is missing, and checks that it takes files.
+    package static func prepare(_ directory: String) throws(ClusterError) {
+        var path = directory.utf8.first == UInt8(ascii: "/") ? "/" : ""
+        for component in PathText.components(directory) {
+            path += component + "/"
+            guard unsafe mkdir(PathText.path(path), 0o777) == 0 || errno == EEXIST else {
+                throw .local(path, code: errno)
+            }
+        }
+        try TargetFile(in: directory).discard()
+    }
+
+    /// Makes a new file in `directory`; `progress` counts its bytes.
+    package init(in directory: String, progress: (any ProgressMeter)? = nil) throws(ClusterError) {
+        self.progress = progress
+        self.directory = directory
+        let number = String(UInt64.random(in: .min ... .max), radix: 16)
+        temporary = "\(directory)/.weed-download-\(number)"
+        let flags = O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC
+        unsafe descriptor = open(PathText.path(temporary), flags, 0o666)
+        guard descriptor >= 0 else { throw .local(directory, code: errno) }
+    }
+
+    deinit { discard() }
+
+    /// Announces the length of the file.
+    package func expect(_ bytes: UInt64) { progress?.addToTotal(bytes) }
+
+    /// Appends bytes; may wait for the disk.
+    package func append(_ piece: ByteBuffer) throws(ClusterError) {
+        var rest = piece
+        while rest.readableBytes > 0 {
+            let written = unsafe rest.withUnsafeReadableBytes { bytes in
+                unsafe write(descriptor, bytes.baseAddress, bytes.count)
+            }
+            if written < 0 {
+                if errno == EINTR { continue }
+                throw .local(temporary, code: errno)
+            }
+            rest.moveReaderIndex(forwardBy: written)
+            progress?.advance(UInt64(written))
+        }
+    }
+
+    /// Gives the file its name; replaces what had it before.
+    package func finish(as name: String) throws(ClusterError) {
+        let wasOpen = isOpen.withLock { isOpen in
+            defer { isOpen = false }
+            return isOpen
+        }
+        guard wasOpen else { return }
+        let path = "\(directory)/\(name)"
+        let (old, new) = (PathText.path(temporary), PathText.path(path))
+        guard close(descriptor) == 0, unsafe rename(old, new) == 0 else {
+            let code = errno
+            _ = unsafe unlink(old)
+            throw .local(path, code: code)
+        }
+    }
+
+    /// Removes the file unless it was finished.
+    func discard() {
+        let wasOpen = isOpen.withLock { isOpen in
+            defer { isOpen = false }
+            return isOpen
+        }
+        guard wasOpen else { return }
+        close(descriptor)
+        unsafe unlink(PathText.path(temporary))
+    }
+}
+
+/// Writes an answer to a file as it comes; no more of it is taken than the disk takes.
+///
+/// Confined to its event loop.
+final class FileReceiver: AnswerReceiver {
+    /// The request, as soon as there is one.
+    weak var call: ClientCall?
+    private let file: TargetFile
+    private let loop: Loop
+    private var then: ((Result<ClientAnswer, any Error>) -> Void)?
+    private var head: AnswerHead?
+    /// What came of an answer that is no file.
+    private var text = ByteBuffer()
+    private var waiting: [ByteBuffer] = []
+    private var isWriting = false
+    private var hasEnded = false
+
+    /// Most bytes that are kept of an answer that is no file.
+    private static let textLimit = 4096
+
+    /// Writes to `file`; `then` gets the answer, without the file's bytes, when they are written.
+    init(
+        _ file: TargetFile, on loop: Loop,
+        then: @escaping (Result<ClientAnswer, any Error>) -> Void
+    ) {
+        self.file = file
+        self.loop = loop
+        self.then = then
+    }
+
+    func begin(_ head: AnswerHead) {
+        self.head = head
+        if head.status == 200, let length = head.contentLength { file.expect(length) }
+    }
+
+    func receive(_ piece: ByteBuffer) {
+        guard head?.status == 200 else {
+            if text.readableBytes < FileReceiver.textLimit { text.writeImmutableBuffer(piece) }
+            return
+        }
+        waiting.append(piece)
+        call?.pause()
+        write()
+    }
+
+    func end() {
+        hasEnded = true
+        write()
+    }
+
+    func failed(_ error: ClientError) { finish(.failure(error)) }
+
+    private func write() {
+        guard !isWriting, then != nil else { return }
+        guard !waiting.isEmpty else {
+            call?.resume()
+            if hasEnded, let head { finish(.success(ClientAnswer(head: head, body: text))) }
+            return
+        }
+        let piece = waiting.removeFirst()
+        isWriting = true
+        loop.run({ [file] in try file.append(piece) }, on: FileThreads.pool) { [self] result in
+            isWriting = false
+            switch result {
+            case .success: write()
+            case .failure(let error):
+                call?.cancel()
+                finish(.failure(error))
+            }
+        }
+    }
+
+    private func finish(_ result: Result<ClientAnswer, any Error>) {
+        let then = then
+        self.then = nil
+        then?(result)
+    }
+}

@@ -1,0 +1,43 @@
+internal import Wire
+
+/// What became of one file; its JSON is that of SeaweedFS, plus `path`.
+package struct UploadResult: Sendable, Equatable {
+    /// The name without directories.
+    package var fileName: String
+    /// `host:port/fid`.
+    package var url = ""
+    /// Where it is stored.
+    package var fid = ""
+    /// Its bytes.
+    package var size: UInt64 = 0
+    /// Why it is not stored.
+    package var error: String?
+    /// Its path below the uploaded directory.
+    package var path: String?
+
+    package init(
+        fileName: String, url: String = "", fid: String = "", size: UInt64 = 0,
+        error: String? = nil, path: String? = nil
+    ) {
+        (self.url, self.fid, self.size) = (url, fid, size)
+        (self.fileName, self.error, self.path) = (fileName, error, path)
+    }
+
+    /// A JSON array of results.
+    package static func json(_ results: [UploadResult]) -> String {
+        var json = JSONWriter()
+        json.array { list in
+            for result in results {
+                list.object {
+                    $0.field("fileName", result.fileName)
+                    if !result.url.isEmpty { $0.field("url", result.url) }
+                    if !result.fid.isEmpty { $0.field("fid", result.fid) }
+                    if result.size > 0 { $0.field("size", result.size) }
+                    if let error = result.error { $0.field("error", error) }
+                    if let path = result.path { $0.field("path", path) }
+                }
+            }
+        }
+        return json.text
+    }
+}

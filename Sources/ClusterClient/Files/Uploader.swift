@@ -1,0 +1,232 @@
+internal import Bytes
+internal import Platform
+internal import Wire
+
+/// Stores files: small ones as they are, large ones in chunks with a manifest.
+package struct Uploader: Sendable {
+    /// The cluster.
+    package let cluster: ClusterClient
+    /// Where files go.
+    package let wish: StorageWish
+    /// Bytes of a file from which on it is cut into chunks of as many; `nil` for never.
+    let chunkBytes: UInt64?
+    /// Whether files are sent to the address for clients.
+    package let usesPublicURL: Bool
+    /// Counts the bytes that are stored.
+    package let progress: any ProgressMeter
+
+    /// Chunks of one file under way at once.
+    static let parallelChunks = 4
+    /// How often a file or chunk is tried, with a new file id each time.
+    package static let attempts = 3
+
+    package init(
+        cluster: ClusterClient, wish: StorageWish, chunkBytes: UInt64?, usesPublicURL: Bool,
+        progress: any ProgressMeter
+    ) {
+        (self.cluster, self.wish, self.chunkBytes) = (cluster, wish, chunkBytes)
+        (self.usesPublicURL, self.progress) = (usesPublicURL, progress)
+    }
+
+    /// Stores a file or pipe that was named as an argument; first at `place`, after failures at new ids.
+    package func store(argument path: String, as name: String?, at place: Assignment) async
+        -> UploadResult
+    {
+        await store(path, as: name, at: place)
+    }
+
+    /// Stores a regular file of a tree.
+    package func store(file path: String) async -> UploadResult {
+        await store(path, as: nil, at: nil)
+    }
+
+    private func store(_ path: String, as name: String?, at place: Assignment?) async
+        -> UploadResult
+    {
+        var result = UploadResult(fileName: name ?? ChunkReader.name(of: path))
+        do throws(ClusterError) {
+            var source = try await ChunkReader(
+                path, chunkBytes: chunkBytes, takesPipes: place != nil)
+            source.name = result.fileName
+            // An id and its token may be outdated by the time a pipe ends.
+            let first = source.isPipe ? nil : place
+            let head = try await source.next() ?? .bytes(ByteBuffer())
+            let stored: Assignment
+            if let second = try await source.next() {
+                stored = try await storeChunked(&source, read: [head, second], at: first)
+            } else {
+                stored = try await store(
+                    UploadBody(head, name: source.name), "uploading \(source.path)",
+                    "ts=\(source.modified)", source.offset, first)
+                progress.advance(source.offset)
+            }
+            result.fid = stored.fid
+            result.url = "\(address(stored))/\(stored.fid)"
+            result.size = source.offset
+        } catch {
+            result.error = error.description
+        }
+        return result
+    }
+
+    private func address(_ place: Assignment) -> String {
+        usesPublicURL ? place.publicURL : place.url
+    }
+
+    // MARK: One piece
+
+    /// Uploads a body; a server that fails is not the end of it, another id may lie elsewhere.
+    private func store(
+        _ body: UploadBody, _ what: String, _ query: String, _ size: UInt64,
+        _ first: Assignment?
+    ) async throws(ClusterError) -> Assignment {
+        // A token issued for many files, or before the chunks were sent, may have expired by now.
+        var place = first?.token == nil ? first : nil
+        for attempt in 1... {
+            let target: Assignment
+            if let given = place { target = given } else { target = try await cluster.assign(wish) }
+            do throws(ClusterError) {
+                try await send(body, what, query, size, to: target)
+                return target
+            } catch {
+                guard error.isWorthAnotherTry, attempt < Uploader.attempts else { throw error }
+                place = nil
+            }
+        }
+        preconditionFailure("the loop ends by returning or throwing")
+    }
+
+    private func send(
+        _ body: UploadBody, _ what: String, _ query: String, _ size: UInt64,
+        to place: Assignment
+    ) async throws(ClusterError) {
+        struct Reply: Decodable { var size: UInt64? }
+        let server = address(place)
+        let suffix = query.isEmpty ? "" : "?\(query)"
+        var request = ClusterRequest(server, "/\(place.fid)\(suffix)", method: "POST")
+        request.authorize(place.token)
+        request.body = body
+        let answer = try await cluster.ask(what, request)
+        switch answer.status {
+        case 201, 200:
+            let found = answer.decoded(Reply.self)?.size ?? 0
+            guard found == size else {
+                throw .malformed(
+                    what: what, address: server,
+                    why: "\(found) bytes were stored as \(place.fid), expected \(size)")
+            }
+        case 204: break
+        default:
+            throw .refused(
+                what: what, address: server, status: answer.status, text: answer.complaint)
+        }
+    }
+
+    // MARK: Chunks
+
+    private struct Chunk: Sendable {
+        var fid: String
+        var offset: UInt64
+        var size: UInt64
+    }
+
+    private func storeChunked(
+        _ file: inout ChunkReader, read: [UploadBody.Content], at first: Assignment?
+    ) async throws(ClusterError) -> Assignment {
+        let (chunks, failure) = await storeChunks(&file, read: read)
+        do throws(ClusterError) {
+            if let failure { throw failure }
+            let manifest = ByteBuffer(bytes: Uploader.manifest(of: file, chunks))
+            let body = UploadBody(
+                .bytes(manifest), name: file.name, mime: "application/json")
+            return try await store(
+                body, "uploading the manifest of \(file.path)", "cm=true&ts=\(file.modified)",
+                UInt64(manifest.readableBytes), first)
+        } catch {
+            await discard(chunks)
+            throw error
+        }
+    }
+
+    /// Stores the chunks that were already `read`, and the rest.
+    private func storeChunks(
+        _ file: inout ChunkReader, read: [UploadBody.Content]
+    ) async -> (chunks: [Chunk], failure: ClusterError?) {
+        await withTaskGroup(of: Result<Chunk, ClusterError>.self) { group in
+            var (waiting, chunks) = (read, [Chunk]())
+            var (offset, started, running) = (UInt64(0), 0, 0)
+            var failure: ClusterError?
+            var hasEnded = false
+            while true {
+                if failure == nil, !hasEnded, running < file.parallelChunks(Uploader.parallelChunks)
+                {
+                    var next = waiting.isEmpty ? nil : waiting.removeFirst()
+                    do throws(ClusterError) {
+                        if next == nil { next = try await file.next() }
+                    } catch {
+                        failure = error
+                    }
+                    hasEnded = next == nil
+                    guard let content = next else { continue }
+                    (started, running) = (started + 1, running + 1)
+                    let (name, path, start) = ("\(file.name)-\(started)", file.path, offset)
+                    group.addTask { await storeChunk(content, at: start, name, of: path) }
+                    offset += UInt64(content.count)
+                    continue
+                }
+                guard let result = await group.next() else { break }
+                running -= 1
+                switch result {
+                case .success(let chunk): chunks.append(chunk)
+                case .failure(let error): failure = failure ?? error
+                }
+            }
+            return (chunks.sorted { $0.offset < $1.offset }, failure)
+        }
+    }
+
+    private func storeChunk(
+        _ content: UploadBody.Content, at offset: UInt64, _ name: String, of path: String
+    ) async -> Result<Chunk, ClusterError> {
+        let size = UInt64(content.count)
+        let body = UploadBody(content, name: name, mime: "application/octet-stream")
+        let what = "uploading bytes \(offset) to \(offset + size) of \(path)"
+        do throws(ClusterError) {
+            let place = try await store(body, what, "", size, nil)
+            progress.advance(size)
+            return .success(Chunk(fid: place.fid, offset: offset, size: size))
+        } catch {
+            return .failure(error)
+        }
+    }
+
+    private static func manifest(of file: ChunkReader, _ chunks: [Chunk]) -> [UInt8] {
+        var json = JSONWriter()
+        json.object {
+            $0.field("name", PathText.shown(file.name))
+            $0.field("size", file.offset)
+            $0.key("chunks")
+            $0.array { list in
+                for chunk in chunks {
+                    list.object {
+                        $0.field("fid", chunk.fid)
+                        $0.field("offset", chunk.offset)
+                        $0.field("size", chunk.size)
+                    }
+                }
+            }
+        }
+        return json.bytes
+    }
+
+    /// Chunks of a file that was not stored are of no use to anybody.
+    private func discard(_ chunks: [Chunk]) async {
+        for chunk in chunks {
+            do throws(ClusterError) {
+                _ = try await cluster.delete(chunk.fid)
+            } catch {
+                cluster.console?.notice("cannot delete the orphaned chunk \(chunk.fid): \(error)")
+            }
+        }
+    }
+}

@@ -1,0 +1,156 @@
+internal import Access
+package import Bytes
+internal import FoundationEssentials
+package import HTTPClient
+internal import Sockets
+
+/// What the command line asks of masters and volume servers, over HTTP alone, so that it works with
+/// any master of either kind.
+package struct ClusterClient: Sendable {
+    /// `host:port` of the masters, tried in this order.
+    package let masters: [String]
+    /// Whether every request is told.
+    let isVerbose: Bool
+    /// Is told of long waits; `nil` for a client that only asks for status.
+    let console: (any Console)?
+    private let http: HTTPClient
+    private let loops: Loops
+
+    /// Seconds to wait for a connection.
+    static let connectSeconds: Int64 = 5
+    /// Seconds without a byte after which an answer is given up.
+    static let silenceSeconds: Int64 = 60
+    /// Seconds in which a master may make the volumes it needs.
+    static let timeoutSeconds: Int64 = 30
+    /// The pause before masters that have no leader are asked again.
+    package static let pause = Duration.milliseconds(300)
+    /// Most bytes of an answer that is not a file.
+    package static let answerLimit = 1 << 20
+
+    /// Runs `body` with a client, and closes its connections; `answerLimit` counts bytes of an answer that is no
+    /// file.
+    package static func with<Value: Sendable>(
+        masters: MasterList, console: (any Console)? = nil, isVerbose: Bool = false,
+        answerLimit: Int = answerLimit,
+        _ body: @escaping @Sendable (ClusterClient) async throws(ClientFailure) -> Value
+    ) throws(ClientFailure) -> Value {
+        var limits = HTTPClient.Limits()
+        limits.connect = .seconds(connectSeconds)
+        limits.collected = UInt64(answerLimit)
+        let loops = Loops.shared
+        let http = HTTPClient(loops: loops, limits: limits)
+        defer { http.shutdown() }
+        let client = ClusterClient(
+            masters: masters.addresses, isVerbose: isVerbose, console: console, http: http,
+            loops: loops)
+        return try Work.run { () async throws(ClientFailure) in try await body(client) }
+    }
+
+    // MARK: One request
+
+    /// A small answer.
+    package struct Answer: Sendable {
+        /// Status and headers.
+        package let head: AnswerHead
+        /// Its body.
+        package let body: ByteBuffer
+
+        /// The status code.
+        package var status: Int { head.status }
+
+        /// The body as JSON.
+        package func decoded<Value: Decodable>(_ type: Value.Type) -> Value? {
+            try? JSONDecoder().decode(type, from: Data(body.readableBytesView))
+        }
+
+        /// What it says of a failure: the field `error`, or the text itself.
+        package var complaint: String {
+            if let text = decoded(Complaint.self)?.error, !text.isEmpty { return text }
+            return head.header(AccessControl.refusalHeader) ?? text
+        }
+
+        /// The body as text.
+        package var whole: String { String(decoding: body.readableBytesView, as: UTF8.self) }
+
+        /// The beginning of the body.
+        package var text: String {
+            String(decoding: body.readableBytesView.prefix(300), as: UTF8.self)
+        }
+
+        private struct Complaint: Decodable { var error: String? }
+    }
+
+    /// Sends a request and takes the whole answer.
+    package func ask(_ what: String, _ request: ClusterRequest) async throws(ClusterError) -> Answer
+    {
+        let answer = try await send(what, request) { loop, then in
+            http.send(request.made(on: loop), on: loop) { then($0.mapError { $0 }) }
+        }
+        return Answer(head: answer.head, body: answer.body)
+    }
+
+    /// Sends a request and writes the answer to `file`, as fast as the disk takes it; what a server says
+    /// that has no such file is in the body.
+    package func save(
+        _ what: String, _ request: ClusterRequest, in file: TargetFile
+    ) async throws(ClusterError) -> Answer {
+        let answer = try await send(what, request) { loop, then in
+            let receiver = FileReceiver(file, on: loop, then: then)
+            receiver.call = http.open(request.made(on: loop), on: loop, receiver: receiver)
+        }
+        return Answer(head: answer.head, body: answer.body)
+    }
+
+    /// Sends a request from one of the loops, and tells it when that is wanted.
+    private func send(
+        _ what: String, _ request: ClusterRequest,
+        _ start:
+            @escaping @Sendable (
+                Loop, @escaping (Result<ClientAnswer, any Error>) -> Void
+            ) -> Void
+    ) async throws(ClusterError) -> ClientAnswer {
+        let loop = loops.next()
+        let result = await withCheckedContinuation { continuation in
+            loop.execute { start(loop) { continuation.resume(returning: $0) } }
+        }
+        let scheme = TLSEndpoint.httpClient.scheme
+        let line = "\(request.method) \(scheme)://\(request.address)\(request.path)"
+        switch result {
+        case .success(let answer):
+            if isVerbose { console?.notice("\(line): \(answer.status)") }
+            return answer
+        case .failure(let error):
+            if isVerbose { console?.notice("\(line): \(error)") }
+            switch error {
+            case let error as ClusterError: throw error
+            case ClientError.tooLarge(_, let limit):
+                throw .malformed(
+                    what: what, address: request.address, why: "more than \(limit) bytes")
+            default:
+                throw .unreachable(
+                    what: what, address: request.address, why: ClusterError.reason(error))
+            }
+        }
+    }
+
+    /// Asks the masters one after the other until one answers that has, or is, a leader.
+    package func askMaster(
+        _ what: String, _ path: String, method: String = "GET"
+    ) async throws(ClusterError) -> (Answer, String) {
+        var reasons: [String] = []
+        var waiting: (Answer, String)?
+        for master in masters {
+            do throws(ClusterError) {
+                let answer = try await ask(what, ClusterRequest(master, path, method: method))
+                // a master without a leader says so by 502 or 503; another may have one
+                guard [502, 503].contains(answer.status) else { return (answer, master) }
+                waiting = (answer, master)
+            } catch {
+                guard case .unreachable(_, _, let why) = error else { throw error }
+                reasons.append("\(master): \(why)")
+            }
+        }
+        if let waiting { return waiting }
+        throw .noMaster(reasons)
+    }
+}

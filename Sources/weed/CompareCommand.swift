@@ -1,0 +1,141 @@
+internal import ClusterClient
+internal import Flags
+internal import Model
+internal import Platform
+internal import RPC
+internal import Sockets
+internal import Wire
+
+/// `weed compare`: whether two servers, or two directories, have the same files.
+struct CompareCommand: Runnable {
+    static let command = Command(
+        "compare", "Compare the files of two volume servers or directories by checksum.",
+        details: """
+            weed compare 10.0.0.1:8080 10.0.0.2:8080 -common
+            weed compare /disk1,/disk2 /mnt/backup -collection=pics
+
+            Each side is a volume server (weed or SeaweedFS) or its data directories, which may be \
+            in use. Prints one line per file that is missing, different or unreadable, and exits \
+            with 1 if there is any. A server must grant this machine write access (-whiteList). \
+            With -o json the lines go to standard error, and the result lists the first 1,000.
+            """, CompareCommand.init)
+
+    let collection: String?
+    let volumeID: VolumeID?
+    let isCommonOnly: Bool
+    let indexDirectory: String?
+    let format: OutputFormat
+    let left: String
+    let right: String
+
+    init(_ flags: FlagReader) {
+        collection = flags.optional(
+            "collection", "Only this collection; empty for the default collection.")
+        volumeID = flags.optional("volumeId", "Only this volume.")
+        isCommonOnly = flags.isOn(
+            "common",
+            "Only volumes present on both sides, as when comparing servers of one cluster.")
+        indexDirectory = flags.path(
+            "dir.idx", "Index directory, if the indexes are not in the data directories.")
+        format = OutputFormat(flags)
+        left = flags.argument(
+            "left", "host:port of a volume server, or comma-separated directories.")
+        right = flags.argument("right", "The other side, in the same form.")
+    }
+
+    func check() throws {
+        for text in [left, right] where !isServer(text) {
+            for directory in Checked.list(text) where !PosixDisk().exists(directory) {
+                throw UsageError("\"\(text)\" is neither host:port nor a directory")
+            }
+        }
+    }
+
+    private func isServer(_ text: String) -> Bool {
+        !text.contains("/") && !PosixDisk().exists(text) && PeerAddress(text) != nil
+    }
+
+    func run() throws {
+        let channels = PeerChannels(loops: Loops.shared)
+        func side(_ text: String) -> any ComparedSide {
+            if isServer(text), let address = PeerAddress(text) {
+                return ServerSide(address: address, channels: channels)
+            }
+            return DirectorySide(
+                directories: Checked.list(text), indexDirectory: indexDirectory)
+        }
+        let (left, right) = (side(left), side(right))
+        let (one, other) = (try wanted(left.volumes()), try wanted(right.volumes()))
+        let common = one.keys.filter { other[$0] != nil }.sorted { $0.id < $1.id }
+        let total = common.reduce(0) { $0 + (one[$1] ?? 0) + (other[$1] ?? 0) }
+        let progress = ComparisonProgress(total: total, format: format)
+        defer { progress.end() }
+        let lacks =
+            isCommonOnly
+            ? [] : missing(one, in: other, right) + missing(other, in: one, left)
+        if format == .text {
+            for lack in lacks { Terminal.out("volume \(lack.volume) is not on \(lack.side)") }
+        }
+        let comparison = Comparison(left: left, right: right, progress: progress)
+        for volume in common { try comparison.compare(volume) }
+        progress.end()
+        let (files, differences) = progress.counts
+        let what = "\(files) files of \(common.count) volumes"
+        if format == .json { printJSON(progress, volumes: common.count, lacks) }
+        guard differences == 0, lacks.isEmpty else {
+            let missing = lacks.isEmpty ? "" : "; \(lacks.count) volumes are on one side only"
+            throw CommandFailure("\(differences) of \(what) differ\(missing)")
+        }
+        guard !common.isEmpty else {
+            throw CommandFailure("\(left.name) and \(right.name) have no matching volume in common")
+        }
+        if format == .text { Terminal.out("\(what) are identical") }
+    }
+
+    private func printJSON(_ progress: ComparisonProgress, volumes: Int, _ lacks: [Missing]) {
+        var json = JSONWriter(pretty: true)
+        json.object { json in
+            json.field("volumes", volumes)
+            json.field("files", progress.counts.files)
+            json.field("differentFiles", progress.counts.differences)
+            json.array("differences") { list in
+                for text in progress.firstDifferences { list.value(text) }
+            }
+            json.array("missingVolumes") { list in
+                for lack in lacks {
+                    list.object {
+                        $0.field("volume", lack.volume.id)
+                        $0.field("collection", lack.volume.collection)
+                        $0.field("missingOn", lack.side)
+                    }
+                }
+            }
+        }
+        Terminal.out(json.text)
+    }
+
+    private func wanted(_ volumes: [VolumeName: UInt64]) -> [VolumeName: UInt64] {
+        volumes.filter { volume, _ in
+            collection?.isExactly(volume.collection) ?? true
+                && (volumeID ?? volume.id) == volume.id
+        }
+    }
+
+    private typealias Missing = (volume: VolumeName, side: String)
+
+    /// The volumes that the other side lacks.
+    private func missing(
+        _ volumes: [VolumeName: UInt64], in others: [VolumeName: UInt64], _ side: any ComparedSide
+    ) -> [Missing] {
+        volumes.keys.filter { others[$0] == nil }.sorted { $0.id < $1.id }.map { ($0, side.name) }
+    }
+}
+
+extension ComparisonProgress {
+    /// Prints differences on standard output, or on standard error beside JSON.
+    convenience init(_ name: String = "compare", total: UInt64, format: OutputFormat = .text) {
+        self.init(name, total: total, console: .terminal) { text in
+            format == .text ? Terminal.out(text) : Terminal.error(text)
+        }
+    }
+}
