@@ -20,6 +20,8 @@
     F(void, vips_area_unref, (void *)) \
     F(size_t, vips_image_get_typeof, (void *, const char *)) \
     F(int, vips_image_get_int, (void *, const char *, int *)) \
+    F(int, vips_image_get_blob, (void *, const char *, const void **, size_t *)) \
+    F(void, vips_image_set_blob_copy, (void *, const char *, const void *, size_t)) \
     F(char **, vips_image_get_fields, (void *)) \
     F(void, g_strfreev, (char **)) \
     F(int, vips_image_remove, (void *, const char *)) \
@@ -99,14 +101,24 @@ void *weed_vips_blob_bytes(void *blob, size_t *length) { return vips_blob_get(bl
 
 void weed_vips_blob_release(void *blob) { vips_area_unref(blob); }
 
-int weed_vips_image_has(void *image, const char *field) {
+static int has_field(void *image, const char *field) {
     return vips_image_get_typeof(image, field) != 0;
 }
 
 int weed_vips_image_int(void *image, const char *field, int otherwise) {
     int value;
-    return weed_vips_image_has(image, field) && vips_image_get_int(image, field, &value) == 0
+    return has_field(image, field) && vips_image_get_int(image, field, &value) == 0
         ? value : otherwise;
+}
+
+const void *weed_vips_image_bytes(void *image, const char *field, size_t *length) {
+    const void *bytes;
+    return has_field(image, field) && vips_image_get_blob(image, field, &bytes, length) == 0
+        ? bytes : NULL;
+}
+
+void weed_vips_image_set_bytes(void *image, const char *field, const void *bytes, size_t length) {
+    vips_image_set_blob_copy(image, field, bytes, length);
 }
 
 void weed_vips_image_remove(void *image, const char *prefix) {

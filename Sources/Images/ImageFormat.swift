@@ -38,6 +38,19 @@ package enum ImageFormat: Int32, Sendable {
         }
     }
 
+    /// A file name with an extension of this format, in place of that of another.
+    package func renamed(_ original: [UInt8]) -> [UInt8] {
+        var stem = original[...]
+        if let dot = original.lastIndex(of: UInt8(ascii: ".")),
+            let format = ImageFormat(
+                extension: String(decoding: original[(dot + 1)...], as: UTF8.self))
+        {
+            guard format != self else { return original }
+            stem = original[..<dot]
+        }
+        return Array(stem) + ".\(self == .jpeg ? "jpg" : name)".utf8
+    }
+
     /// The value of `Content-Type`.
     package var mediaType: String { "image/" + name }
 }

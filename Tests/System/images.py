@@ -7,6 +7,7 @@ import hashlib
 import hmac
 import io
 import json
+import math
 import os
 import shutil
 import signal
@@ -26,6 +27,7 @@ import pillow
 
 pillow.require()
 import processes
+import profiles
 import skips
 import unit_filter
 from harness import Client, Server, assign, free_ports, multipart
@@ -136,6 +138,27 @@ class Resizing(ServerTest):
     def test_unusable_profiles_are_ignored(self):
         self.expect(self.store("a.jpg", encode(quarters(), "JPEG", icc_profile=b"junk" * 50)) + "?width=40", "JPEG 40x30 rgbw")
         self.expect(self.store("a.jpg", encode(quarters().convert("L"), "JPEG", icc_profile=SRGB)) + "?width=40", "JPEG 40x30 kwkw")
+
+    def test_colors_follow_a_matching_profile_only(self):
+        def color(image, profile, query, kind="JPEG"):
+            body = self.get(self.store("a." + kind, encode(image, kind, icc_profile=profile)) + ".png" + query).body
+            return Image.open(io.BytesIO(body)).convert("RGB").getpixel((5, 5))
+
+        samples = [("CMYK", (0, 255, 40, 0), profiles.PALE_PRESS), ("L", 90, profiles.LINEAR_GRAY), ("RGB", (190, 90, 60), profiles.WIDE_GAMUT)]
+        for query in ["?width=40", "?width=30&height=10&mode=fill", "?crop_x1=10&crop_x2=200&crop_y2=200&width=20"]:
+            for mode, value, profile in samples:
+                image = Image.new(mode, (800, 600), value)
+                wanted = ImageCms.profileToProfile(image, io.BytesIO(profile), io.BytesIO(SRGB), 1, "RGB").getpixel((5, 5))
+                plain = color(image, None, query)
+                self.assertGreater(math.dist(plain, wanted), 20, mode)
+                self.assertLess(math.dist(color(image, profile, query), wanted), 8, (mode, query))
+                for other in [sample[2] for sample in samples if sample[0] != mode]:
+                    self.assertLess(math.dist(color(image, other, query), plain), 8, (mode, query))
+
+    def test_a_converted_image_is_named_after_its_format(self):
+        fid = self.store("photo.jpg", JPEG)
+        self.assertIn('photo.webp', self.get(fid + ".webp?width=40&dl=true").headers["content-disposition"])
+        self.assertIn('photo.jpg', self.get(fid + "?width=40").headers["content-disposition"])
 
     def test_transparency_is_kept_or_becomes_white(self):
         image = quarters().convert("RGBA")

@@ -36,8 +36,11 @@ void *weed_vips_blob_bytes(void *blob, size_t *length);
 /// Drops a reference to a blob.
 void weed_vips_blob_release(void *blob);
 
-/// Whether an image has a metadata field.
-int weed_vips_image_has(void *image, const char *field);
+/// A binary field of an image, valid as long as the image; NULL if there is none.
+const void *weed_vips_image_bytes(void *image, const char *field, size_t *length);
+
+/// Sets a binary field of an image to a copy of these bytes.
+void weed_vips_image_set_bytes(void *image, const char *field, const void *bytes, size_t length);
 
 /// An integer field of an image, or `otherwise`.
 int weed_vips_image_int(void *image, const char *field, int otherwise);

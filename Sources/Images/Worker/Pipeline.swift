@@ -29,6 +29,15 @@ struct Pipeline {
 
     private var isUpright: Bool { !(2...8).contains(header["orientation"]) }
 
+    private var isCMYK: Bool { format == .jpeg && header["bands"] == 4 }
+
+    /// Whether it has an ICC profile for its own color space; libvips would apply a gray one to the red band.
+    private var hasMatchingProfile: Bool {
+        let space = isCMYK ? "CMYK" : header["bands"] < 3 ? "GRAY" : "RGB "
+        let start = header.bytes(of: "icc-profile-data", limit: 20) ?? []
+        return start.dropFirst(16).elementsEqual(space.utf8)
+    }
+
     /// The size after the EXIF orientation is applied.
     private var size: ImageSize {
         let (width, height) = (header["width"], header["height"])
@@ -42,8 +51,8 @@ struct Pipeline {
         guard !isAnimatedWebP, let plan = resize.plan(for: size) else { return nil }
         try check(size, of: "it", limit: ImageLimits.sourcePixels)
         try check(plan.size, of: "the result", limit: ImageLimits.resultPixels)
-        // Viewers take an image without a profile for sRGB. A profile may not suit its image.
-        let converted = header.has("icc-profile-data") ? try? scale(plan, toSRGB: true) : nil
+        // Viewers take an image without a profile for sRGB. A profile may be damaged.
+        let converted = hasMatchingProfile ? try? scale(plan, toSRGB: true) : nil
         let scaled = if let converted { converted } else { try scale(plan, toSRGB: false) }
         // The WebP encoder of libvips 8.14 writes these in spite of `strip`.
         for prefix in ["exif-", "icc-", "xmp-"] { scaled.remove(fields: prefix) }
@@ -59,8 +68,16 @@ struct Pipeline {
             "width=\(plan.size.width)", "height=\(plan.size.height)",
             plan.fills ? "crop=centre" : "size=force",
         ]
-        if toSRGB { options.append("export_profile=srgb") }
+        // The thumbnail operations convert CMYK with a built-in profile before they look at the image's own.
+        let convertsFirst = toSRGB && isCMYK
+        if toSRGB, !convertsFirst { options.append("export_profile=srgb") }
+        func thumbnail(of image: VipsImage) throws(ImageFailure) -> VipsImage {
+            let conversion = ["output_profile=srgb", "embedded=true"]
+            return try (convertsFirst ? image.apply("icc_transform", conversion) : image)
+                .apply("thumbnail_image", options)
+        }
         guard let crop = plan.crop else {
+            if convertsFirst { return try thumbnail(of: reduced(for: plan.size)) }
             // Given the file, libvips has the decoder do most of the shrinking.
             options.append("option_string=" + Pipeline.strictness)
             return try source.load("thumbnail_buffer", options)
@@ -69,8 +86,15 @@ struct Pipeline {
             "left=\(crop.x1)", "top=\(crop.y1)", "width=\(crop.size.width)",
             "height=\(crop.size.height)",
         ]
-        return try upright().apply("extract_area", area, input: "input")
-            .apply("thumbnail_image", options)
+        return try thumbnail(of: upright().apply("extract_area", area, input: "input"))
+    }
+
+    /// A JPEG as the decoder shrinks it, to no less than twice the size of a thumbnail.
+    private func reduced(for target: ImageSize) throws(ImageFailure) -> VipsImage {
+        let room = min(size.width / target.width, size.height / target.height) / 2
+        let shrink = [8, 4, 2].first { $0 <= room } ?? 1
+        return try source.load(
+            "jpegload_buffer", [Pipeline.strictness, "access=sequential", "shrink=\(shrink)"])
     }
 
     /// The result replaces the upload, so it keeps the metadata and more of the quality.
@@ -80,6 +104,12 @@ struct Pipeline {
         let image = try upright()
         // The preview in the EXIF data would lie on its side.
         image.remove(fields: "jpeg-thumbnail-data")
+        let packet = image.bytes(of: "xmp-data")
+        image.remove(fields: "xmp-data")
+        if let packet = packet.flatMap({ XMP.upright($0, isTransposed: header["orientation"] > 4) })
+        {
+            image.set("xmp-data", to: packet)
+        }
         return try image.save(as: .jpeg, ["Q=90", "subsample_mode=on"])
     }
 

@@ -41,7 +41,17 @@ internal import CImages
     /// An integer field of the header; 1 if there is none.
     subscript(field: String) -> Int { Int(unsafe weed_vips_image_int(handle, field, 1)) }
 
-    func has(_ field: String) -> Bool { unsafe weed_vips_image_has(handle, field) != 0 }
+    /// The beginning of a binary field; `nil` if there is none.
+    func bytes(of field: String, limit: Int = .max) -> [UInt8]? {
+        defer { withExtendedLifetime(self) {} }
+        var length = 0
+        guard let start = unsafe weed_vips_image_bytes(handle, field, &length) else { return nil }
+        return unsafe Array(UnsafeRawBufferPointer(start: start, count: min(length, limit)))
+    }
+
+    func set(_ field: String, to bytes: [UInt8]) {
+        unsafe weed_vips_image_set_bytes(handle, field, bytes, bytes.count)
+    }
 
     func remove(fields prefix: String) { unsafe weed_vips_image_remove(handle, prefix) }
 

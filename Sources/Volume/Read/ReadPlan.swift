@@ -88,7 +88,15 @@ enum ReadPlan {
             if name.isNone { name = HeaderText(needle.name) }
             mime = HeaderText(needle.mime)
         }
-        if let type = source.mediaType { mime = .text(type) }
+        var newName = HeaderText.none
+        if let format = source.format {
+            mime = .text(format.mediaType)
+            let old = name.withSpan { span in span.indices.map { span[$0] } }
+            if case let new = format.renamed(old), new != old, !old.isEmpty {
+                name = .bytes(ByteBuffer(bytes: new))
+                newName = name
+            }
+        }
         if mime.withSpan(ContentType.isOpaque) { mime = .none }
         if mime.isNone, let implied = name.withSpan(ContentType.forName) { mime = .text(implied) }
         answer.contentType = mime
@@ -96,14 +104,21 @@ enum ReadPlan {
             answer.naming = .named(name, isAttachment: ask.query?.isDownload ?? false)
         }
         if source.isGzip { answer.encoding = .text("gzip") }
-        addStored(needle, ask, to: &answer)
+        addStored(needle, ask, renamed: newName, to: &answer)
     }
 
-    /// The headers that writers and clients add.
+    /// The headers that writers and clients add; `renamed` is the name of an image in another format.
     private static func addStored(
-        _ needle: StoredNeedle, _ ask: ReadRequest, to answer: inout ReadAnswer
+        _ needle: StoredNeedle, _ ask: ReadRequest, renamed: HeaderText = .none,
+        to answer: inout ReadAnswer
     ) {
         if needle.pairs != nil { apply(ReadPairs.parse(needle.pairs), to: &answer) }
+        // A stored disposition names the stored format.
+        if !renamed.isNone, case .verbatim(let stored) = answer.naming {
+            let isAttachment = stored.lowercased().hasPrefix("attachment")
+            answer.naming = .named(
+                renamed, isAttachment: isAttachment || ask.query?.isDownload == true)
+        }
         if let query = ask.query, !query.overrides.isEmpty { apply(query.overrides, to: &answer) }
     }
 

@@ -12,14 +12,14 @@ extension ReadPlan {
         var isGzip = false
         /// The manifest that describes them.
         var manifest: ChunkManifest?
-        /// Their type, if it is not that of the stored file.
-        var mediaType: String?
+        /// Their format, if they are an image that was made of the stored file.
+        var format: ImageFormat?
 
         /// An image that was made of the stored file.
         init(_ resized: ResizedImage) {
             content = .bytes(resized.image.bytes)
             manifest = resized.manifest
-            mediaType = resized.format.mediaType
+            format = resized.format
         }
 
         /// Finds out.
