@@ -41,6 +41,8 @@ struct Undelete: Sendable {
     /// Takes the record of this server's replica, without asking the others.
     var isLocal = false
     var restoresChunks = true
+    /// Whether a dry run fails if the volume takes no writes; not one that only looks for the latest version.
+    var checksWrites = true
 
     func run() async throws(Failure) -> Outcome {
         guard !isLocal, case let peers = try await peers(), !peers.isEmpty else {
@@ -50,6 +52,7 @@ struct Undelete: Sendable {
         (probe.isDryRun, probe.isLocal, probe.restoresChunks, final.isLocal) = (
             true, true, false, true
         )
+        probe.checksWrites = false
         // A replica that was away may have an earlier version under its tombstone, or none.
         var best: (server: String?, outcome: Outcome)?
         var failure: Failure?
@@ -62,7 +65,7 @@ struct Undelete: Sendable {
             }
         }
         guard let best else { throw failure ?? unknown }
-        return isDryRun && !restoresChunks ? best.outcome : try await final.run(on: best.server)
+        return try await final.run(on: best.server)
     }
 
     private func run(on server: String?) async throws(Failure) -> Outcome {
@@ -108,6 +111,7 @@ struct Undelete: Sendable {
         if needle.isChunkManifest, restoresChunks {
             outcome.chunks = try await restoreChunks(of: needle)
         }
+        if isDeleted, isDryRun, checksWrites { try await checkWritable(volume) }
         guard isDeleted, !isDryRun else { return outcome }
         var mutation = Mutation(
             .put(try await onDisk { try volume.content(restoring: needle) }), id)
@@ -121,6 +125,16 @@ struct Undelete: Sendable {
         case .failure(let error): throw Failure(error)
         }
         return outcome
+    }
+
+    /// Throws what a write would fail with, as far as that is known without making it.
+    private func checkWritable(_ volume: Volume) async throws(Failure) {
+        if let reason = volume.readOnlyReason {
+            throw Failure(.local(.readOnly(id.volume, reason: reason)))
+        }
+        if case .failure(let error) = await service.submit(Mutation(.check, id)) {
+            throw Failure(error)
+        }
     }
 
     /// Restores none unless all can be; returns how many were deleted.

@@ -25,10 +25,13 @@ extension VolumeService {
             let names = Undelete.switches.joined(separator: ", ")
             return respond(exchange, to: request, 400, error: "\(names) must be true or false")
         }
-        let undelete = Undelete(
+        var undelete = Undelete(
             service: self, id: id, isDryRun: query["dryRun"] == "true",
             isLocal: query["local"] == "true", restoresChunks: query["chunks"] != "false")
-        answer(request, exchange) { json throws(Undelete.Failure) in
+        // Servers of 0.2 look for the latest version without saying `check=false`.
+        undelete.checksWrites =
+            query["check"].map { $0 == "true" } ?? (!undelete.isLocal || undelete.restoresChunks)
+        answer(request, exchange) { [undelete] json throws(Undelete.Failure) in
             let outcome = try await undelete.run()
             json.object {
                 $0.field("fid", id.description)
@@ -111,12 +114,13 @@ extension DeletedFile {
 }
 
 extension Undelete {
-    fileprivate static let switches = ["dryRun", "local", "chunks"]
+    fileprivate static let switches = ["dryRun", "local", "chunks", "check"]
 
     /// Has another server carry it out.
     func send(to server: String) async throws(Failure) -> Outcome {
         let path =
             "/undelete?fid=\(id)&dryRun=\(isDryRun)&local=\(isLocal)&chunks=\(restoresChunks)"
+            + "&check=\(checksWrites)"
         let token = service.changeToken(id).map { [("Authorization", "Bearer \($0)")] } ?? []
         // Nothing is sent back while chunks are restored.
         let timeout = Duration.seconds(restoresChunks ? 3600 : 120)
