@@ -84,6 +84,12 @@ let package = Package(
                 "Platform",
                 "RPC", "ReplicaControl", "Sockets", "Wire", "WireMessages",
             ]),
+        library(
+            "Backup",
+            [
+                "Bytes", "Cluster", "ClusterClient", "Log", "Model", "Needles", "Platform", "RPC",
+                "ReplicaControl", "Wire", "WireMessages",
+            ]),
         library("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library("RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
         .target(
@@ -102,6 +108,7 @@ let package = Package(
                 "Needles",
                 "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "Sockets", "Volume", "Wire",
                 "WireMessages", "Security", "Images", "Cluster", "ClusterClient", "ReplicaControl",
+                "Backup",
             ],
             swiftSettings: strict),
 
@@ -156,6 +163,12 @@ let package = Package(
             [
                 "Replication", "ReplicaControl", "Needles", "Model", "Platform", "Bytes", "Log",
                 "TestSupport",
+            ]),
+        tests(
+            "BackupTests",
+            [
+                "Backup", "Bytes", "ClusterClient", "Log", "Model", "Needles", "Platform",
+                "ReplicaControl", "TestSupport", "Wire", "WireMessages",
             ]),
         tests("RaftTests", ["Raft", "RaftSupport", "Model"]),
         tests("RaftLogTests", ["Raft", "RaftLog", "LMDB", "TestSupport"]),

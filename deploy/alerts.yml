@@ -96,3 +96,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} still accepts plaintext"
           action: "Finish the rollout: `weed cluster status` lists the plaintext peers."
+      # These come from `weed backup -metricsFile`, through the textfile collector of the node exporter.
+      - alert: WeedBackupTooOld
+        expr: time() - weed_backup_last_complete_timestamp_seconds > 2 * 86400
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} has had no complete backup for 2 days"
+          action: "See `journalctl -u weed-backup`, and whether its timer runs."
+      - alert: WeedBackupFailed
+        expr: weed_backup_last_run_success == 0
+        annotations:
+          summary: "The last backup to {{ $labels.dir }} on {{ $labels.instance }} has failed"
+          action: "See `journalctl -u weed-backup`, fix the cause, and run it again."

@@ -72,3 +72,5 @@ void weed_name_thread(const char *name) {
     cut[15] = 0;
     pthread_setname_np(pthread_self(), cut);
 }
+
+int weed_syncfs(int fd) { return syncfs(fd); }

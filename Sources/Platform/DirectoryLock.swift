@@ -27,12 +27,19 @@ public final class DirectoryLock: Sendable {
         descriptor = try DirectoryLock.take(path, O_RDONLY)
     }
 
-    private static func take(_ path: String, _ flags: CInt) throws(Failure) -> CInt {
+    /// Takes a lock that any number of processes may hold, and that excludes the other kinds.
+    package init(sharing path: String) throws(Failure) {
+        descriptor = try DirectoryLock.take(path, O_RDONLY, kind: LOCK_SH)
+    }
+
+    private static func take(
+        _ path: String, _ flags: CInt, kind: CInt = LOCK_EX
+    ) throws(Failure) -> CInt {
         let descriptor = unsafe Glibc.open(path, flags | O_CLOEXEC, 0o644)
         guard descriptor >= 0 else {
             throw .disk(DiskError(call: "open", path: path, code: errno))
         }
-        guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
+        guard flock(descriptor, kind | LOCK_NB) == 0 else {
             let code = errno
             let owner = DirectoryLock.owner(descriptor)
             close(descriptor)

@@ -36,6 +36,26 @@ package struct FileOwner: Sendable, Equatable {
         _ = fchmod(descriptor, isDirectory ? mode | 0o700 : mode & 0o666 | 0o600)
     }
 
+    /// Runs `body` as this owner if the process runs as root and the owner can write to `directory`.
+    ///
+    /// Everything that `body` creates then belongs to the owner, even if the process is killed. All threads
+    /// change their identity.
+    package func impersonating<Value>(
+        in directory: String, _ body: () throws -> Value
+    ) rethrows -> Value {
+        guard geteuid() == 0, user != 0 else { return try body() }
+        let ownGroup = getegid()
+        func revert() {
+            precondition(seteuid(0) == 0 && setegid(ownGroup) == 0, "the real user is root")
+        }
+        defer { revert() }
+        let canWrite =
+            setegid(group) == 0 && seteuid(user) == 0
+            && (unsafe faccessat(AT_FDCWD, PathText.path(directory), W_OK | X_OK, AT_EACCESS)) == 0
+        if !canWrite { revert() }
+        return try body()
+    }
+
     /// Whether the file at `path` is in `directory`, however either is spelled.
     package static func isEntry(_ path: String, of directory: String) -> Bool {
         let name = Substring(path.utf8.split(separator: UInt8(ascii: "/")).last ?? path.utf8[...])

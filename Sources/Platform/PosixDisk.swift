@@ -3,6 +3,10 @@ import Glibc
 
 /// The real file system.
 public struct PosixDisk: Disk {
+    /// `O_TMPFILE` and `O_PATH`, which Swift does not import.
+    static let nameless: CInt = 0o20000000 | O_DIRECTORY
+    static let pathOnly: CInt = 0o10000000
+
     /// The file system of this process.
     public init() {}
 
@@ -24,10 +28,8 @@ public struct PosixDisk: Disk {
     /// Opens with `O_TMPFILE`; where the file system has none, a named file that is unlinked at
     /// once.
     public func openNameless(in directory: String) throws(DiskError) -> any DiskFile {
-        // O_TMPFILE is O_DIRECTORY and a bit of its own; Swift does not import it
-        let temporaryFile: CInt = 0o20000000 | O_DIRECTORY
         let descriptor = retrying {
-            unsafe Glibc.open(directory, temporaryFile | O_RDWR | O_CLOEXEC, 0o600)
+            unsafe Glibc.open(directory, PosixDisk.nameless | O_RDWR | O_CLOEXEC, 0o600)
         }
         if descriptor >= 0 {
             return PosixFile(descriptor: descriptor, path: directory + "/(nameless)")
@@ -45,6 +47,13 @@ public struct PosixDisk: Disk {
     public func rename(_ path: String, to newPath: String) throws(DiskError) {
         guard unsafe Glibc.rename(path, newPath) == 0 else {
             throw DiskError(call: "rename to \(newPath)", path: path, code: errno)
+        }
+    }
+
+    /// `link(2)`.
+    package func link(_ path: String, to newPath: String) throws(DiskError) {
+        guard unsafe Glibc.link(PathText.path(path), PathText.path(newPath)) == 0 else {
+            throw DiskError(call: "hard link to \(path)", path: newPath, code: errno)
         }
     }
 

@@ -98,7 +98,9 @@ extension Terminal {
         isStatusShown.withLock { isShown in
             // Wrapping is off meanwhile: wide characters can make a line longer than it counts.
             let text = line.map { "\r\u{1b}[?7l\(PathText.shown($0))\u{1b}[K\u{1b}[?7h" } ?? erase
-            if isShown || line != nil { _ = writeAll(Array(text.utf8), to: STDERR_FILENO) }
+            if isShown || line != nil {
+                _ = Descriptor.writeAll(Array(text.utf8), to: STDERR_FILENO)
+            }
             isShown = line != nil
         }
     }
@@ -110,29 +112,12 @@ extension Terminal {
     /// Writes bytes to a standard stream, in place of the status line; returns the error code if that fails.
     static func write(_ bytes: [UInt8], to descriptor: CInt) -> CInt? {
         // A pipe can block for long, and must not hold up the other stream.
-        guard isatty(descriptor) == 1 else { return writeAll(bytes, to: descriptor) }
+        guard isatty(descriptor) == 1 else { return Descriptor.writeAll(bytes, to: descriptor) }
         return isStatusShown.withLock { isShown in
-            if isShown { _ = writeAll(Array(erase.utf8), to: STDERR_FILENO) }
+            if isShown { _ = Descriptor.writeAll(Array(erase.utf8), to: STDERR_FILENO) }
             isShown = false
-            return writeAll(bytes, to: descriptor)
+            return Descriptor.writeAll(bytes, to: descriptor)
         }
     }
 
-    private static func writeAll(_ bytes: [UInt8], to descriptor: CInt) -> CInt? {
-        var rest = bytes[...]
-        while !rest.isEmpty {
-            let count = unsafe rest.withUnsafeBytes { bytes in
-                unsafe Glibc.write(descriptor, bytes.baseAddress, bytes.count)
-            }
-            if count >= 0 {
-                rest = rest.dropFirst(count)
-            } else if errno == EAGAIN {
-                var stream = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
-                _ = unsafe poll(&stream, 1, -1)
-            } else if errno != EINTR {
-                return errno
-            }
-        }
-        return nil
-    }
 }

@@ -5,19 +5,7 @@ internal import Needles
 internal import Platform
 internal import Wire
 
-/// A volume that an offline command works on.
-struct VolumeOnDisk {
-    let directory: String
-    let indexDirectory: String?
-    let name: VolumeName
-
-    var dataPath: String { "\(directory)/\(name).dat" }
-
-    /// Opens its index and data file for reading.
-    func inspector() throws(NeedleError) -> IndexInspector {
-        try IndexInspector(directory: directory, indexDirectory: indexDirectory, name: name)
-    }
-
+extension VolumeOnDisk {
     /// Writes the fields that identify it.
     func identify(in json: inout JSONWriter) {
         json.field("volume", name.id)
@@ -30,7 +18,8 @@ struct VolumeOnDisk {
 struct VolumeSelection {
     private let dir: String?
     let indexDirectory: String?
-    let collection: String
+    /// `nil` without the flag.
+    var givenCollection: String?
     var volumeID: VolumeID?
 
     init(_ flags: FlagReader, withoutID: String = "all volumes in -dir") {
@@ -40,13 +29,14 @@ struct VolumeSelection {
         indexDirectory = flags.path(
             "dir.idx", "The index directory, if the server uses one."
         ).flatMap { $0.isEmpty ? nil : $0 }
-        collection = flags.value("collection", default: "", "Only volumes of this collection.")
+        givenCollection = flags.optional("collection", "Only volumes of this collection.")
         volumeID = flags.optional("volumeId", "The id of the volume. Default: \(withoutID).")
     }
 
     /// Directories that are named by other means than `-dir`.
     var namedDirectories: [String]?
 
+    var collection: String { givenCollection ?? "" }
     var hasDirFlag: Bool { dir != nil }
 
     var directories: [String] {

@@ -17,3 +17,11 @@ tests:
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="WeedPushesStopped"})', eval_time: 12m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="WeedPushesStopped", alertstate="firing"})', eval_time: 17m, exp_samples: [{value: 1}]}
+  - name: backups stop
+    interval: 1m
+    input_series:
+      - {series: 'weed_backup_last_complete_timestamp_seconds{dir="/b"}', values: 3600x3000}
+      - {series: 'weed_backup_last_run_success{dir="/b"}', values: 1x3000}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname=~"WeedBackup.*"})', eval_time: 48h, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedBackupTooOld", alertstate="firing"})', eval_time: 49h30m, exp_samples: [{value: 1}]}

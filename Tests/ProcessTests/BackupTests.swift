@@ -198,6 +198,46 @@ extension BlackBox {
             #expect(try setup.run("backup").contains("unchanged"))
         }
 
+        @Test("the age of the last complete backup is listed, and written as a metric")
+        func age() throws {
+            let setup = try BackupSetup()
+            let file = setup.cluster.url.appending(path: "backup.prom").path
+            func metrics() -> String { String(decoding: Files.read(file) ?? [], as: UTF8.self) }
+            try setup.put(one, "first")
+            try setup.run("backup -metricsFile=\(file)")
+            let complete = try #require(
+                metrics().firstMatch(of: /last_complete_timestamp_seconds\{.*\} \d{10}/)
+            ).0
+            #expect(metrics().contains(/last_run_success\{.*\} 1/))
+            #expect(try setup.run("restore -list -o json").contains(/"ageSeconds": \d{1,2},/))
+            setup.cluster.servers[0].signal(SIGKILL)
+            try setup.run("backup -metricsFile=\(file)", code: 1)
+            #expect(metrics().contains(complete) && metrics().contains(/last_run_success\{.*\} 0/))
+        }
+
+        @Test(
+            "an export takes damaged files from another replica, continues, and keeps an earlier archive"
+        )
+        func export() throws {
+            let setup = try BackupSetup(servers: 2, volume: "-replication=001")
+            let (folder, archive) = (setup.directory + "/", setup.directory + ".tar")
+            try setup.put(one, "first file")
+            try setup.put(two, "second file")
+            try BackupSetup.damage("\(setup.cluster.directory(0))/1.dat", at: "first file")
+            try BackupSetup.damage("\(setup.cluster.directory(1))/1.dat", at: "second file")
+            for _ in 0..<2 { #expect(try setup.cluster.run("export -o=\(folder)").code == 0) }
+            let files = Files.names(in: folder).compactMap { Files.read(folder + $0) }
+            #expect(
+                files.map { String(decoding: $0, as: UTF8.self) } == ["first file", "second file"])
+
+            #expect(try setup.cluster.run("export -o=\(archive)").code == 0)
+            let whole = Files.read(archive)
+            #expect(try setup.cluster.run("export -collection=nothing -o=\(archive)").code == 1)
+            for server in setup.cluster.servers { server.signal(SIGKILL) }
+            #expect(try setup.cluster.run("export -o=\(archive)").code == 1)
+            #expect(Files.read(archive) == whole)
+        }
+
         @Test("wrong flags and foreign directories are refused")
         func refusals() throws {
             let setup = try BackupSetup()

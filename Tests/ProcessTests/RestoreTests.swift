@@ -115,6 +115,50 @@ extension BlackBox {
             #expect(try setup.get(one) == "new version")
         }
 
+        @Test("a directory of 0.2 restores in every generation, and the next run continues it")
+        func releasedDirectory() throws {
+            let setup = try BackupSetup(servers: 0, volume: nil)
+            let (archive, root) = (
+                Repository.fixtures + "/backup/release-0.2.tar.gz", setup.cluster.url.path
+            )
+            try #require(try Child(["-xzf", archive, "-C", root], program: "/bin/tar").wait() == 0)
+            try setup.cluster.start(nil, "-dir=\(root)/volumes")
+            try setup.cluster.waitUntil("they are listed", "volume list 1-2") {
+                $0.output.contains("pics")
+            }
+            #expect(try setup.run("backup").contains("volume 1: unchanged"))
+
+            let last = ["404", "changed", "third"]
+            let files = [["first", "second", "404"], ["first", "changed", "404"], last, last]
+            for (number, wanted) in zip(1..., files) {
+                let new = try BackupSetup(volume: nil, directory: setup.directory)
+                try new.run("restore -generation=\(number)" + (number == 1 ? " -volumeId=1" : ""))
+                #expect(try [one, two, three].map(new.get) == wanted)
+                guard number > 1 else { continue }
+                #expect(try new.request("GET", "2,04dddddddd")["Owner"] == "me")
+                #expect(try !new.master("/vol/replicas").text.contains(#""ttl":"1m""#))
+            }
+        }
+
+        @Test("a file whose name or pairs have changed is not the same")
+        func metadata() throws {
+            let setup = try BackupSetup()
+            func put(owner: String) throws {
+                let response = try setup.request(
+                    "PUT", one + "?ts=1700000000", "same", headers: [("Seaweed-Owner", owner)])
+                try #require(response.status == 201)
+            }
+            try put(owner: "me")
+            try setup.run("backup -ttl=1m")
+            try put(owner: "us")
+            #expect(try setup.run("restore", code: 1).contains("1 changed since the backup"))
+            try setup.run("restore -overwrite")
+            #expect(try setup.request("GET", one)["Owner"] == "me")
+            let new = try BackupSetup(volume: nil, directory: setup.directory)
+            try new.run("restore")
+            #expect(try new.master("/vol/replicas").text.contains(#""ttl":"""#))
+        }
+
         @Test("a backup of format 1 is restored")
         func fixture() throws {
             let setup = try BackupSetup(volume: nil)

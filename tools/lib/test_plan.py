@@ -110,6 +110,7 @@ def full() -> list[Step]:
             "docs": "Tests/System/docs.py",
             "deploy": "Tests/System/deploy.py",
             "images": "Tests/System/images.py",
+            "backup-clients": "Tests/System/backup_clients.py",
         }),
         Step("fuzz", "tools/fuzz 3", ("build-fuzzer",)),
     ]

@@ -26,6 +26,9 @@ int weed_reserve(int fd, off_t offset, off_t length);
 /// Starts write-back of a range without waiting for it.
 int weed_start_writeback(int fd, off_t offset, off_t length);
 
+/// `syncfs(2)`, which Swift does not import.
+int weed_syncfs(int fd);
+
 /// Another descriptor of an open file, whose writes go past the page cache; -1 where there is none.
 int weed_reopen_direct(int fd);
 

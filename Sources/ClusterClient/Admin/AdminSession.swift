@@ -68,11 +68,13 @@ package struct AdminSession: Sendable {
                 reasons.append(error.why)
                 continue
             }
-            guard answer.status == 200, let status = answer.decoded(MasterStatus.self) else {
+            guard let status = MasterStatus(answer) else {
                 reasons.append(
-                    answer.status == 400 && answer.text == PlaintextRefusal.body
+                    answer.requiresTLS
                         ? "\(master.http) requires TLS: set [https.client] in security.toml"
-                        : "\(master.http) is not a master: it returned status \(answer.status)")
+                        : answer.isRefusalOrFault
+                            ? "\(master.http): \(answer.failure)"
+                            : "\(master.http) is not a master: it returned status \(answer.status)")
                 continue
             }
             guard let leader = status.leader.flatMap({ PeerAddress($0) }) else { continue }

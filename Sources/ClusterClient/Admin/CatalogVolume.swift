@@ -77,11 +77,6 @@ package struct CatalogVolume: Sendable, Decodable {
 }
 
 extension ClusterClient {
-    /// Whether the leader runs jobs; SeaweedFS and earlier releases do not.
-    package func hasJobs() async throws(ClientFailure) -> Bool {
-        try await send("GET", "/vol/jobs", [("id", "0")]).answer.decoded(ListedJob.All.self) != nil
-    }
-
     /// The volumes that `/vol/replicas` finds with these parameters.
     package func catalog(_ parameters: [(String, String)]) async throws(ClientFailure)
         -> [CatalogVolume]

@@ -48,10 +48,9 @@ extension AdminSession {
     package static let jobsAtOnce = 16
 
     package func requireJobs() async throws(ClientFailure) {
-        guard try await !client.hasJobs() else { return }
+        guard try await !hasJobs() else { return }
         throw ClientFailure(
-            "\(leader.http) does not offer this: it runs SeaweedFS or an earlier release, or with "
-                + "-disableHttp")
+            "\(leader.http) does not offer this: it runs SeaweedFS or an earlier release")
     }
 
     /// Submits a job and follows it to its end, also across a change of leader.
@@ -90,7 +89,7 @@ extension AdminSession {
         }
         guard let job = answer.decoded(ListedJob.One.self)?.job else {
             throw JobFailure(
-                answer.complaint,
+                [401, 403].contains(answer.status) ? answer.failure : answer.complaint,
                 isRefusal: answer.decoded(Refusal.self).map { $0.cause == .refused } ?? false)
         }
         return job

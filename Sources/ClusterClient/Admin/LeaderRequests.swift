@@ -1,3 +1,5 @@
+import HTTPClient
+
 extension ClusterClient {
     /// How long an election and the new leader's wait for heartbeats may take.
     private static let leaderTime = Duration.seconds(45)
@@ -32,15 +34,36 @@ extension ClusterClient {
         isFollowing: Bool = false
     ) async throws(ClientFailure) -> Found {
         let (answer, master) = try await send(method, path, parameters, isFollowing: isFollowing)
-        guard answer.status != 404 else {
-            throw ClientFailure(
+        guard answer.status == 404 else { return try answer.require(type, from: master, at: path) }
+        let isDisabled = try await send("GET", "/dir/status", []).answer.status == 404
+        throw isDisabled
+            ? AdminSession.disabledHTTP
+            : ClientFailure(
                 "\(master) does not support moves: it runs another version, or SeaweedFS, whose "
                     + "shell has volume.move and volumeServer.evacuate")
+    }
+
+    /// Reads a route that older masters lack; `nil` only for status 404.
+    package func find<Found: Decodable & Sendable>(
+        _ type: Found.Type, at path: String, _ parameters: [(String, String)] = []
+    ) async throws(ClientFailure) -> Found? {
+        let (answer, master) = try await send("GET", path, parameters)
+        // Older releases of SeaweedFS answer every unknown path with their status page.
+        let isPage = answer.head.header("content-type")?.hasPrefix("text/html") == true
+        if answer.status == 404 || answer.status == 200 && isPage { return nil }
+        return try answer.require(type, from: master, at: path)
+    }
+}
+
+extension ClusterClient.Answer {
+    fileprivate func require<Found: Decodable>(
+        _ type: Found.Type, from master: String, at path: String
+    ) throws(ClientFailure) -> Found {
+        guard (200..<300).contains(status) else {
+            let isExplained = !complaint.isEmpty && ![401, 403].contains(status)
+            throw ClientFailure("\(master): \(isExplained ? complaint : failure)")
         }
-        guard (200..<300).contains(answer.status) else {
-            throw ClientFailure("\(master): \(answer.complaint)")
-        }
-        guard let found = answer.decoded(type) else {
+        guard let found = decoded(type) else {
             throw ClientFailure("\(master): unexpected JSON in the response to \(path)")
         }
         return found

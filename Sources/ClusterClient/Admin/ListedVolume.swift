@@ -16,10 +16,10 @@ package struct ListedVolume: Sendable {
     package let id: VolumeID
     package var copies: [Copy]
     /// Why it takes no files; `nil` when it does.
-    package fileprivate(set) var reason: String?
-    fileprivate let limit: UInt64
+    package internal(set) var reason: String?
+    let limit: UInt64
     /// What the catalog says of it, if it lacks a replica.
-    package fileprivate(set) var entry: CatalogVolume?
+    package internal(set) var entry: CatalogVolume?
 
     /// What the largest copy has.
     package var info: VolumeInfo {
@@ -31,6 +31,8 @@ package struct ListedVolume: Sendable {
     package var isFull: Bool { info.size >= limit }
     /// Whether it has fewer copies than it should.
     package var lacksCopies: Bool { entry != nil || copies.count < info.replication.copies }
+    /// Says that a replica is absent; `nil` when none is, or the leader has no catalog.
+    package internal(set) var absence: String?
     /// Whether a copy takes no files.
     package var isReadOnly: Bool { copies.contains { $0.info.isReadOnly } }
 
@@ -56,10 +58,17 @@ package struct ListedVolume: Sendable {
 }
 
 extension AdminSession {
-    /// Volumes, by number; all of them, those of a collection (empty for files without one), or some.
+    /// The connected volumes by id: all, those of a collection (empty for files without one), or some.
     package func volumes(
         collection: String? = nil, _ ids: [VolumeID] = []
     ) async throws(ClientFailure) -> [ListedVolume] {
+        try await connectedVolumes(collection: collection, ids).volumes
+    }
+
+    /// The same, with the erasure-coded volumes that have no ordinary replica.
+    func connectedVolumes(
+        collection: String?, _ ids: [VolumeID]
+    ) async throws(ClientFailure) -> VolumeInventory {
         let answer = try await ask(
             MasterPb_Seaweed.volumeList,
             .with {
@@ -69,6 +78,7 @@ extension AdminSession {
             })
         let limit = answer.volumeSizeLimitMb << 20
         var found: [VolumeID: ListedVolume] = [:]
+        var encoded: [VolumeID: String] = [:]
         for center in answer.topologyInfo.dataCenterInfos {
             for (rack, node) in center.rackInfos.flatMap({ rack in
                 rack.dataNodeInfos.map { (rack.id, $0) }
@@ -77,6 +87,9 @@ extension AdminSession {
                 else { continue }
                 let place = PeerAddress(
                     host: address.host, port: address.port, grpcPort: Int(node.grpcPort))
+                for shards in node.diskInfos.values.flatMap(\.ecShardInfos) {
+                    encoded[shards.id] = shards.collection
+                }
                 for message in node.diskInfos.values.flatMap(\.volumeInfos) {
                     let copy = ListedVolume.Copy(
                         node: place, dataCenter: center.id, rack: rack, info: VolumeInfo(message))
@@ -89,39 +102,19 @@ extension AdminSession {
         }
         // an older master of the original does not know how to leave others out
         let wanted = Set(ids)
-        return found.values.filter {
-            (wanted.isEmpty || wanted.contains($0.id))
-                && collection?.isExactly($0.info.collection) ?? true
-        }.map { volume in
+        func isWanted(_ id: VolumeID, _ name: String) -> Bool {
+            (wanted.isEmpty || wanted.contains(id)) && collection?.isExactly(name) ?? true
+        }
+        let volumes = found.values.filter { isWanted($0.id, $0.info.collection) }.map { volume in
             var volume = volume
             volume.copies.sort { $0.node.http < $1.node.http }
             volume.reason = answer.unwritableReasons[volume.id] ?? volume.guess
             return volume
-        }.sorted { $0.id < $1.id }
-    }
-
-    /// The same with those that only the catalog knows, which have no replica.
-    package func volumesIncludingLost(
-        collection: String? = nil, _ ids: [VolumeID] = []
-    ) async throws(ClientFailure) -> [ListedVolume] {
-        let listed = try await volumes(collection: collection, ids)
-        guard try await client.hasJobs() else { return listed }
-        var found = Dictionary(listed.map { ($0.id, $0) }) { first, _ in first }
-        let wanted = Set(ids)
-        for entry in try await client.catalog(with: [.lost, .onlyStale, .underReplicated])
-        where (wanted.isEmpty || wanted.contains(entry.volume))
-            && collection?.isExactly(entry.collection) ?? true
-        {
-            var volume =
-                found[entry.volume] ?? ListedVolume(id: entry.volume, copies: [], limit: .max)
-            volume.entry = entry
-            if volume.copies.isEmpty {
-                volume.reason =
-                    "unavailable: its replicas were on " + entry.missing.map(\.node).listed(8)
-            }
-            found[entry.volume] = volume
         }
-        return found.values.sorted { $0.id < $1.id }
+        let names = encoded.filter { found[$0.key] == nil && isWanted($0.key, $0.value) }
+            .map { VolumeName(collection: $0.value, id: $0.key) }
+        return VolumeInventory(
+            volumes: volumes.sorted { $0.id < $1.id }, encoded: names.sorted { $0.id < $1.id })
     }
 
     /// Some volumes; throws when there is none of a number.
@@ -129,7 +122,7 @@ extension AdminSession {
         async throws(ClientFailure)
         -> [ListedVolume]
     {
-        let found = includingLost ? try await volumesIncludingLost(ids) : try await volumes(ids)
+        let found = includingLost ? try await inventory(ids).volumes : try await volumes(ids)
         let missing = Set(ids).subtracting(found.map(\.id))
         guard missing.isEmpty else {
             let isOne = missing.count == 1

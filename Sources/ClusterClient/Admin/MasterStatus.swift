@@ -31,44 +31,61 @@ package struct MasterStatus: Sendable, Decodable {
     package static let timeout = Duration.seconds(15)
 
     /// The first of these addresses at which a master answers that is as wanted.
+    ///
+    /// Throws if there is none and one refuses or fails, because that one may be running.
     package static func first(
         of addresses: [String], where isWanted: (MasterStatus) -> Bool
     ) throws(ClientFailure) -> (address: String, status: MasterStatus)? {
         let known = addresses.compactMap { PeerAddress($0) }.prefix(MasterList.limit)
         guard !known.isEmpty else { return nil }
         let masters = MasterList(masters: Array(known))
-        let found = try ask(masters)
+        let found = try responses(of: masters, within: timeout)
+        var refusal: String?
         for address in masters.addresses {
-            if let status = found[address], isWanted(status) { return (address, status) }
+            guard let answer = found[address] else { continue }
+            if let status = MasterStatus(answer), isWanted(status) { return (address, status) }
+            if answer.requiresTLS {
+                refusal = "\(address) requires TLS: set [https.client] in security.toml"
+            }
+            if answer.isRefusalOrFault { refusal = "\(address): \(answer.failure)" }
         }
-        return nil
+        guard let refusal else { return nil }
+        throw .state("cannot tell whether a master of this cluster is running: \(refusal)")
     }
 
-    /// Asks masters, all at once; whoever does not answer in time is left out.
+    /// Asks masters, all at once; those that do not tell their status in time are left out.
     package static func ask(
         _ masters: MasterList, within timeout: Duration = Self.timeout
     ) throws(ClientFailure) -> [String: MasterStatus] {
+        try responses(of: masters, within: timeout).compactMapValues { MasterStatus($0) }
+    }
+
+    private static func responses(
+        of masters: MasterList, within timeout: Duration
+    ) throws(ClientFailure) -> [String: ClusterClient.Answer] {
         try ClusterClient.with(masters: masters) { client async throws(ClientFailure) in
-            await withTaskGroup(of: (String, MasterStatus?).self) { group in
+            await withTaskGroup(of: (String, ClusterClient.Answer?).self) { group in
                 for master in client.masters {
                     group.addTask {
-                        let status = await MasterStatus.ask(master, client, timeout)
-                        return (master, status)
+                        var request = ClusterRequest(master, "/cluster/status")
+                        request.timeout = timeout
+                        let answer = try? await client.ask("querying the cluster status", request)
+                        return (master, answer)
                     }
                 }
-                var found: [String: MasterStatus] = [:]
-                for await (master, status) in group { found[master] = status }
+                var found: [String: ClusterClient.Answer] = [:]
+                for await (master, answer) in group { found[master] = answer }
                 return found
             }
         }
     }
+}
 
-    private static func ask(_ master: String, _ client: ClusterClient, _ timeout: Duration) async
-        -> MasterStatus?
-    {
-        var request = ClusterRequest(master, "/cluster/status")
-        request.timeout = timeout
-        return try? await client.ask("querying the cluster status", request).decoded(
-            MasterStatus.self)
+extension MasterStatus {
+    init?(_ answer: ClusterClient.Answer) {
+        guard answer.status == 200, let status = answer.decoded(MasterStatus.self) else {
+            return nil
+        }
+        self = status
     }
 }

@@ -46,7 +46,7 @@ package struct ProbedReplicas: Sendable {
         var copies = volume.copies
         if let node, !copies.contains(where: { $0.node == node }) {
             if let server = try await cluster.server(at: node),
-                (try? await cluster.status(of: id, on: server)) != nil
+                try await cluster.has(id, on: server)
             {
                 copies.append(.init(node: server, dataCenter: "", rack: "", info: volume.info))
             } else {
@@ -98,10 +98,24 @@ package struct ProbedReplicas: Sendable {
 
 extension AdminSession {
     /// The servers that lookups of a volume name.
-    fileprivate func lookUp(_ id: VolumeID) async throws(ClientFailure) -> Set<PeerAddress> {
+    package func lookUp(_ id: VolumeID) async throws(ClientFailure) -> Set<PeerAddress> {
         let answer = try await ask(
             MasterPb_Seaweed.lookupVolume, .with { $0.volumeOrFileIds = ["\(id)"] })
         return Set(answer.volumeIDLocations.flatMap(\.locations).compactMap { PeerAddress($0.url) })
+    }
+
+    /// Whether a server has a volume; throws if it does not tell.
+    fileprivate func has(_ id: VolumeID, on server: PeerAddress) async throws(ClientFailure) -> Bool
+    {
+        do throws(PeerError) {
+            _ = try await channels.call(
+                server, timeout: AdminSession.timeout, VolumeServerPb_VolumeServer.volumeStatus,
+                .with { $0.volumeID = id })
+            return true
+        } catch {
+            guard [.unreachable, .refused].contains(error.kind) else { return false }
+            throw ClientFailure("\(error)")
+        }
     }
 
     /// A connected volume server with its gRPC port; `nil` when there is none at an address.

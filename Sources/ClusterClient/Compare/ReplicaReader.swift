@@ -3,6 +3,18 @@ package import RPC
 internal import Wire
 internal import WireMessages
 
+/// What a server tells of a file after it has read and verified all of it.
+package struct FileStatus: Sendable {
+    package let file: FoundFile
+    /// Unix seconds; 0 if the file has no modification time.
+    package var modified: UInt64 = 0
+    package var ttl = TimeToLive.none
+    /// See `StoredNeedle.metadataDigest`; `nil` from SeaweedFS and from 0.2 or earlier.
+    package var metadataDigest: UInt64?
+
+    package init(_ file: FoundFile) { self.file = file }
+}
+
 /// Reads the replicas of one volume server, which may run SeaweedFS or any release.
 package struct ReplicaReader: Sendable {
     private typealias Methods = VolumeServerPb_VolumeServer
@@ -35,10 +47,8 @@ package struct ReplicaReader: Sendable {
         }
     }
 
-    /// A file as the server has it now, and its modification time in unix seconds.
-    package func stat(_ key: NeedleKey, in volume: VolumeName) async -> (
-        file: FoundFile, modified: UInt64
-    ) {
+    /// A file as the server has it now.
+    package func stat(_ key: NeedleKey, in volume: VolumeName) async -> FileStatus {
         do throws(PeerError) {
             let found = try await channels.call(
                 address, timeout: ReplicaReader.timeout, Methods.volumeNeedleStatus,
@@ -46,20 +56,20 @@ package struct ReplicaReader: Sendable {
                     $0.volumeID = volume.id
                     $0.needleID = key
                 })
-            return (
-                .there(cookie: found.cookie, checksum: found.crc, size: found.size),
-                found.lastModified
-            )
+            var status = FileStatus(
+                .there(cookie: found.cookie, checksum: found.crc, size: found.size))
+            status.modified = found.lastModified
+            status.ttl = (try? TimeToLive(parsing: found.ttl)) ?? .none
+            status.metadataDigest = found.metadataDigest == 0 ? nil : found.metadataDigest
+            return status
         } catch {
             let text = error.description
             // A volume that is gone says nothing about the file.
             if error.kind == .unreachable || LegacyError.isMissingVolume(text) {
-                return (.unreachable(text), 0)
+                return FileStatus(.unreachable(text))
             }
-            return (
-                error.kind == .notFound || LegacyError.isMissingFile(text)
-                    ? .missing : .unreadable(text), 0
-            )
+            let isMissing = error.kind == .notFound || LegacyError.isMissingFile(text)
+            return FileStatus(isMissing ? .missing : .unreadable(text))
         }
     }
 

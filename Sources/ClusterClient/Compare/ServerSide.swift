@@ -29,7 +29,8 @@ package struct ServerSide: ComparedSide {
                 throw ClientFailure("\(error)")
             }
         }
-        guard let status = answer.decoded(Status.self) else {
+        guard !answer.isRefusalOrFault else { throw ClientFailure("\(name): \(answer.failure)") }
+        guard answer.status == 200, let status = answer.decoded(Status.self) else {
             throw ClientFailure(
                 "\(name) is not a volume server: it returned status \(answer.status)")
         }

@@ -94,7 +94,7 @@ extension ClusterClient {
                 continue
             }
             guard let reply = answer.decoded(Reply.self) else {
-                throw .malformed(what: what, address: master, why: answer.complaint)
+                throw answer.undecodable(what, from: master)
             }
             if (200..<300).contains(answer.status), reply.error ?? "" == "", let fid = reply.fid,
                 let url = reply.url
@@ -147,7 +147,7 @@ extension ClusterClient {
             (answer, master) = try await askMaster(what, path)
         }
         guard let reply = answer.decoded(Reply.self) else {
-            throw .malformed(what: what, address: master, why: answer.complaint)
+            throw answer.undecodable(what, from: master)
         }
         let urls = (reply.locations ?? []).compactMap(\.url)
         guard answer.status == 200, !urls.isEmpty else {
@@ -179,5 +179,14 @@ extension ClusterClient {
             }
         }
         throw last
+    }
+}
+
+extension ClusterClient.Answer {
+    /// The error for a response without the JSON that was expected; refusals have an empty body.
+    fileprivate func undecodable(_ what: String, from master: String) -> ClusterError {
+        isRefusalOrFault
+            ? .refused(what: what, address: master, status: status, text: complaint)
+            : .malformed(what: what, address: master, why: complaint)
     }
 }

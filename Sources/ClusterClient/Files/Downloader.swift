@@ -1,6 +1,6 @@
 internal import HTTPClient
-internal import Model
-internal import Platform
+package import Model
+package import Platform
 internal import Synchronization
 
 /// Fetches files into a directory.
@@ -29,40 +29,44 @@ package final class Downloader: Sendable {
     /// Fetches one file; returns its path.
     package func fetch(_ fid: String) async -> Result<String, ClusterError> {
         do throws(ClusterError) {
-            do { _ = try FileID(fid) } catch { throw ClusterError.badFileID(fid) }
-            let places = try await cluster.locate(fid, forReading: true)
-            var failure = ClusterError.badFileID(fid)
-            for url in places.urls {
-                do throws(ClusterError) {
-                    return .success(try await fetch(fid, from: url, token: places.token))
-                } catch {
-                    if case .local = error { throw error }
-                    failure = error
-                }
-            }
-            throw failure
+            let (file, head) = try await download(fid)
+            let name = claim(
+                DispositionName.parse(head.header("content-disposition") ?? "") ?? fid, fid)
+            try file.finish(as: name)
+            return .success("\(directory)/\(name)")
         } catch {
             return .failure(error)
         }
     }
 
-    private func fetch(
-        _ fid: String, from url: String, token: String?
-    ) async throws(ClusterError) -> String {
+    /// Fetches one file without giving it a name.
+    package func open(_ id: FileID) async throws(ClusterError) -> any DiskFile {
+        try await download("\(id)").file.reader()
+    }
+
+    private func download(
+        _ fid: String
+    ) async throws(ClusterError) -> (file: TargetFile, head: AnswerHead) {
+        do { _ = try FileID(fid) } catch { throw ClusterError.badFileID(fid) }
+        let places = try await cluster.locate(fid, forReading: true)
         let what = "downloading \(fid)"
-        var request = ClusterRequest(url, "/\(fid)")
-        request.authorize(token)
-        let file = try TargetFile(in: directory, progress: progress)
-        let answer = try await cluster.save(what, request, in: file)
-        guard answer.status == 200 else {
-            throw .refused(
-                what: what, address: url, status: answer.status,
-                text: answer.status == 404 ? "no such file" : answer.complaint)
+        var failure = ClusterError.badFileID(fid)
+        for url in places.urls {
+            var request = ClusterRequest(url, "/\(fid)")
+            request.authorize(places.token)
+            do throws(ClusterError) {
+                let file = try TargetFile(in: directory, progress: progress)
+                let answer = try await cluster.save(what, request, in: file)
+                if answer.status == 200 { return (file, answer.head) }
+                failure = .refused(
+                    what: what, address: url, status: answer.status,
+                    text: answer.status == 404 ? "no such file" : answer.complaint)
+            } catch {
+                if case .local = error { throw error }
+                failure = error
+            }
         }
-        let disposition = answer.head.header("content-disposition") ?? ""
-        let name = claim(DispositionName.parse(disposition) ?? fid, fid)
-        try file.finish(as: name)
-        return "\(directory)/\(name)"
+        throw failure
     }
 
     /// A name that no other file of this run has, and no file of a server.

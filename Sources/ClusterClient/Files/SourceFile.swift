@@ -91,6 +91,8 @@ package struct UploadBody: Sendable {
     fileprivate let content: Content
     /// The value of the `Content-Type` header.
     package let contentType: String
+    /// Whether a server takes it for a whole JPEG; chunks and manifests are sent with a type of their own.
+    let isJPEG: Bool
 
     /// What is uploaded.
     package enum Content: Sendable {
@@ -118,6 +120,7 @@ package struct UploadBody: Sendable {
         head = ByteBuffer(string: text + "\r\n")
         tail = ByteBuffer(string: "\r\n--\(boundary)--\r\n")
         self.content = content
+        isJPEG = mime == nil && [".jpg", ".jpeg"].contains(where: name.lowercased().hasSuffix)
         contentType = "multipart/form-data; boundary=\(boundary)"
     }
 

@@ -8,9 +8,7 @@ internal import Synchronization
 /// A file of this machine that is being downloaded: invisible under its name until it is whole.
 package final class TargetFile: Sendable {
     private let directory: String
-    private let temporary: String
-    private let descriptor: CInt
-    private let isOpen = Mutex(true)
+    private let file: PendingFile
     private let progress: (any ProgressMeter)?
 
     /// Creates a directory with its parents if it is missing, and checks that it takes files.
@@ -22,35 +20,33 @@ package final class TargetFile: Sendable {
                 throw .local(path, code: errno)
             }
         }
-        try TargetFile(in: directory).discard()
+        _ = try TargetFile(in: directory)
     }
 
     /// Makes a new file in `directory`; `progress` counts its bytes.
     package init(in directory: String, progress: (any ProgressMeter)? = nil) throws(ClusterError) {
         self.progress = progress
         self.directory = directory
-        let number = String(UInt64.random(in: .min ... .max), radix: 16)
-        temporary = "\(directory)/.weed-download-\(number)"
-        let flags = O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC
-        unsafe descriptor = open(PathText.path(temporary), flags, 0o666)
-        guard descriptor >= 0 else { throw .local(directory, code: errno) }
+        do {
+            file = try PendingFile(in: directory)
+        } catch {
+            throw .local(directory, code: error.code)
+        }
     }
 
-    deinit { discard() }
-
     /// Announces the length of the file.
-    package func expect(_ bytes: UInt64) { progress?.addToTotal(bytes) }
+    func expect(_ bytes: UInt64) { progress?.addToTotal(bytes) }
 
     /// Appends bytes; may wait for the disk.
     package func append(_ piece: ByteBuffer) throws(ClusterError) {
         var rest = piece
         while rest.readableBytes > 0 {
             let written = unsafe rest.withUnsafeReadableBytes { bytes in
-                unsafe write(descriptor, bytes.baseAddress, bytes.count)
+                unsafe write(file.descriptor, bytes.baseAddress, bytes.count)
             }
             if written < 0 {
                 if errno == EINTR { continue }
-                throw .local(temporary, code: errno)
+                throw .local(directory, code: errno)
             }
             rest.moveReaderIndex(forwardBy: written)
             progress?.advance(UInt64(written))
@@ -59,30 +55,15 @@ package final class TargetFile: Sendable {
 
     /// Gives the file its name; replaces what had it before.
     package func finish(as name: String) throws(ClusterError) {
-        let wasOpen = isOpen.withLock { isOpen in
-            defer { isOpen = false }
-            return isOpen
-        }
-        guard wasOpen else { return }
-        let path = "\(directory)/\(name)"
-        let (old, new) = (PathText.path(temporary), PathText.path(path))
-        guard close(descriptor) == 0, unsafe rename(old, new) == 0 else {
-            let code = errno
-            _ = unsafe unlink(old)
-            throw .local(path, code: code)
+        do {
+            try file.publish(as: PathText.bytes(name))
+        } catch {
+            throw .local("\(directory)/\(name)", code: error.code)
         }
     }
 
-    /// Removes the file unless it was finished.
-    func discard() {
-        let wasOpen = isOpen.withLock { isOpen in
-            defer { isOpen = false }
-            return isOpen
-        }
-        guard wasOpen else { return }
-        close(descriptor)
-        unsafe unlink(PathText.path(temporary))
-    }
+    /// Opens what was written for reading, without giving it a name.
+    func reader() -> any DiskFile { file.reader() }
 }
 
 /// Writes an answer to a file as it comes; no more of it is taken than the disk takes.

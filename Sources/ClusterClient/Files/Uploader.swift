@@ -110,7 +110,8 @@ package struct Uploader: Sendable {
         switch answer.status {
         case 201, 200:
             let found = answer.decoded(Reply.self)?.size ?? 0
-            guard found == size else {
+            // With -images.fix.orientation, a server stores a JPEG that it has encoded anew.
+            guard found == size || found > 0 && body.isJPEG else {
                 throw .malformed(
                     what: what, address: server,
                     why: "\(found) bytes were stored as \(place.fid), expected \(size)")

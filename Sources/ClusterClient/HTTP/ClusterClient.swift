@@ -2,6 +2,7 @@ internal import Access
 package import Bytes
 internal import FoundationEssentials
 package import HTTPClient
+internal import Model
 internal import Sockets
 
 /// What the command line asks of masters and volume servers, over HTTP alone, so that it works with
@@ -46,6 +47,13 @@ package struct ClusterClient: Sendable {
         return try Work.run { () async throws(ClientFailure) in try await body(client) }
     }
 
+    /// A client that asks no other master.
+    func asking(only master: PeerAddress) -> ClusterClient {
+        ClusterClient(
+            masters: [master.http], isVerbose: isVerbose, console: console, http: http, loops: loops
+        )
+    }
+
     // MARK: One request
 
     /// A small answer.
@@ -67,6 +75,20 @@ package struct ClusterClient: Sendable {
         package var complaint: String {
             if let text = decoded(Complaint.self)?.error, !text.isEmpty { return text }
             return head.header(AccessControl.refusalHeader) ?? text
+        }
+
+        /// Whether the server has refused the caller or has failed, which says nothing of what it has.
+        package var isRefusalOrFault: Bool { [401, 403].contains(status) || status >= 500 }
+
+        /// Whether the request was sent in plaintext to a port that takes only TLS.
+        var requiresTLS: Bool { status == 400 && text == PlaintextRefusal.body }
+
+        /// The status with its reason, and what to do if it is a refusal.
+        package var failure: String {
+            let text = "status \(status)" + (complaint.isEmpty ? "" : ": \(complaint)")
+            guard [401, 403].contains(status) else { return text }
+            return "refused with \(text); add this host to its -whiteList, or set [https.client] "
+                + "in security.toml"
         }
 
         /// The body as text.

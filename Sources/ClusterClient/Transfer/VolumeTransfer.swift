@@ -31,6 +31,10 @@ package struct VolumeTransfer: Sendable {
         package let length: UInt64
         /// The source's status when its data file had that length.
         package let status: FileStatus
+
+        package init(length: UInt64, status: FileStatus) {
+            (self.length, self.status) = (length, status)
+        }
     }
 
     /// What went wrong here, on its way through a call that blames everything on the source.

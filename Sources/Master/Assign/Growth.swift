@@ -26,6 +26,10 @@ struct GrowthPlan: Sendable {
     var whereabouts = PlacementConstraint()
     var volumes: Int
     var preallocate: UInt64 = 0
+    /// The size that each volume has from the start, as one does that is restored.
+    var bytes: UInt64 = 0
+    /// The servers, as `host:port`, that must not get a replica.
+    var excluded: Set<String> = []
 }
 
 /// What making volumes gave.

@@ -50,13 +50,18 @@ extension MasterShared {
         let failing =
             plan.layout.replication.copies > 1 ? PeerFailure.serversToAvoid(in: topology) : [:]
         let candidates = topology.servers.values.map { server in
-            let free = failing[server.key] == nil ? server.free(disk) : 0
+            var obstacle = failing[server.key]
+            if plan.excluded.contains(server.url) { obstacle = "was excluded" }
+            if let space = server.diskSpace[disk]?.free, space < plan.bytes {
+                obstacle = "has only \(Quantity.size(space)) free"
+            }
+            let free = obstacle == nil ? server.free(disk) : 0
             let isOut = avoids && server.avoidedUntil != nil
             return PlacementCandidate(
                 key: server.key, url: server.url, dataCenter: server.dataCenter,
                 rack: server.rack, free: isOut ? 0 : free,
                 isNamed: topology.matches(server, node),
-                state: failing[server.key]
+                state: obstacle
                     ?? (free == 0 || server.avoidedUntil != nil ? server.whyFull(disk) : ""))
         }
         return Placement(

@@ -48,6 +48,7 @@ extension ClusterView.Judged {
             for server in health.absentServers { server.write(to: &$0) }
         }
         json.field("volumesUnavailable", health.count(.lost, .onlyStale))
+        json.field("volumesDiverged", health.count(.diverged))
         json.field("volumesInCompatibilityMode", health.count(.compatibility))
         json.field("catalog", view.topology.catalog.isEnabled)
     }

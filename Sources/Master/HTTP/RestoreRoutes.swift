@@ -58,6 +58,8 @@ extension MasterCore {
             throw Refusal(400, error.description)
         }
         plan.whereabouts = parameters.whereabouts
+        plan.bytes = try parameters.number("size", as: UInt64.self) ?? 0
+        plan.excluded = Set(parameters["exclude"].split(separator: ",").map(String.init))
         let (nodes, refusal) = shared.withLock { shared -> ([String], String?) in
             let (volumes, refusal) = shared.place(plan, count: 1, now: .now)
             let keys = volumes.first?.servers ?? []

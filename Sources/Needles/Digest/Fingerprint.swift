@@ -112,3 +112,15 @@ extension FingerprintInput {
             pairs: fields.pairs?.readableBytesView)
     }
 }
+
+extension StoredNeedle {
+    /// A digest of the name, content type, pairs and the flags that change how the data is read; never 0.
+    ///
+    /// Unlike the fingerprint, it does not depend on the volume. It is compared between releases.
+    package var metadataDigest: UInt64 {
+        var mixer = Mixer()
+        mixer.add((isCompressed ? 1 : 0) | (isChunkManifest ? 2 : 0))
+        for text in [name, mime, pairs] { mixer.add(text: text?.readableBytesView) }
+        return max(1, mixer.value)
+    }
+}

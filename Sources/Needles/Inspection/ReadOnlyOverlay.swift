@@ -68,6 +68,8 @@ func absolutePath(_ path: String) -> String {
 /// The disk as the volumes of a read-only directory see it.
 struct ReadOnlyDisk: Disk {
     let base: any Disk
+    /// Files that appear under these paths without being there.
+    var openFiles: [String: any DiskFile] = [:]
 
     private func refusal(_ call: String, _ path: String) -> DiskError {
         DiskError(call: call, path: path, code: EROFS)
@@ -75,6 +77,7 @@ struct ReadOnlyDisk: Disk {
 
     func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> any DiskFile {
         guard mode == .read else { throw refusal("open", path) }
+        if let file = openFiles[path] { return file }
         return try base.open(path, mode)
     }
 
@@ -98,7 +101,8 @@ struct ReadOnlyDisk: Disk {
     ///
     /// The commit marker of SeaweedFS is not: such a volume needs a writable disk to be opened.
     func exists(_ path: String) -> Bool {
-        !path.hasSuffix(".cpd") && !path.hasSuffix(".cpx") && base.exists(path)
+        !path.hasSuffix(".cpd") && !path.hasSuffix(".cpx")
+            && (openFiles[path] != nil || base.exists(path))
     }
 
     func space(at path: String) throws(DiskError) -> (total: UInt64, available: UInt64) {

@@ -1,7 +1,7 @@
 internal import Glibc
 internal import Log
 package import Model
-internal import Platform
+package import Platform
 
 /// The files of a volume on disk as a server would find them, for tools that must change nothing.
 ///
@@ -43,9 +43,21 @@ package struct ReadOnlyVolume {
             }
             try ReadOnlyVolume.copy(source.foundLegacyIndex(PosixDisk()), to: paths.legacyIndex)
         }
-        var recovery = Recovery(
-            paths: paths, disk: ReadOnlyDisk(base: PosixDisk()), logger: .silent)
-        let hasIndex = !paths.indexGenerations().isEmpty || PosixDisk().exists(paths.legacyIndex)
+        try self.init(paths, on: ReadOnlyDisk(base: PosixDisk()))
+    }
+
+    /// Opens a data file and an `.idx` that need not have names.
+    package init(_ name: VolumeName, data: any DiskFile, rows: any DiskFile) throws(NeedleError) {
+        let scratch = try ScratchDirectory()
+        defer { withExtendedLifetime(scratch) {} }
+        let paths = VolumePaths(directory: scratch.path, indexDirectory: scratch.path, name: name)
+        let files = [paths.data: data, paths.legacyIndex: rows]
+        try self.init(paths, on: ReadOnlyDisk(base: PosixDisk(), openFiles: files))
+    }
+
+    private init(_ paths: VolumePaths, on source: ReadOnlyDisk) throws(NeedleError) {
+        var recovery = Recovery(paths: paths, disk: source, logger: .silent)
+        let hasIndex = !paths.indexGenerations().isEmpty || source.exists(paths.legacyIndex)
         var state = try recovery.open()
         let file = state.generation.data.file
         let length = try disk { () throws(DiskError) in try file.length() }
@@ -53,7 +65,7 @@ package struct ReadOnlyVolume {
         if !hasIndex { state.counts.damagedBytes += length - min(state.end, length) }
         self.length = length
         self.state = state
-        id = name.id
+        id = paths.name.id
     }
 
     /// Copies a file that a server may change or remove meanwhile.
@@ -80,10 +92,18 @@ package struct ReadOnlyVolume {
 
     /// A file; `nil` if it is unknown, deleted or expired, or has another cookie.
     package func read(_ key: NeedleKey, cookie: UInt32) throws(NeedleError) -> StoredNeedle? {
+        try read(key).flatMap { $0.cookie == cookie ? $0 : nil }
+    }
+
+    /// A file whatever its cookie; `nil` if it is unknown, deleted or expired.
+    package func read(_ key: NeedleKey) throws(NeedleError) -> StoredNeedle? {
         guard let entry = try liveEntry(key) else { return nil }
         let needle = try data.read(key, entry)
-        return needle.cookie == cookie && !needle.isExpired(at: WallClock.seconds) ? needle : nil
+        return needle.isExpired(at: WallClock.seconds) ? nil : needle
     }
+
+    /// Whether damage may have taken records that no index names.
+    package var hasUnknownLoss: Bool { state.counts.damagedBytes > 0 }
 
     /// Passes the records to `body` in file order until it returns false, then the files that lie within
     /// damage.

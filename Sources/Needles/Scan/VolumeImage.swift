@@ -32,19 +32,19 @@ package final class VolumeImage: Sendable {
     /// Damage that names no file, ascending.
     package let gaps: [Range<UInt64>]
 
-    /// Reads the first `length` bytes of a data file; `scratch` is created, and removed again.
+    /// Reads the first `length` bytes of a data file.
     package init(
-        _ path: String, volume: VolumeID, length: UInt64, scratch: String,
+        _ path: String, volume: VolumeID, length: UInt64,
         progress: (UInt64) -> Void = { _ in }
     ) throws(NeedleError) {
         let file = try disk { () throws(DiskError) in try PosixDisk().open(path, .read) }
         let data = try DataFile(volume: volume, opening: file)
         let end = min(length, try disk { () throws(DiskError) in try file.length() })
         try data.checkSuperBlock(length: end)
-        try VolumeStore.makeDirectories(scratch)
-        // the open index stays readable, and a kill from here on leaves nothing behind
-        defer { try? PosixDisk().remove(scratch) }
-        let index = try NeedleIndex(volume: volume, path: scratch + "/index")
+        // The open index stays readable when its directory is removed.
+        let scratch = try ScratchDirectory()
+        defer { withExtendedLifetime(scratch) {} }
+        let index = try NeedleIndex(volume: volume, path: scratch.path + "/index")
         var builder = IndexBuilder(index: index, data: data, from: nil)
         let found = try VolumeImage.scan(to: end, into: &builder, progress)
         (damaged, gaps) = (found.damaged, found.gaps)
@@ -89,6 +89,19 @@ package final class VolumeImage: Sendable {
     package var version: UInt8 { data.version }
     /// Where the superblock lies.
     package var superBlock: Range<UInt64> { 0..<data.superBlock.firstRecord }
+
+    /// The first bytes of the data file, with other settings in them.
+    package func head(replication: ReplicaPlacement, ttl: TimeToLive) -> [UInt8] {
+        var block = data.superBlock
+        (block.replication, block.ttl) = (replication, ttl)
+        return block.bytes
+    }
+
+    /// The TTL in the superblock of the data file at `path`.
+    package static func ttl(of path: String) throws(NeedleError) -> TimeToLive {
+        let file = try disk { () throws(DiskError) in try PosixDisk().open(path, .read) }
+        return try DataFile(volume: 0, opening: file).superBlock.ttl
+    }
 
     /// The largest key below a limit, of deleted files too; 0 when there is none.
     package func largestKey(below limit: NeedleKey) throws(NeedleError) -> NeedleKey {

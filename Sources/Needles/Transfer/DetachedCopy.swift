@@ -1,7 +1,6 @@
 internal import Bytes
-internal import Glibc
 package import Model
-internal import Platform
+package import Platform
 internal import Synchronization
 
 /// A volume's data file, or the end of it, on its way into a folder that no store serves.
@@ -19,24 +18,24 @@ package final class DetachedCopy: Sendable {
     }
 
     private let paths: VolumePaths
+    private let target: any Disk
     private let file: any DiskFile
     private let rows: any DiskFile
     /// The offset, in the source's data file, of the first byte here.
     private let start: UInt64
     private let checked = Mutex<CopyCheck?>(nil)
 
-    /// Opens or creates the copy in `folder`, and keeps the first `kept` bytes that it has.
+    /// Opens or creates the copy in an existing `folder`, and keeps the first `kept` bytes that it has.
     package init(
-        in folder: String, _ name: VolumeName, start: UInt64, keeping kept: UInt64
+        in folder: String, _ name: VolumeName, start: UInt64, keeping kept: UInt64,
+        on target: any Disk
     ) throws(NeedleError) {
-        try VolumeStore.makeDirectories(folder)
         let paths = VolumePaths(directory: folder, indexDirectory: folder, name: name)
-        (self.paths, self.start) = (paths, start)
+        (self.paths, self.start, self.target) = (paths, start, target)
         (file, rows) = try disk { () throws(DiskError) in
-            let real = PosixDisk()
-            let file = try real.open(paths.data, real.exists(paths.data) ? .readWrite : .create)
+            let file = try target.open(paths.data, target.exists(paths.data) ? .readWrite : .create)
             try file.truncate(to: min(kept, try file.length()))
-            return (file, try real.open(paths.incomingIndex, .createOrTruncate))
+            return (file, try target.open(paths.incomingIndex, .createOrTruncate))
         }
     }
 
@@ -158,7 +157,7 @@ package final class DetachedCopy: Sendable {
         try disk { () throws(DiskError) in
             try unsafe file.write(bytes.span.bytes, at: 0)
             try file.sync()
-            try PosixDisk().rename(paths.data, to: path)
+            try target.rename(paths.data, to: path)
         }
         return loss
     }
@@ -166,7 +165,7 @@ package final class DetachedCopy: Sendable {
     /// Puts what is here behind the first `length` bytes of the data file at `path`, durably.
     package func append(to path: String, at length: UInt64) throws(NeedleError) {
         try disk { () throws(DiskError) in
-            let target = try PosixDisk().open(path, .readWrite)
+            let target = try self.target.open(path, .readWrite)
             try target.truncate(to: length)
             do throws(DiskError) {
                 try target.copy(from: file, at: 0, to: length, length: try file.length())
@@ -180,24 +179,21 @@ package final class DetachedCopy: Sendable {
 }
 
 extension DetachedCopy {
-    /// Makes the data file at `path` a volume of `directory`, by a hard link, in place of any that is there.
-    package static func link(
-        _ path: String, into directory: String, as name: VolumeName, replication: ReplicaPlacement
-    ) throws(NeedleError) {
+    /// Removes a volume from `directory` and writes its `.vif` anew; returns where its data file belongs.
+    package static func makeRoom(
+        for name: VolumeName, in directory: String, replication: ReplicaPlacement, on disk: any Disk
+    ) throws(NeedleError) -> String {
         let paths = VolumePaths(directory: directory, indexDirectory: directory, name: name)
-        let real = PosixDisk()
-        if real.exists(paths.data) || real.exists(paths.info) { try paths.removeFiles(real) }
-        try VolumeInfoFile.configure(paths, on: real, replication: "\(replication)")
-        guard unsafe Glibc.link(PathText.path(path), PathText.path(paths.data)) == 0 else {
-            throw NeedleError(
-                DiskError(call: "hard link to \(path)", path: paths.data, code: errno))
-        }
-        try disk { () throws(DiskError) in try real.syncDirectory(directory) }
+        if disk.exists(paths.data) || disk.exists(paths.info) { try paths.removeFiles(disk) }
+        try VolumeInfoFile.configure(paths, on: disk, replication: "\(replication)")
+        return paths.data
     }
 
     /// Removes a volume from `directory`, with the files that a server has made for it.
-    package static func unlink(_ name: VolumeName, from directory: String) throws(NeedleError) {
+    package static func unlink(
+        _ name: VolumeName, from directory: String, on disk: any Disk
+    ) throws(NeedleError) {
         try VolumePaths(directory: directory, indexDirectory: directory, name: name)
-            .removeFiles(PosixDisk())
+            .removeFiles(disk)
     }
 }

@@ -13,12 +13,12 @@ extension VolumeRPCService {
     ) async throws -> VolumeServerPb_ReceiveFileResponse {
         try checkMaintenance()
         var file: IncomingCompanion?
-        var id: UInt32 = 0
+        var (id, mounts) = (UInt32(0), false)
         do {
             for try await piece in pieces {
                 if piece.hasInfo {
                     if let begun = file { await giveUp(begun, of: id) }
-                    id = piece.info.volumeID
+                    (id, mounts) = (piece.info.volumeID, piece.info.mounts)
                     file = try await begin(piece.info)
                 } else if piece.hasFileContent {
                     guard let file else {
@@ -30,7 +30,7 @@ extension VolumeRPCService {
                 }
             }
             guard let file else { return .init() }
-            let length = try await run(on: disk(id)) { _ in try file.finish() }
+            let length = try await finish(file, of: id, mounts: mounts)
             return .with { $0.bytesWritten = length }
         } catch {
             if let file { await giveUp(file, of: id) }
@@ -38,6 +38,17 @@ extension VolumeRPCService {
             try Task.checkCancellation()
             return .with { $0.error = RPCError(thrown: error).message }
         }
+    }
+
+    private func finish(
+        _ file: IncomingCompanion, of id: UInt32, mounts: Bool
+    ) async throws -> UInt64 {
+        // The task outlives a sender that is killed now, which would leave an unmounted volume.
+        try await Task {
+            let length = try await run(on: disk(id)) { _ in try file.finish() }
+            if mounts { try await run { try $0.mount(id) } }
+            return length
+        }.value
     }
 
     private func giveUp(_ file: IncomingCompanion, of id: UInt32) async {

@@ -79,6 +79,7 @@ extension VolumeRPCService {
             $0.lastModified = needle.lastModified ?? 0
             $0.crc = needle.toldChecksum
             $0.ttl = needle.ttl.isNone ? "" : "\(needle.ttl)"
+            $0.metadataDigest = needle.metadataDigest
         }
     }
 

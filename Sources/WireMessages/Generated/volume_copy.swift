@@ -534,6 +534,7 @@ public struct VolumeServerPb_VolumeNeedleStatusResponse: WireMessage {
     public var lastModified: UInt64 = 0
     public var crc: UInt32 = 0
     public var ttl = ""
+    public var metadataDigest: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -544,6 +545,7 @@ public struct VolumeServerPb_VolumeNeedleStatusResponse: WireMessage {
         case 4: try reader.read(&lastModified)
         case 5: try reader.read(&crc)
         case 6: try reader.read(&ttl)
+        case 1001: try reader.read(&metadataDigest)
         default: reader.keep()
         }
     }
@@ -554,6 +556,7 @@ public struct VolumeServerPb_VolumeNeedleStatusResponse: WireMessage {
         writer.write(4, lastModified)
         writer.write(5, crc)
         writer.write(6, ttl)
+        writer.write(1001, metadataDigest)
     }
 }
 
@@ -765,6 +768,7 @@ public struct VolumeServerPb_ReceiveFileInfo: WireMessage {
     public var fileSize: UInt64 = 0
     public var diskID: UInt32 = 0
     public var diskType = ""
+    public var mounts = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -777,6 +781,7 @@ public struct VolumeServerPb_ReceiveFileInfo: WireMessage {
         case 6: try reader.read(&fileSize)
         case 7: try reader.read(&diskID)
         case 12: try reader.read(&diskType)
+        case 1001: try reader.read(&mounts)
         default: reader.keep()
         }
     }
@@ -789,6 +794,7 @@ public struct VolumeServerPb_ReceiveFileInfo: WireMessage {
         writer.write(6, fileSize)
         writer.write(7, diskID)
         writer.write(12, diskType)
+        writer.write(1001, mounts)
     }
 }
 

@@ -37,6 +37,9 @@ enum ClusterCommand {
                 let leader = try await AdminSession.findLeader(masters, client)?.http
                 return try await Status.ask(leader, client)
             }
+            guard !answer.isRefusalOrFault else {
+                throw CommandFailure("cannot get the health report: \(answer.failure)")
+            }
             guard let report = answer.decoded(ClusterReport.self) else {
                 throw CommandFailure(
                     "the leader has no health report (status \(answer.status)): it runs another "

@@ -85,7 +85,7 @@ enum CollectionCommand {
             let name = name
             let found = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
-                await cluster.counted(try await cluster.volumesIncludingLost(collection: name))
+                await cluster.counted(try await cluster.inventory(collection: name).volumes)
             }
             guard !found.isEmpty else {
                 throw CommandFailure(
@@ -104,7 +104,7 @@ enum CollectionCommand {
                         MasterPb_Seaweed.collectionDelete, .with { $0.name = name },
                         within: .seconds(600))
                 }
-                guard try await cluster.client.hasJobs() else {
+                guard try await cluster.catalogAccess() != .absent else {
                     return try await cluster.exclusively("weed collection delete", delete)
                 }
                 try await cluster.checkUnlocked()

@@ -45,7 +45,7 @@ extension VolumeAdmin {
             }
             let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                if try await cluster.client.hasJobs() {
+                if try await cluster.hasJobs() {
                     try await cluster.checkUnlocked()
                     guard let node else {
                         for id in ids { await Delete.submitDeletion(of: id, cluster, outcomes) }

@@ -59,16 +59,16 @@ enum VolumeAdmin {
 
         func run() throws {
             let (collection, node, state, ids) = (collection, node, state, try numbers.ids())
-            let found = try AdminSession.with(admin.masters) {
+            let inventory = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
-                try await cluster.volumesIncludingLost(collection: collection, ids).filter {
-                    volume in
-                    state.takes(volume)
-                        && (node.map { node in volume.copies.contains { $0.node == node } }
-                            ?? true)
-                }
+                try await cluster.inventory(collection: collection, ids)
+            }
+            let found = inventory.volumes.filter { volume in
+                state.takes(volume)
+                    && (node.map { node in volume.copies.contains { $0.node == node } } ?? true)
             }
             Terminal.out(admin.format == .json ? List.json(found) : List.table(found))
+            if let gap = inventory.gap { throw CommandFailure("the list is incomplete: \(gap)") }
         }
 
         private static func table(_ volumes: [ListedVolume]) -> String {

@@ -45,7 +45,7 @@ extension VolumeAdmin {
                 try await cluster.exclusively("weed volume mark") {
                     () async throws(CommandFailure) in
                     for volume in try await cluster.volumes(named: ids, includingLost: true) {
-                        if node == nil, let absence = volume.entry?.absence {
+                        if node == nil, let absence = volume.absence {
                             outcomes.failed(
                                 volume.id,
                                 CommandFailure("\(absence): repeat this when the others are back"))

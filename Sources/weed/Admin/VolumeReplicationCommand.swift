@@ -64,12 +64,13 @@ extension VolumeAdmin {
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 let volumes =
                     ids.isEmpty
-                    ? try await cluster.volumesIncludingLost(collection: collection)
+                    ? try await cluster.inventory(collection: collection, isExhaustive: true)
+                        .volumes
                     : try await cluster.volumes(named: ids, includingLost: true)
                 guard !volumes.isEmpty else {
                     throw CommandFailure("collection \(collection ?? "") has no volumes")
                 }
-                if try await cluster.client.hasJobs() {
+                if try await cluster.hasJobs() {
                     try await cluster.checkUnlocked()
                     return await outcomes.note(each: volumes.map(\.id)) {
                         id async throws(CommandFailure) in

@@ -50,7 +50,7 @@ extension VolumeAdmin {
                     ids.isEmpty
                     ? try await cluster.volumes(collection: wanted)
                     : try await cluster.volumes(named: ids)
-                let hasJobs = try await cluster.client.hasJobs()
+                let hasJobs = try await cluster.catalogAccess() == .available
                 let earlier = hasJobs ? try await cluster.failedVacuums() : []
                 for id in ids.isEmpty ? [0] : ids {
                     _ = try await cluster.ask(

@@ -55,11 +55,12 @@ extension VolumeAdmin {
 
         func run() throws {
             let (ids, node, format) = (try numbers.ids(), node, admin.format)
-            let findings = try AdminSession.with(admin.masters) {
-                cluster async throws(CommandFailure) -> [Finding] in
+            let (findings, unchecked) = try AdminSession.with(admin.masters) {
+                cluster async throws(CommandFailure) -> ([Finding], String?) in
+                let inventory = try await cluster.inventory(ids, isExhaustive: true)
                 let volumes =
                     ids.isEmpty
-                    ? try await cluster.volumesIncludingLost()
+                    ? inventory.volumes
                     : try await cluster.volumes(named: ids, includingLost: true)
                 var work: [PeerAddress: [(VolumeID, UInt64)]] = [:]
                 for volume in volumes {
@@ -70,7 +71,7 @@ extension VolumeAdmin {
                 let total = work.values.joined().reduce(0) { $0 + $1.1 }
                 let progress = ComparisonProgress("verify", total: total)
                 var entries = volumes.compactMap(\.entry)
-                if try await cluster.client.hasJobs() {
+                if try await cluster.catalogAccess() == .available {
                     let others = Set(volumes.filter { $0.entry == nil }.map(\.id))
                     entries += try await cluster.client.catalog(with: [.diverged])
                         .filter { others.contains($0.volume) }
@@ -100,9 +101,14 @@ extension VolumeAdmin {
                     findings += $0
                 }
                 progress.end()
-                return findings
+                // Without the catalog, the leader tells only that replicas are missing or differ.
+                let short = volumes.first { $0.entry == nil && $0.absence != nil }
+                let absence = short.map { "volume \($0.id): \($0.absence ?? "")" }
+                return (
+                    findings, node == nil ? inventory.gap ?? absence ?? inventory.divergence : nil
+                )
             }
-            try tell(findings)
+            try tell(findings, unchecked: unchecked)
         }
 
         /// What the leader knows and no checksum shows: replicas that are missing, or that differ.
@@ -151,7 +157,7 @@ extension VolumeAdmin {
             return finding
         }
 
-        private func tell(_ findings: [Finding]) throws(CommandFailure) {
+        private func tell(_ findings: [Finding], unchecked: String?) throws(CommandFailure) {
             let broken = findings.filter { !$0.problems.isEmpty }
             if admin.format == .json {
                 var json = JSONWriter(pretty: true)
@@ -176,6 +182,9 @@ extension VolumeAdmin {
                 throw CommandFailure(
                     "\(count(broken)) of \(Quantity.count(count(findings), "replica")) are damaged "
                         + "or could not be read")
+            }
+            if let unchecked {
+                throw CommandFailure("not all replicas were verified: \(unchecked)")
             }
             guard !findings.isEmpty else { throw CommandFailure("no matching volumes") }
             if admin.format == .text {

@@ -1,6 +1,8 @@
+internal import Backup
 internal import ClusterClient
 internal import Flags
 internal import Model
+internal import Platform
 
 /// `weed backup`: a generation of a running cluster's volumes in a directory.
 struct BackupCommand: Runnable {
@@ -17,11 +19,12 @@ struct BackupCommand: Runnable {
 
     let masters: MasterList
     let directory: String
-    let scope: VolumeScope
+    let scope: ScopeFlags
     let generations: Int?
     let megabytesPerSecond: Int
-    let isFull: Bool
-    let replication, ttl: String
+    let isFull, rebinds: Bool
+    let settings: SettingFlags
+    let metricsFile: String
     let output: OutputFormat
 
     init(_ flags: FlagReader) {
@@ -29,26 +32,32 @@ struct BackupCommand: Runnable {
             "master", or: "server", default: .standard,
             "Comma-separated host:port of one or more masters.")
         directory = flags.path("dir", default: ".", "The backup directory; created if necessary.")
-        scope = VolumeScope(flags)
+        scope = ScopeFlags(flags)
         generations = flags.optional(
             "generations",
-            "Generations to keep of each volume. The directory remembers it; at first it is "
+            "Generations to keep of these volumes. The directory remembers it; at first it is "
                 + "\(BackupOptions.usualGenerations).")
         megabytesPerSecond = flags.value(
             "limitMBps", default: 0, "Transfer rate limit in MB/s; 0 is unlimited.")
         isFull = flags.isOn(
             "full", "Copy everything again, sharing nothing with earlier generations.")
-        replication = flags.value(
-            "replication", default: "", "Replication of the backup, in place of the volume's.")
-        ttl = flags.value(
-            "ttl", default: "", "TTL of the backup, such as 3d, in place of the volume's.")
+        rebinds = flags.local {
+            $0.isOn(
+                "rebind", "Continue the directory although it seems to belong to another cluster.")
+        }
+        settings = SettingFlags(
+            flags,
+            replication: "Replication for a server that opens -dir; a restore does not use it.",
+            ttl: "TTL, such as 3d, for a server that opens -dir; a restore does not use it.")
+        metricsFile = flags.path(
+            "metricsFile", default: "",
+            "Write the time of the last complete backup to this file, in Prometheus's text format.")
         output = OutputFormat(flags)
     }
 
     func check() throws { _ = try options() }
 
     private func options() throws(UsageError) -> BackupOptions {
-        try scope.check()
         guard !directory.isEmpty else { throw UsageError("-dir must not be empty") }
         guard (1...100_000).contains(generations ?? 1) else {
             throw UsageError("-generations must be 1 to 100000")
@@ -56,30 +65,67 @@ struct BackupCommand: Runnable {
         guard (0...1_000_000).contains(megabytesPerSecond) else {
             throw UsageError("-limitMBps must be 0 (no limit) to 1000000")
         }
-        var options = BackupOptions(
-            scope: scope, generations: generations, bytesPerSecond: megabytesPerSecond << 20,
-            isFull: isFull, replication: try ReplicaPlacement(flag: replication))
-        do throws(TimeToLiveError) {
-            if !ttl.isEmpty { options.ttl = try TimeToLive(parsing: ttl) }
-        } catch {
-            throw UsageError("-ttl: \(error)")
-        }
+        var options = BackupOptions()
+        (options.scope, options.generations) = (try scope.scope(), generations)
+        (options.bytesPerSecond, options.isFull, options.rebinds) = (
+            megabytesPerSecond << 20, isFull, rebinds
+        )
+        (options.replication, options.ttl) = (try settings.replication(), try settings.ttl())
         return options
     }
 
     func run() throws {
-        let (options, outcomes) = (try options(), Outcomes(output))
-        let directory = BackupDirectory(path: directory)
+        InterruptCleanup.install()
+        SettingFlags.warnOfVariables(for: ["replication", "ttl"])
+        let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
+        let result = Result {
+            // What root creates would stop the runs of the directory's owner.
+            guard let (user, path) = directory.owner else {
+                return try backUp(to: directory, options)
+            }
+            return try user.impersonating(in: path) { try backUp(to: directory, options) }
+        }
+        let metrics = Result {
+            guard !metricsFile.isEmpty else { return }
+            let hasSucceeded = (try? result.get()) != nil
+            try write(BackupMetrics(directory, options.scope, hasSucceeded: hasSucceeded))
+        }
+        if case .failure = result, case .failure(let error) = metrics {
+            Terminal.error("weed: \(error)")
+        }
+        try result.get()
+        try metrics.get()
+    }
+
+    private func backUp(to directory: BackupDirectory, _ options: BackupOptions) throws {
+        let outcomes = Outcomes(output)
         let generation = try AdminSession.with(masters) { cluster async throws(CommandFailure) in
             try await CommandFailure.catching {
-                let lock = try directory.lock()
-                defer { withExtendedLifetime(lock) {} }
-                var run = try await BackupRun(cluster, directory, options, outcomes)
-                try await run.run()
-                return run.generation.number
+                try await BackupRun.perform(
+                    from: RemoteSource(cluster), to: directory, options, report: outcomes.report)
             }
         }
-        try outcomes.finish()
-        if output == .text { Terminal.out("generation \(generation) is complete") }
+        let incomplete = generation.gap.map {
+            "generation \(generation.number) is incomplete: \($0)"
+        }
+        do {
+            try outcomes.finish()
+        } catch {
+            throw incomplete.map { CommandFailure("\(error); \($0)") } ?? error
+        }
+        if let incomplete { throw CommandFailure(incomplete) }
+        guard output == .text else { return }
+        let scope = options.scope.isEverything ? "" : " (only: \(options.scope))"
+        Terminal.out(Terminal.line("generation \(generation.number) is complete\(scope)"))
+    }
+
+    /// The collector must never see half of the file.
+    private func write(_ metrics: BackupMetrics) throws(CommandFailure) {
+        let parent = metricsFile.lastIndex(of: "/").map { String(metricsFile[...$0]) } ?? "."
+        do {
+            try PosixDisk().replaceFile(metricsFile, in: parent, with: Array(metrics.text.utf8))
+        } catch {
+            throw CommandFailure("cannot write -metricsFile: \(error)")
+        }
     }
 }

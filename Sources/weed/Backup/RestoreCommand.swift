@@ -1,3 +1,4 @@
+internal import Backup
 internal import ClusterClient
 internal import Flags
 internal import Model
@@ -22,10 +23,10 @@ struct RestoreCommand: Runnable {
     let admin: AdminFlags
     let directory: String
     let generation: Int?
-    let scope: VolumeScope
+    let scope: ScopeFlags
     let isListing, isVerifying: Bool
     let addsMissing, overwrites, replacesLost: Bool
-    let replication: String
+    let settings: SettingFlags
     let disk: String?
     let files: [String]
 
@@ -33,7 +34,7 @@ struct RestoreCommand: Runnable {
         admin = AdminFlags(flags)
         directory = flags.path("dir", default: ".", "The backup directory.")
         generation = flags.optional("generation", "The generation; the newest if not given.")
-        scope = VolumeScope(flags)
+        scope = ScopeFlags(flags)
         isListing = flags.isOn("list", "Only list the generations. Needs no cluster.")
         isVerifying = flags.isOn("verify", "Only read and verify the generation. Needs no cluster.")
         addsMissing = flags.isOn(
@@ -42,21 +43,24 @@ struct RestoreCommand: Runnable {
             "overwrite", "Like -missing, and replace files that were changed or are damaged.")
         replacesLost = flags.isOn(
             "replaceLost", "Restore a volume whose servers are down, giving up its later changes.")
-        replication = flags.value(
-            "replication", default: "", "Replication of created volumes, in place of the backup's.")
-        disk = flags.optional("disk", "Disk type of created volumes, in place of the backup's.")
+        settings = SettingFlags(
+            flags, replication: "Replication of created volumes, in place of their own.",
+            ttl: "TTL of created volumes, such as 3d or 0 for none, in place of their own.")
+        disk = flags.local {
+            $0.optional("disk", "Disk type of created volumes, in place of their own.")
+        }
         files = flags.arguments("fid", isRequired: false, "Only these files, with their chunks.")
     }
 
     func check() throws {
-        try scope.check()
-        _ = (try options(), try fileIDs())
+        let (scope, options, _) = (try scope.scope(), try options(), try fileIDs())
         guard !directory.isEmpty else { throw UsageError("-dir must not be empty") }
         guard !(isListing && isVerifying) else {
             throw UsageError("give -list or -verify, not both")
         }
         let changes =
-            addsMissing || overwrites || replacesLost || !replication.isEmpty || disk != nil
+            addsMissing || overwrites || replacesLost || options.replication != nil
+            || options.ttl != nil || disk != nil
         guard !(isListing || isVerifying) || !changes && files.isEmpty else {
             throw UsageError(
                 "-list and -verify restore nothing: they take only -generation, -volumeId and "
@@ -68,10 +72,13 @@ struct RestoreCommand: Runnable {
     }
 
     private func options() throws(UsageError) -> RestoreOptions {
-        RestoreOptions(
-            addsMissing: addsMissing || overwrites || !files.isEmpty, overwrites: overwrites,
-            replacesLost: replacesLost, replication: try ReplicaPlacement(flag: replication),
-            diskType: disk)
+        var options = RestoreOptions()
+        options.addsMissing = addsMissing || overwrites || !files.isEmpty
+        (options.overwrites, options.replacesLost, options.diskType) = (
+            overwrites, replacesLost, disk
+        )
+        (options.replication, options.ttl) = (try settings.replication(), try settings.ttl())
+        return options
     }
 
     private func fileIDs() throws(UsageError) -> [FileID] {
@@ -84,26 +91,35 @@ struct RestoreCommand: Runnable {
     }
 
     func run() throws {
-        let (options, files, outcomes) = (try options(), try fileIDs(), Outcomes(admin.format))
-        let directory = BackupDirectory(path: directory)
-        let reader: GenerationReader
+        InterruptCleanup.install()
+        let (scope, options, files) = (try scope.scope(), try options(), try fileIDs())
+        let (directory, outcomes) = (
+            BackupDirectory(directory, console: .terminal), Outcomes(admin.format)
+        )
         do {
             guard !isListing else {
-                return try GenerationList(directory, only: generation, scope).print(
-                    as: admin.format)
+                let summaries = try GenerationSummary.list(directory, only: generation, scope)
+                return GenerationList(summaries: summaries).print(as: admin.format)
             }
-            reader = try GenerationReader(directory, generation)
-            if isVerifying { try reader.verify(scope, outcomes) }
+            let reader = try GenerationReader(directory, generation)
+            if isVerifying {
+                try reader.verify(scope, report: outcomes.report)
+            } else {
+                SettingFlags.warnOfVariables(for: ["replication", "ttl", "disk"])
+                try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                    try await CommandFailure.catching {
+                        let run = RestoreRun(
+                            from: reader, to: try await RemoteTarget(cluster), options)
+                        guard files.isEmpty else {
+                            return try await run.restore(files, report: outcomes.report)
+                        }
+                        try await run.restore(scope, report: outcomes.report)
+                    }
+                }
+            }
         } catch {
+            if !outcomes.isEmpty { try? outcomes.finish() }
             throw CommandFailure(thrown: error)
-        }
-        guard !isVerifying else { return try outcomes.finish() }
-        try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-            try await CommandFailure.catching {
-                let run = RestoreRun(cluster: cluster, reader: reader, options: options)
-                guard files.isEmpty else { return try await run.restore(files, outcomes) }
-                try await run.restore(scope, outcomes)
-            }
         }
         try outcomes.finish()
     }

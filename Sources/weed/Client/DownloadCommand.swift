@@ -36,6 +36,7 @@ struct DownloadCommand: Runnable {
     private typealias Outcome = (fid: String, result: Result<String, ClusterError>)
 
     func run() throws {
+        InterruptCleanup.install()
         let (directory, fids) = (dir.isEmpty ? "." : dir, fids)
         do throws(ClusterError) {
             try TargetFile.prepare(directory)

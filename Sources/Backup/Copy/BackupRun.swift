@@ -1,0 +1,172 @@
+internal import ClusterClient
+internal import Model
+internal import Needles
+internal import Platform
+
+/// Makes one generation, volume by volume; each is committed and pruned on its own.
+package struct BackupRun {
+    private let source: any BackupSource
+    private let directory: BackupDirectory
+    private let options: BackupOptions
+    private let report: VolumeReport
+    private var generation: Generation
+    private var pruner: Pruner
+    /// The volumes to back up, with their sizes.
+    private var planned: [VolumeID: (name: VolumeName, size: UInt64)] = [:]
+    private var encoded: Set<VolumeID> = []
+
+    /// Makes a generation, or goes on with an interrupted one.
+    ///
+    /// A volume that fails is reported, and the others are backed up. If the directory cannot be written at
+    /// all, this throws and the generation stays unfinished.
+    package static func perform(
+        from source: any BackupSource, to directory: BackupDirectory, _ options: BackupOptions,
+        report: @escaping VolumeReport
+    ) async throws -> Generation {
+        let lock = try directory.lock()
+        defer { withExtendedLifetime(lock) {} }
+        var run = try await BackupRun(source, directory, options, report)
+        do {
+            try await run.run()
+        } catch  where LocalFault(error) != nil {
+            throw run.abort(after: error)
+        }
+        return run.generation
+    }
+
+    private init(
+        _ source: any BackupSource, _ directory: BackupDirectory, _ options: BackupOptions,
+        _ report: @escaping VolumeReport
+    ) async throws {
+        (self.source, self.directory, self.options, self.report) = (
+            source, directory, options, report
+        )
+        let id = try await source.topologyID()
+        let (last, newest) = (
+            try directory.newestGeneration(), try directory.generations().last ?? 0
+        )
+        // An interrupted run keeps its number, or repeated failures would push out the good generations.
+        let resumed = last.flatMap { last in
+            last.finished == nil && last.number == newest
+                && last.names.allSatisfy(options.scope.contains)
+                ? last : nil
+        }
+        generation = Generation(
+            number: resumed?.number ?? newest + 1, started: WallClock.seconds, cluster: id,
+            keeps: last?.keeps ?? BackupOptions.usualGenerations, ids: last?.ids ?? IssuedIDs(),
+            volumes: [], scope: options.scope)
+        pruner = try Pruner(directory, newest: last)
+        // First, because it waits for a new leader to hear from its servers.
+        let volumes = try await source.volumes(in: options.scope)
+        if let last, last.cluster != id { try await rebind(from: last.cluster) }
+        try await plan(volumes, unfinished: resumed?.names ?? [])
+    }
+
+    /// Throws unless the directory may go on with a cluster of another id.
+    private func rebind(from earlier: String) async throws {
+        let facts =
+            "\(directory.path) has backups of cluster \"\(earlier)\", and \(source.name) leads "
+            + "cluster \"\(generation.cluster)\""
+        if !options.rebinds,
+            let doubt = try await ClusterIdentity(source: source, directory: directory).doubt()
+        {
+            throw ClientFailure.state(
+                "\(facts); \(doubt): check -master, choose another -dir, or pass -rebind if it "
+                    + "has the same volumes")
+        }
+        directory.console.notice("\(facts); the backups continue with that cluster")
+    }
+
+    /// Collects the volumes: those that the leader knows, and those that earlier runs have seen.
+    private mutating func plan(_ found: SourceVolumes, unfinished: [VolumeName]) async throws {
+        let scope = options.scope
+        let saved = try (scope.volume.map { [$0] } ?? directory.volumes()).compactMap {
+            try directory.history(of: $0).newestIntact()?.name
+        }
+        for name in unfinished + saved + found.encoded where scope.contains(name) {
+            planned[name.id] = (name, 0)
+        }
+        for (name, size) in found.sizes { planned[name.id] = (name, size) }
+        guard !planned.isEmpty || scope.isEverything else {
+            throw ClientFailure(found.gap ?? "the cluster has no \(scope); see `weed volume list`")
+        }
+        encoded = Set(found.encoded.map(\.id))
+        if let number = options.generations { pruner.keep(number, of: scope, with: planned.keys) }
+        generation.keeps = planned.values.map { pruner.keeps($0.name) }.max() ?? generation.keeps
+        generation.volumes = planned.values.map(\.name.description).sorted()
+        generation.gap = found.gap
+        generation.ids.include(IssuedIDs(maxVolumeId: planned.keys.max() ?? 0))
+        generation.ids.include(try await source.issuedIDs())
+    }
+
+    private mutating func run() async throws {
+        let volumes = planned.values.sorted { $0.name.id < $1.name.id }
+        // First, so that a lower number of generations makes room on a full disk. A volume whose folder is
+        // at fault is reported when its turn comes.
+        for (name, _) in volumes { try? pruner.prune(name, upTo: generation.number - 1) }
+        try pruner.save()
+        try directory.save(generation)
+        let total = volumes.reduce(0) { $0 + $1.size }
+        let meter = directory.console.meter("backup", total: total)
+        defer { meter.finish() }
+        var saver = VolumeSaver(
+            source: source, directory: directory, options: options, generation: generation.number,
+            meter: meter)
+        var (done, failed, deleted) = (UInt64(0), [VolumeID](), [VolumeID]())
+        for (name, size) in volumes {
+            meter.note("volume \(name.id)")
+            let result = try await backUp(name, with: &saver)
+            if case .failure = result { failed.append(name.id) }
+            if case .success(.deleted) = result { deleted.append(name.id) }
+            report(name.id, result.map(\.description))
+            done += size
+            meter.update(done: done, total: total)
+        }
+        for id in deleted { planned[id] = nil }
+        generation.volumes = planned.values.map(\.name.description).sorted()
+        var finished = generation
+        (finished.finished, finished.failed) = (WallClock.seconds, failed)
+        try directory.save(finished)
+        generation = finished
+        try pruner.finish(generation, volumes: deleted, scope: options.scope)
+    }
+
+    /// Throws only if the disk is full; any other error costs this volume alone.
+    private mutating func backUp(
+        _ name: VolumeName, with saver: inout VolumeSaver
+    ) async throws -> Result<VolumeSaver.Outcome, ClientFailure> {
+        guard !encoded.contains(name.id) else {
+            return .failure(
+                ClientFailure(
+                    "not backed up: it is erasure-coded; decode it with SeaweedFS's `ec.decode`, or "
+                        + "back up the other volumes with -collection"))
+        }
+        do {
+            let outcome = try await saver.save(name.id)
+            try pruner.prune(name, upTo: generation.number)
+            guard case .partial(let problem) = outcome else { return .success(outcome) }
+            return .failure(ClientFailure("backed up in part: \(problem)"))
+        } catch  where LocalFault(error) != .diskFull && !Task.isCancelled {
+            let advice = LocalFault(error) == nil ? "" : "; " + LocalFault.accessAdvice(directory)
+            return .failure(ClientFailure("not backed up: \(error)\(advice)"))
+        }
+    }
+
+    /// Frees what unfinished transfers hold, and says how to go on.
+    private func abort(after error: any Error) -> ClientFailure {
+        var advice = LocalFault.accessAdvice(directory)
+        if LocalFault(error) == .diskFull {
+            for id in (try? directory.volumes()) ?? [] {
+                try? directory.history(of: id).discardIncoming()
+            }
+            advice =
+                pruner.wasHeldUp
+                ? "wait for the restore or verification that keeps old generations from being pruned"
+                : generation.keeps > 1 ? "free space, or lower -generations" : "free space"
+        }
+        let state = generation.finished == nil ? "unfinished" : "saved"
+        return ClientFailure(
+            "\(error); generation \(generation.number) is \(state) and earlier ones are intact: "
+                + "\(advice), and run it again")
+    }
+}

@@ -1,0 +1,59 @@
+internal import ClusterClient
+internal import Model
+
+/// Removes old generations during one backup run, except while the directory is being read.
+struct Pruner {
+    private let directory: BackupDirectory
+    /// The numbers before and after this run's `-generations`.
+    private let earlier: Retention
+    private var retention: Retention
+    /// Whether a restore or a verification has kept anything from being pruned.
+    private(set) var wasHeldUp = false
+
+    init(_ directory: BackupDirectory, newest: Generation?) throws {
+        self.directory = directory
+        earlier = try Retention(of: directory, newest: newest)
+        retention = earlier
+    }
+
+    func keeps(_ name: VolumeName) -> Int { retention[name] }
+
+    mutating func keep(_ number: Int, of scope: VolumeScope, with ids: some Sequence<VolumeID>) {
+        retention.set(number, for: scope, with: ids)
+    }
+
+    /// Stores the numbers for later runs.
+    func save() throws { try retention.save(in: directory) }
+
+    /// Prunes a volume's generations up to `number`.
+    mutating func prune(_ name: VolumeName, upTo number: Int) throws {
+        let (history, keeps) = (directory.history(of: name.id), retention[name])
+        let removed = try exclusively { try history.prune(keeping: keeps, upTo: number) } ?? []
+        guard removed.count > 1 || !removed.isEmpty && keeps < earlier[name] else { return }
+        let change = keeps < earlier[name] ? " instead of \(earlier[name])" : ""
+        directory.console.notice(
+            "volume \(name.id) keeps \(Quantity.count(keeps, "generation"))\(change): removed "
+                + removed.listed(50))
+    }
+
+    /// Removes the folders of deleted volumes, and the records of runs that no volume needs.
+    mutating func finish(_ generation: Generation, volumes: [VolumeID], scope: VolumeScope) throws {
+        _ = try exclusively { [directory] in
+            for id in volumes { try directory.history(of: id).removeIfDeleted() }
+            // The last complete run tells how old the backup is.
+            let complete = try directory.lastCompleteGeneration(of: scope)
+            try directory.pruneGenerations(except: [generation.number, complete?.number ?? 0])
+        }
+    }
+
+    private mutating func exclusively<Value>(_ body: () throws -> Value) throws -> Value? {
+        let value = try directory.unlessBeingRead(body)
+        if value == nil, !wasHeldUp {
+            directory.console.notice(
+                "a restore or a verification is reading \(directory.path): old generations stay "
+                    + "until the next run")
+            wasHeldUp = true
+        }
+        return value
+    }
+}

@@ -1,0 +1,90 @@
+internal import Cluster
+package import ClusterClient
+package import Model
+internal import RPC
+internal import Wire
+internal import WireMessages
+
+/// A running cluster of any release or of SeaweedFS, as the source of a backup.
+package struct RemoteSource: BackupSource {
+    private let cluster: AdminSession
+    private let access: CatalogAccess
+
+    package init(_ cluster: AdminSession) async throws(ClientFailure) {
+        self.cluster = cluster
+        access = try await cluster.catalogAccess()
+    }
+
+    package var name: String { cluster.leader.http }
+
+    package func topologyID() async throws -> String { try await cluster.topologyID() }
+
+    package func volumes(in scope: VolumeScope) async throws -> SourceVolumes {
+        let found = try await cluster.inventory(
+            collection: scope.collection, scope.volume.map { [$0] } ?? [], isExhaustive: true)
+        let sizes = found.volumes.map {
+            (VolumeName(collection: $0.info.collection, id: $0.id), $0.info.size)
+        }
+        return SourceVolumes(
+            sizes: Dictionary(sizes) { first, _ in first }, encoded: found.encoded,
+            gap: found.gap ?? found.divergence)
+    }
+
+    package func issuedIDs() async throws -> IssuedIDs {
+        try await cluster.client.find(IssuedIDs.self, at: "/vol/ids") ?? IssuedIDs()
+    }
+
+    package func members(of id: VolumeID) async throws -> VolumeMembers? {
+        guard access == .available else {
+            guard let volume = try await cluster.volumes([id]).first else { return nil }
+            // Lookups leave out the replicas that the leader knows to be stale.
+            let current = try await cluster.lookUp(id)
+            let copies = volume.copies.filter { current.contains($0.node) }
+            return VolumeMembers(
+                info: volume.info,
+                nodes: copies.sorted { $0.info.files > $1.info.files }.map(\.node))
+        }
+        guard let volume = try await cluster.client.catalogVolume(id) else { return nil }
+        // A member that has just restarted may have an older disk, until it is reconciled.
+        let witnesses = volume.members.filter { $0.witness == true }
+        return VolumeMembers(
+            info: volume.info,
+            nodes: (witnesses.isEmpty ? volume.members : witnesses).compactMap(\.address),
+            epoch: volume.epoch, differ: volume.has(.diverged), isDeleted: volume.isDeleted)
+    }
+
+    package func status(
+        of id: VolumeID, on node: PeerAddress
+    ) async throws -> VolumeTransfer.FileStatus {
+        try await VolumeTransfer.status(of: id, at: node, cluster.channels)
+    }
+
+    package func bytes(
+        _ range: Range<UInt64>, of status: VolumeTransfer.FileStatus, on node: PeerAddress
+    ) async throws -> [UInt8]? {
+        var request = VolumeServerPb_CopyFileRequest(".dat", of: status)
+        (request.startOffset, request.stopOffset) = (range.lowerBound, range.upperBound)
+        return try await cluster.channels.call(node, timeout: AdminSession.timeout) {
+            [request] client in
+            try await client.serverStreaming(VolumeServerPb_VolumeServer.copyFile, request) {
+                pieces -> [UInt8]? in
+                for try await piece in pieces where !piece.fileContent.isEmpty {
+                    return piece.startOffset == request.startOffset ? piece.fileContent : nil
+                }
+                return nil
+            }
+        }
+    }
+
+    package func transfer(
+        from node: PeerAddress, to target: any TransferTarget, bytesPerSecond: Int,
+        onProgress: @escaping @Sendable (Int) -> Void
+    ) -> any ReplicaTransfer {
+        var transfer = VolumeTransfer(from: node, cluster.channels, to: target) { try $0() }
+        // What is written from now on belongs to the next generation.
+        transfer.allowedLag = .max
+        transfer.bytesPerSecond = bytesPerSecond
+        transfer.onProgress = onProgress
+        return transfer
+    }
+}

@@ -1,0 +1,178 @@
+internal import ClusterClient
+internal import FoundationEssentials
+internal import Log
+internal import Model
+internal import Needles
+internal import Platform
+internal import WireMessages
+
+/// One attempt to get the content of a volume into its history.
+struct VolumeCopier {
+    /// The volume, with the settings that a server is to find in the backup directory.
+    let info: VolumeInfo
+    let history: VolumeHistory
+    let generation: Int
+    /// The members that answered, the preferred one first; not empty.
+    let sources: [SourceReplica]
+    let options: BackupOptions
+    let console: any Console
+    /// Is given the bytes that came.
+    let onProgress: @Sendable (Int) -> Void
+
+    private var name: VolumeName { VolumeName(collection: info.collection, id: info.id) }
+
+    /// The content, which is durable but no generation yet, and how it was copied.
+    ///
+    /// `onSource` is told from which member it comes.
+    func run(
+        onSource: (SourceReplica) -> Void
+    ) async throws -> (content: VolumeBackup.Content, kind: String) {
+        let gaps = sources.map(\.status.gapBytes).min() ?? 0
+        let best = sources.filter { $0.status.gapBytes == gaps }
+        let partial = PartialCopy.state(in: history)
+        if let partial, partial.start == 0, let source = await first(of: best, at: partial.source) {
+            onSource(source)
+            let content = try await copyAll(from: source, keeping: partial.synced)
+            return (content, "full, resumed")
+        }
+        if let base = try base(), !best[0].status.hasGapBytes || base.gapBytes == gaps,
+            let source = await first(of: best, at: base.source)
+        {
+            onSource(source)
+            guard source.status.datFileSize > base.source.length else {
+                // a server that had opened the directory may have appended to it
+                let file = try history.disk.open(history.path(of: base.file), .readWrite)
+                if try file.length() > base.length { try file.truncate(to: base.length) }
+                var content = base
+                content.source = source.position(
+                    length: base.source.length, anchor: Array(base.source.anchor))
+                return (content, "unchanged")
+            }
+            if let content = try await extend(base, from: source, partial) {
+                return (content, "incremental")
+            }
+        }
+        try await refuseRollback()
+        onSource(best[0])
+        let content = try await copyAll(from: best[0], keeping: 0)
+        return (content, "full")
+    }
+
+    /// Throws if the only replica was rolled back: new generations would push out those with its lost files.
+    private func refuseRollback() async throws {
+        guard !options.isFull, sources.count == 1, let last = try history.newest()?.content?.source,
+            let sign = try await sources[0].rollback(since: last)
+        else { return }
+        throw ClientFailure(
+            "its data file on \(last.node) \(sign), so it has lost changes: see `weed restore "
+                + "-volumeId=\(info.id)`, then back it up with -full")
+    }
+
+    private func first(
+        of sources: [SourceReplica], at position: SourcePosition
+    ) async -> SourceReplica? {
+        for source in sources where (try? await source.continues(position)) == true {
+            return source
+        }
+        return nil
+    }
+
+    /// The content that can be extended, if there is any.
+    private func base() throws -> VolumeBackup.Content? {
+        guard !options.isFull, let newest = try history.newest(), let content = newest.content,
+            newest.name == name, history.hasAll(of: content),
+            (try? VolumeImage.ttl(of: history.path(of: content.file))) == info.ttl,
+            // a member that was away last time may have the damaged files
+            content.damaged.isEmpty || sources.count == 1
+        else { return nil }
+        return content
+    }
+
+    private func begin(
+        from source: SourceReplica, at start: UInt64, synced: UInt64
+    ) async throws -> (copy: DetachedCopy, transfer: any ReplicaTransfer) {
+        let state = PartialCopy.State(source: try await source.end(), start: start, synced: synced)
+        let partial = try PartialCopy(
+            state, of: name, in: history, syncInterval: options.syncInterval)
+        let transfer = source.cluster.transfer(
+            from: source.node, to: partial, bytesPerSecond: options.bytesPerSecond,
+            onProgress: onProgress)
+        return (partial.copy, transfer)
+    }
+
+    /// Appends what the source has appended; `nil` if that is damaged, which only its index can sort out.
+    private func extend(
+        _ base: VolumeBackup.Content, from source: SourceReplica, _ partial: PartialCopy.State?
+    ) async throws -> VolumeBackup.Content? {
+        let start = base.source.length
+        var synced = start
+        if let partial, partial.start == start, try await source.continues(partial.source) {
+            synced = partial.synced
+        }
+        let (copy, transfer) = try await begin(from: source, at: start, synced: synced)
+        let end = try await transfer.fetchData(source.status, from: copy.end()).length
+        var damaged = Dictionary(base.damaged.map { ((try? FileID($0))?.key, $0) }) { one, _ in one
+        }
+        let isSound = try copy.isSelfContained(version: source.status.version) { key in
+            if !damaged.isEmpty { damaged[key] = nil }
+        }
+        guard isSound, try copy.end() == end else { return nil }
+        var content = base
+        let path = history.path(of: base.file)
+        try copy.append(to: path, at: base.length)
+        content.length += end - start
+        content.checksum = try VolumeImage.checksum(
+            of: path, base.length..<content.length, continuing: base.checksum)
+        content.source = source.position(
+            length: end, anchor: try copy.tail(SourcePosition.anchorBytes))
+        content.damaged = damaged.values.sorted()
+        return content
+    }
+
+    private func copyAll(
+        from source: SourceReplica, keeping synced: UInt64
+    ) async throws -> VolumeBackup.Content {
+        let (copy, transfer) = try await begin(from: source, at: 0, synced: synced)
+        let data = try await transfer.fetchData(source.status, from: copy.end())
+        var (end, origin) = (data.length, CopyOrigin?.none)
+        if try data.status.gapBytes > 0 || !copy.isSelfContained(version: data.status.version) {
+            let indexed = try await transfer.fetchIndex(after: data)
+            (end, origin) = (indexed.length, indexed.origin)
+        }
+        guard try copy.end() == end else {
+            throw ClientFailure(
+                "expected \(end) bytes of data from \(source.node), found \(try copy.end())")
+        }
+        let position = source.position(
+            length: end, anchor: try copy.tail(SourcePosition.anchorBytes))
+        if let origin {
+            let damaged = try await transfer.heal(
+                copy.check(origin), of: name, from: sources.map(\.node),
+                logger: Logger(level: .info) { [console] in console.notice($0) })
+            if !damaged.isEmpty { try takeFromBackup(damaged, into: copy) }
+        }
+        // never the name of a file in use: an interrupted generation is made again under its number
+        let file = "\(generation)-\(String(UInt32.random(in: .min ... .max), radix: 16)).dat"
+        let path = history.path(of: file)
+        let loss = try copy.finish(at: path, replication: info.replication, ttl: info.ttl)
+        let length = try history.disk.open(path, .read).length()
+        return VolumeBackup.Content(
+            file: file, length: length, checksum: try VolumeImage.checksum(of: path, 0..<length),
+            source: position, damaged: loss.damaged.map(\.description), gapBytes: loss.gapBytes)
+    }
+
+    /// Replaces damaged files with the same versions from the last generation.
+    private func takeFromBackup(_ damaged: Set<NeedleKey>, into copy: DetachedCopy) throws {
+        guard let content = try history.newestWithContent()?.content,
+            let image = try? VolumeImage(
+                history.path(of: content.file), volume: info.id, length: content.length)
+        else { return }
+        for key in damaged.sorted() {
+            guard let file = try image.file(key), let needle = file.needle,
+                try copy.hadChecksum(needle.checksum, key),
+                file.range.count <= Volume.rawRecordBytes
+            else { continue }
+            _ = try copy.replace(key, with: image.bytes(file.range))
+        }
+    }
+}

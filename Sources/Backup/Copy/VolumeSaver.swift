@@ -1,0 +1,156 @@
+internal import ClusterClient
+internal import Model
+internal import Needles
+internal import Platform
+internal import Synchronization
+internal import Wire
+
+/// Adds one generation to the histories of volumes: finds a member to copy, retries, and commits.
+struct VolumeSaver {
+    /// What was committed.
+    enum Outcome: CustomStringConvertible {
+        case whole(kind: String, copied: UInt64)
+        /// A generation that lacks files, and why.
+        case partial(String)
+        case deleted
+
+        var description: String {
+            switch self {
+            case .whole(let kind, let copied): "\(kind), \(Quantity.size(copied)) copied"
+            case .partial(let problem): problem
+            case .deleted: "deleted"
+            }
+        }
+    }
+
+    /// How often a volume is tried; a vacuum or a move spoils one attempt.
+    private static let attempts = 5
+    /// Failures in a row after which a server is not asked any more: each may have cost a timeout.
+    private static let failureLimit = 3
+
+    let source: any BackupSource
+    let directory: BackupDirectory
+    let options: BackupOptions
+    let generation: Int
+    let meter: any ProgressMeter
+    var failures: [PeerAddress: Int] = [:]
+
+    /// Throws if nothing was committed.
+    mutating func save(_ id: VolumeID) async throws -> Outcome {
+        let history = directory.history(of: id)
+        var tried: [PeerAddress] = []
+        var failure = ClientFailure("no member is connected; see `weed cluster status`")
+        for attempt in 1...VolumeSaver.attempts {
+            if attempt > 1 { try await Task.sleep(for: options.retryPause) }
+            let members = try await source.members(of: id)
+            guard let members, !members.isDeleted else {
+                return try noteAbsence(history, isDeleted: members != nil)
+            }
+            try checkName(of: members.info, history)
+            let nodes = members.nodes.filter { failures[$0, default: 0] < VolumeSaver.failureLimit }
+            if nodes.isEmpty, attempt == 1, !members.nodes.isEmpty {
+                failure = ClientFailure("\(members.nodes.listed(8)): not responding")
+            }
+            guard !nodes.isEmpty else { break }
+            do {
+                // A server that has failed is the last choice.
+                let replicas = try await ask(
+                    nodes.filter { !tried.contains($0) } + nodes.filter(tried.contains), of: members
+                )
+                return try await copy(members, from: replicas, history) { tried.append($0.node) }
+            } catch  where LocalFault(error) == nil {
+                failure = ClientFailure(thrown: error)
+            }
+        }
+        throw failure
+    }
+
+    /// Throws if a volume cannot be stored under its name, or would push out the generations of another.
+    private func checkName(of info: VolumeInfo, _ history: VolumeHistory) throws {
+        guard VolumeName.isValid(collection: info.collection) else {
+            throw ClientFailure("its collection's name cannot be part of a file name")
+        }
+        let served = "\(directory.path)/\(VolumeName(collection: info.collection, id: info.id)).dat"
+        guard try !history.generations().isEmpty || !directory.disk.exists(served) else {
+            throw ClientFailure("\(served) is there, and is no backup: move it away")
+        }
+        guard !options.isFull, let last = try history.newest(), last.content != nil,
+            !last.collection.isExactly(info.collection)
+        else { return }
+        throw ClientFailure(
+            "its id was that of a volume in collection \"\(last.collection)\", whose generations "
+                + "are kept; pass -volumeId=\(info.id) -full to let them age out")
+    }
+
+    /// The replicas that answer; throws if none does.
+    private mutating func ask(
+        _ nodes: [PeerAddress], of volume: VolumeMembers
+    ) async throws -> [SourceReplica] {
+        var (replicas, errors) = ([SourceReplica](), [String]())
+        for node in nodes {
+            do {
+                let status = try await source.status(of: volume.info.id, on: node)
+                replicas.append(
+                    SourceReplica(node: node, epoch: volume.epoch, status: status, cluster: source))
+                failures[node] = nil
+            } catch {
+                if (error as? PeerError)?.kind == .unreachable { failures[node, default: 0] += 1 }
+                errors.append("\(error)")
+            }
+        }
+        guard !replicas.isEmpty else { throw ClientFailure(errors.joined(separator: "; ")) }
+        return replicas
+    }
+
+    private func copy(
+        _ members: VolumeMembers, from replicas: [SourceReplica], _ history: VolumeHistory,
+        onSource: (SourceReplica) -> Void
+    ) async throws -> Outcome {
+        var served = members.info
+        served.replication = options.replication ?? served.replication
+        served.ttl = options.ttl ?? served.ttl
+        let copied = Atomic(0)
+        let copier = VolumeCopier(
+            info: served, history: history, generation: generation, sources: replicas,
+            options: options, console: directory.console
+        ) { [meter] count in
+            copied.add(count, ordering: .relaxed)
+            meter.advance(UInt64(count))
+        }
+        let (content, kind) = try await copier.run(onSource: onSource)
+        try history.commit(
+            content, of: members.info, generation: generation, servedAs: served.replication)
+        let difference =
+            "its replicas differ, and only the one on \(content.source.node) was copied; see `weed "
+            + "volume merge \(served.id)`"
+        if let problem = content.loss ?? (members.differ ? difference : nil) {
+            return .partial(problem)
+        }
+        return .whole(kind: kind, copied: UInt64(copied.load(ordering: .relaxed)))
+    }
+
+    /// Whether a generation has nothing left to lose; a volume with a TTL then goes without a trace.
+    private func hasExpired(_ backup: VolumeBackup, in history: VolumeHistory) -> Bool {
+        guard let content = backup.content else { return true }
+        guard !backup.ttl.isEmpty else { return false }
+        let image = try? VolumeImage(
+            history.path(of: content.file), volume: backup.volume, length: content.length)
+        return (try? image?.hasFiles()) == false
+    }
+
+    /// Records that a volume is gone; unless it is known to be deleted, it is only out of reach.
+    private func noteAbsence(_ history: VolumeHistory, isDeleted: Bool) throws -> Outcome {
+        guard let last = try history.newestIntact() else {
+            guard isDeleted else { throw ClientFailure("it is on no connected server") }
+            try history.discardIncoming()
+            return .deleted
+        }
+        guard isDeleted || hasExpired(last, in: history) else {
+            throw ClientFailure(
+                "it is on no connected server, and its generations are kept; if it is gone for "
+                    + "good, remove \(history.folder) and \(directory.path)/\(last.name).*")
+        }
+        try history.commit(nil, of: last.info, generation: generation)
+        return .deleted
+    }
+}

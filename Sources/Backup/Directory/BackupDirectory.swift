@@ -1,0 +1,145 @@
+package import ClusterClient
+internal import Glibc
+internal import Model
+internal import Needles
+package import Platform
+
+/// A directory of backups: the generations in a subfolder, and the newest of each volume where a server finds it.
+package struct BackupDirectory: Sendable {
+    /// How long a reader waits while a backup prunes one volume.
+    private static let lockTimeout = Duration.seconds(300)
+
+    package let path: String
+    let disk: any BackupDisk
+    let console: any Console
+
+    var folder: String { path + "/generations" }
+    private var volumesFolder: String { folder + "/volumes" }
+    /// NFS shares the locks of files between hosts, and not those of folders; 0.2 did not create this file.
+    private var readersFile: String { folder + "/readers.lock" }
+
+    package init(_ path: String, console: any Console, disk: any BackupDisk = PosixDisk()) {
+        (self.path, self.console, self.disk) = (path, console, disk)
+    }
+
+    /// The user whose runs have to be able to continue the directory, and the folder that shows it.
+    package var owner: (user: FileOwner, of: String)? {
+        for path in [folder, path] {
+            if let user = FileOwner(of: path) { return (user, path) }
+        }
+        return nil
+    }
+
+    /// Creates the directory if necessary, and locks it against other backups and against servers.
+    ///
+    /// Refuses one that has volumes of other origin: they would be replaced.
+    func lock() throws -> OfflineDirectory {
+        try disk.makeDirectories(path)
+        if !disk.exists(folder), try !VolumeContents.volumes(in: path).isEmpty {
+            throw ClientFailure.state(
+                "\(path) has volumes that `weed backup` did not put there: choose an empty -dir")
+        }
+        let lock = try OfflineDirectory(path)
+        try disk.makeDirectories(volumesFolder)
+        if !disk.exists(readersFile) { _ = try disk.open(readersFile, .create) }
+        return lock
+    }
+
+    /// Keeps backups from pruning for as long as the result lives.
+    func lockForReading() throws -> any Sendable {
+        let deadline = ContinuousClock.now + BackupDirectory.lockTimeout
+        while true {
+            do throws(DirectoryLock.Failure) {
+                return try lockGenerations(isShared: true)
+            } catch .held {
+                guard ContinuousClock.now < deadline else {
+                    throw ClientFailure("a backup is still pruning \(path): try again")
+                }
+                usleep(20_000)
+            } catch .disk(let error) {
+                // A backup cannot run on a file system without locks either.
+                console.notice("\(error); do not run a backup in \(path) meanwhile")
+                return ()
+            }
+        }
+    }
+
+    /// Runs `body`, which removes generations; returns `nil` without doing so while the directory is being read.
+    func unlessBeingRead<Value>(_ body: () throws -> Value) throws -> Value? {
+        let lock: any Sendable
+        do throws(DirectoryLock.Failure) {
+            lock = try lockGenerations(isShared: false)
+        } catch {
+            guard case .disk(let cause) = error else { return nil }
+            throw cause
+        }
+        return try withExtendedLifetime(lock, body)
+    }
+
+    private func lockGenerations(isShared: Bool) throws(DirectoryLock.Failure) -> any Sendable {
+        try [folder, readersFile].filter(disk.exists).map { path throws(DirectoryLock.Failure) in
+            try disk.lock(path, isShared: isShared)
+        }
+    }
+
+    /// The numbers of the generations, ascending.
+    func generations() throws -> [Int] { try RecordFile.numbers(in: folder, on: disk) }
+
+    func generation(_ number: Int) throws -> Generation {
+        try RecordFile.read(Generation.self, at: "\(folder)/\(number).json", on: disk)
+    }
+
+    /// The newest generation whose record is intact.
+    func newestGeneration() throws -> Generation? {
+        var damage: (any Error)?
+        for number in try generations().reversed() {
+            do {
+                return try generation(number)
+            } catch let error as ClientFailure where !error.isPermanent {
+                console.notice("\(error)")
+                damage = error
+            }
+        }
+        if let damage { throw damage }
+        return nil
+    }
+
+    /// The newest run that has backed up every volume of a scope whole.
+    func lastCompleteGeneration(of scope: VolumeScope) throws -> Generation? {
+        try generations().reversed().lazy.compactMap { try? generation($0) }
+            .first { $0.isComplete && $0.scope?.covers(scope) == true }
+    }
+
+    func save(_ generation: Generation) throws {
+        try RecordFile.write(generation, to: "\(generation.number).json", in: folder, on: disk)
+    }
+
+    /// The volumes that have generations, ascending.
+    func volumes() throws -> [VolumeID] {
+        try disk.listIfPresent(volumesFolder).compactMap { VolumeID($0) }.sorted()
+    }
+
+    func history(of id: VolumeID) -> VolumeHistory {
+        VolumeHistory(volume: id, folder: "\(volumesFolder)/\(id)", root: path, disk: disk)
+    }
+
+    /// Removes the records of the generations that no volume has any more, except some.
+    func pruneGenerations(except kept: [Int]) throws {
+        var unused = Set(try generations()).subtracting(kept)
+        for id in try volumes() where !unused.isEmpty {
+            unused.subtract(try history(of: id).generations())
+        }
+        for number in unused.sorted() { try disk.remove("\(folder)/\(number).json") }
+    }
+}
+
+extension Disk {
+    /// The names in a folder; none if it does not exist, but an error if it cannot be read.
+    func listIfPresent(_ path: String) throws(DiskError) -> [String] {
+        do {
+            return try list(path)
+        } catch  where error.isNotFound {
+            return []
+        }
+    }
+}

@@ -1,0 +1,168 @@
+internal import ClusterClient
+internal import FoundationEssentials
+internal import Model
+internal import Platform
+
+/// One run of `weed backup`; see `docs/reference/format.md` for this and the other records.
+package struct Generation: Codable, Sendable {
+    package var number: Int
+    /// Unix seconds; `finished` is `nil` while the run goes on, and if it was interrupted.
+    package var started: UInt64
+    package var finished: UInt64?
+    /// The cluster's topology id; empty if its master tells none.
+    var cluster: String
+    /// The most generations that any of its volumes keeps; ``Retention`` has the number of each.
+    var keeps: Int
+    /// The largest ids that the cluster may have issued.
+    var ids: IssuedIDs
+    /// The base names of the volumes that were to be backed up.
+    var volumes: [String]
+    /// What the run was asked to back up; `nil` from 0.2.
+    package var scope: VolumeScope?
+    /// The volumes that were not backed up whole; `nil` until the run ends, and from 0.2.
+    var failed: [VolumeID]?
+    /// Says that the cluster had more volumes, or more files, than the run could find.
+    package var gap: String?
+
+    /// Whether the run has ended with every volume of its scope backed up whole.
+    package var isComplete: Bool { finished != nil && failed == [] && gap == nil }
+
+    var names: [VolumeName] { volumes.compactMap { VolumeName(baseName: $0) } }
+}
+
+/// What `/vol/ids` answers.
+package struct IssuedIDs: Codable, Sendable {
+    var maxVolumeId: VolumeID = 0
+    var maxFileKey: NeedleKey = 0
+
+    mutating func include(_ other: IssuedIDs) {
+        maxVolumeId = max(maxVolumeId, other.maxVolumeId)
+        maxFileKey = max(maxFileKey, other.maxFileKey)
+    }
+}
+
+/// One generation of one volume.
+struct VolumeBackup: Codable, Sendable {
+    /// A prefix of a data file, which only grows, so that generations share it.
+    struct Content: Codable, Sendable {
+        var file: String
+        var length: UInt64
+        /// CRC-32C of the prefix.
+        var checksum: UInt32
+        var source: SourcePosition
+        /// Ids of the files that no replica had intact.
+        var damaged: [String] = []
+        /// Bytes of the source's damage whose content is unknown.
+        var gapBytes: UInt64 = 0
+
+        var isWhole: Bool { damaged.isEmpty && gapBytes == 0 }
+
+        /// Whether it lacks something that an earlier one has.
+        func hasLost(since earlier: Content) -> Bool {
+            gapBytes > earlier.gapBytes || !Set(damaged).isSubset(of: earlier.damaged)
+        }
+
+        /// What it lacks; `nil` if nothing.
+        var loss: String? {
+            var parts: [String] = []
+            if !damaged.isEmpty {
+                parts.append(
+                    "no replica had these files intact: \(damaged.listed(100, separator: " "))")
+            }
+            if gapBytes > 0 {
+                parts.append(
+                    "the volume had lost \(Quantity.size(gapBytes)) of unknown content, so files "
+                        + "may be missing or outdated")
+            }
+            return parts.isEmpty ? nil : parts.joined(separator: "; ")
+        }
+    }
+
+    var volume: VolumeID
+    var collection, replication, ttl, diskType: String
+    /// `nil` from 0.2, which recorded the values of `weed backup -ttl` and `-replication` as the volume's.
+    var hasOwnSettings: Bool?
+    var generation: Int
+    /// The volume's first generation, and the one before this; they show whether one was pruned.
+    var first: Int
+    var previous: Int?
+    /// `nil` if the volume had been deleted.
+    var content: Content?
+
+    var name: VolumeName { VolumeName(collection: collection, id: volume) }
+
+    /// The volume's settings.
+    var info: VolumeInfo {
+        VolumeInfo(
+            id: volume, collection: collection,
+            replication: (try? ReplicaPlacement(parsing: replication)) ?? .single,
+            ttl: (try? TimeToLive(parsing: ttl)) ?? .none, diskType: diskType)
+    }
+}
+
+/// The end of a replica's data file at some moment.
+///
+/// Offsets mean nothing on another replica or after a compaction. The anchor tells whether a data file is still the
+/// same one: it covers the checksum, the append time in nanoseconds and the seal of the last record.
+struct SourcePosition: Codable, Sendable, Equatable {
+    static let anchorBytes = 32
+
+    var node: String
+    /// The volume's epoch in the catalog; while it stays, no replica was replaced or reconciled.
+    var epoch: UInt64?
+    var revision: UInt32
+    var length: UInt64
+    /// The bytes before `length`.
+    var anchor: Data
+}
+
+/// A JSON file with a format version and a checksum: a wrong length in it would truncate good data.
+enum RecordFile {
+    private struct Versioned: Decodable { var format: Int }
+
+    private static let version = 1
+    private static let sizeLimit = 256 << 20
+
+    private static func head(_ body: [UInt8]) -> [UInt8] {
+        let digits = String(unsafe CRC32C.checksum(body.span.bytes), radix: 16)
+        let padded = String(repeating: "0", count: 8 - digits.count) + digits
+        return Array(#"{"format":\#(version),"crc32c":"\#(padded)","record":"#.utf8)
+    }
+
+    static func write(
+        _ record: some Encodable, to name: String, in folder: String, on disk: any Disk
+    ) throws {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        let body = Array(try encoder.encode(record))
+        try disk.replaceFile(
+            "\(folder)/\(name)", in: folder, with: head(body) + body + "}\n".utf8)
+    }
+
+    static func read<Record: Decodable>(_ type: Record.Type, at path: String, on disk: any Disk)
+        throws -> Record
+    {
+        let bytes = try disk.readFile(path, limit: sizeLimit)
+        let body = Array(bytes.dropFirst(head([]).count).dropLast(2))
+        if bytes.starts(with: head(body)),
+            let record = try? JSONDecoder().decode(type, from: Data(body))
+        {
+            return record
+        }
+        if let found = try? JSONDecoder().decode(Versioned.self, from: Data(bytes)).format,
+            found > version
+        {
+            throw ClientFailure.state(
+                "\(path) has format \(found), and this release reads format \(version): upgrade weed"
+            )
+        }
+        throw ClientFailure("\(path) is damaged: it does not match its checksum")
+    }
+
+    /// The numbers of the files `<number>.json` in a folder, ascending; none if there is no folder.
+    static func numbers(in folder: String, on disk: any Disk) throws -> [Int] {
+        try disk.listIfPresent(folder).compactMap { name in
+            name.hasSuffix(".json") ? Int(name.dropLast(5)) : nil
+        }.sorted()
+    }
+}

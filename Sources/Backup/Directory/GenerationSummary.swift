@@ -1,0 +1,84 @@
+internal import ClusterClient
+internal import Model
+
+/// What a backup directory has of one generation.
+package struct GenerationSummary: Sendable {
+    /// The raw values are part of the output of `weed restore -list`.
+    package enum State: String, Sendable {
+        /// It has every volume of its run, whole.
+        case complete = "complete"
+        /// It was complete, and some of its volumes have since given way to later generations.
+        case pruned = "pruned"
+        /// Its run missed volumes or files, or files of the backup are gone.
+        case incomplete = "incomplete"
+        /// Its run is going on, or was interrupted.
+        case unfinished = "unfinished"
+    }
+
+    package let generation: Generation
+    /// The volumes that it has whole, that it has in part or never had, and that were pruned.
+    package private(set) var whole = 0, incomplete = 0, pruned = 0
+    package private(set) var bytes: UInt64 = 0
+    private let hasGap: Bool
+
+    package var volumes: Int { whole + incomplete + pruned }
+
+    package var state: State {
+        if generation.finished == nil { return .unfinished }
+        return incomplete > 0 || hasGap ? .incomplete : pruned > 0 ? .pruned : .complete
+    }
+
+    /// The generations that have volumes of a scope, oldest first: all, or the one that is `wanted`.
+    package static func list(
+        _ directory: BackupDirectory, only wanted: Int? = nil, _ scope: VolumeScope = VolumeScope()
+    ) throws -> [GenerationSummary] {
+        _ = try GenerationReader.number(wanted, in: directory)
+        return try directory.generations().filter { $0 == wanted ?? $0 }.compactMap { number in
+            guard let generation = try? directory.generation(number) else {
+                directory.console.notice("the record of generation \(number) is damaged")
+                return nil
+            }
+            let summary = try GenerationSummary(generation, scope, directory)
+            return scope.isEverything || summary.volumes > 0 ? summary : nil
+        }
+    }
+
+    private init(_ generation: Generation, _ scope: VolumeScope, _ directory: BackupDirectory)
+        throws
+    {
+        self.generation = generation
+        hasGap = generation.gap != nil && scope.volume == nil
+        let failed = Set(generation.failed ?? [])
+        for name in generation.names where scope.contains(name) {
+            let history = directory.history(of: name.id)
+            let backup = try? history.backup(generation.number)
+            bytes += backup?.content?.length ?? 0
+            if failed.contains(name.id) {
+                incomplete += 1
+            } else if let backup {
+                guard let content = backup.content else { continue }
+                if content.isWhole, history.hasAll(of: content) {
+                    whole += 1
+                } else {
+                    incomplete += 1
+                }
+            } else if try wasPruned(history) {
+                pruned += 1
+            } else {
+                incomplete += 1
+            }
+        }
+    }
+
+    private func wasPruned(_ history: VolumeHistory) throws -> Bool {
+        let numbers = try history.generations()
+        guard generation.finished != nil, !numbers.contains(generation.number) else { return false }
+        guard let later = numbers.first(where: { $0 > generation.number }) else {
+            // The folder of a deleted volume goes with its last generation.
+            return numbers.isEmpty && generation.failed != nil
+        }
+        // A run of 0.2 does not say whether it has saved the volume.
+        return generation.failed != nil
+            || (try? history.backup(later)).map { $0.first <= generation.number } ?? false
+    }
+}

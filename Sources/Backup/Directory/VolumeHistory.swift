@@ -1,0 +1,139 @@
+internal import ClusterClient
+internal import Model
+internal import Needles
+internal import Platform
+
+/// The generations of one volume: a record for each, and the data files that they share.
+struct VolumeHistory: Sendable {
+    let volume: VolumeID
+    let folder: String
+    /// The backup directory.
+    let root: String
+    let disk: any BackupDisk
+
+    /// Where an unfinished transfer waits.
+    var incoming: String { folder + "/incoming" }
+
+    func path(of file: String) -> String { "\(folder)/\(file)" }
+
+    /// The numbers of its generations, ascending.
+    func generations() throws -> [Int] { try RecordFile.numbers(in: folder, on: disk) }
+
+    func backup(_ generation: Int) throws -> VolumeBackup {
+        try RecordFile.read(VolumeBackup.self, at: path(of: "\(generation).json"), on: disk)
+    }
+
+    /// The newest generation; `nil` if there is none, or its record is damaged.
+    func newest() throws -> VolumeBackup? { try generations().last.flatMap { try? backup($0) } }
+
+    /// The newest generation whose record is intact.
+    func newestIntact() throws -> VolumeBackup? {
+        try generations().reversed().lazy.compactMap { try? backup($0) }.first
+    }
+
+    /// The newest generation in which the volume existed.
+    func newestWithContent() throws -> VolumeBackup? {
+        try generations().reversed().lazy.compactMap { try? backup($0) }.first { $0.content != nil }
+    }
+
+    /// The newest generation up to `number`; `nil` if the volume's first one is later.
+    ///
+    /// Throws if it was pruned.
+    func backup(asOf number: Int) throws -> VolumeBackup? {
+        let all = try generations()
+        let found = all.last { $0 <= number }
+        if found != number, let later = all.first(where: { $0 > number }) {
+            let next = try backup(later)
+            if found == nil, next.first > number { return nil }
+            guard found != nil, next.previous == found else {
+                throw ClientFailure(
+                    "its generation \(number) was pruned; it has \(all.listed(50))")
+            }
+        }
+        return try found.map(backup)
+    }
+
+    /// Makes `content` a generation of the volume; `nil` records that the volume was deleted.
+    ///
+    /// `replication` is what a server finds that opens the backup directory.
+    func commit(
+        _ content: VolumeBackup.Content?, of info: VolumeInfo, generation: Int,
+        servedAs replication: ReplicaPlacement? = nil
+    ) throws {
+        let (earlier, last) = (try generations().filter { $0 < generation }, try newest())
+        let backup = VolumeBackup(
+            volume: volume, collection: info.collection, replication: "\(info.replication)",
+            ttl: "\(info.ttl)", diskType: info.diskType, hasOwnSettings: true,
+            generation: generation,
+            first: last?.first ?? earlier.first ?? generation,
+            // The interrupted run of this generation may have pruned the one before it.
+            previous: last?.generation == generation ? last?.previous : earlier.last,
+            content: content)
+        if let last, last.name != backup.name {
+            try DetachedCopy.unlink(last.name, from: root, on: disk)
+        }
+        // A record must not survive a power failure that takes the name of its data file.
+        try disk.syncDirectory(folder)
+        try RecordFile.write(backup, to: "\(generation).json", in: folder, on: disk)
+        try discardIncoming()
+        guard let content else { return try DetachedCopy.unlink(backup.name, from: root, on: disk) }
+        let served = try DetachedCopy.makeRoom(
+            for: backup.name, in: root, replication: replication ?? info.replication, on: disk)
+        try disk.link(path(of: content.file), to: served)
+        try disk.syncDirectory(root)
+    }
+
+    func discardIncoming() throws {
+        guard disk.exists(incoming) else { return }
+        // it may have folders with indexes
+        for name in try disk.list(incoming) { try disk.remove("\(incoming)/\(name)") }
+        try disk.remove(incoming)
+    }
+
+    /// Keeps the newest `count` generations up to `number` and all later ones, and removes the rest.
+    ///
+    /// While the newest one lacks files, the last generation before each loss stays too.
+    /// - Returns: the numbers of the generations that were removed.
+    func prune(keeping count: Int, upTo number: Int) throws -> [Int] {
+        let numbers = try generations()
+        let backups = numbers.map { try? backup($0) }
+        let oldest = max(0, numbers.count { $0 <= number } - count)
+        var kept = Array(backups[oldest...])
+        // A damaged record may refer to any data file.
+        guard kept.allSatisfy({ $0 != nil }) else { return [] }
+        var removed: [Int] = []
+        let isWhole = kept.last??.content?.isWhole ?? true
+        for place in 0..<oldest {
+            if !isWhole, let content = backups[place]?.content,
+                backups[place + 1]?.content?.hasLost(since: content) == true
+            {
+                kept.append(backups[place])
+            } else {
+                try disk.remove(path(of: "\(numbers[place]).json"))
+                removed.append(numbers[place])
+            }
+        }
+        let files = Set(kept.compactMap { $0?.content?.file })
+        let unused = try disk.listIfPresent(folder).filter {
+            $0.hasSuffix(".dat") && !files.contains($0)
+        }
+        // No record may come back after a crash and name a file that is gone.
+        if !unused.isEmpty { try disk.syncDirectory(folder) }
+        for file in unused { try disk.remove(path(of: file)) }
+        return removed
+    }
+
+    /// Removes the folder if it records nothing but the volume's deletion.
+    func removeIfDeleted() throws {
+        // The runs of 0.2 list deleted volumes too, and would seem to have missed this one.
+        let isUnneeded = try generations().allSatisfy { number in
+            (try? backup(number)).map { $0.content == nil && $0.hasOwnSettings == true } ?? false
+        }
+        if isUnneeded, !disk.exists(incoming) { try disk.remove(folder) }
+    }
+
+    /// Whether the data file still has all of a generation.
+    func hasAll(of content: VolumeBackup.Content) -> Bool {
+        (try? disk.open(path(of: content.file), .read).length()) ?? 0 >= content.length
+    }
+}

@@ -1,0 +1,126 @@
+package import ClusterClient
+package import Model
+package import Needles
+internal import Platform
+internal import RPC
+internal import Wire
+internal import WireMessages
+
+/// Volumes of a running cluster, each downloaded to temporary files without names and read like a local one.
+package final class ClusterSource: ExportSource {
+    private let masters: MasterList
+    private let node: PeerAddress?
+    private let console: any Console
+    private let encoded: Set<VolumeID>
+    package let volumes: [VolumeName]
+    package let gap: String?
+
+    /// Chooses the volumes of a scope; with `node`, those of that server.
+    package init(
+        _ masters: MasterList, node: PeerAddress?, scope: VolumeScope, console: any Console
+    ) throws(ClientFailure) {
+        (self.masters, self.node, self.console) = (masters, node, console)
+        // Volumes without a connected replica count too: an export that lacks them must not succeed.
+        let found = try AdminSession.with(masters) { cluster async throws(ClientFailure) in
+            try await cluster.inventory(scope.volume.map { [$0] } ?? [], isExhaustive: true)
+        }
+        let listed = found.volumes.filter { volume in
+            scope.volume != nil || node == nil || volume.copies.contains { $0.node == node }
+                || volume.entry?.missing.contains { $0.node == node?.http } == true
+        }
+        let names = listed.map { VolumeName(collection: $0.info.collection, id: $0.id) }
+        encoded = Set(found.encoded.map(\.id))
+        volumes = (names + (node == nil ? found.encoded : [])).filter(scope.contains).sorted {
+            $0.id < $1.id
+        }
+        gap = node == nil ? found.gap : nil
+        guard let id = scope.volume, volumes.isEmpty else { return }
+        throw ClientFailure(
+            names.isEmpty
+                ? "volume \(id): not on any connected server; see `weed volume list`"
+                : "volume \(id) is not in collection \(scope.collection ?? "")")
+    }
+
+    package func replicas(_ index: Int) throws -> [ExportReplica] {
+        let (name, node, masters, console) = (volumes[index], node, masters, console)
+        guard !encoded.contains(name.id) else {
+            throw ClientFailure("it is erasure-coded; decode it with SeaweedFS's `ec.decode`")
+        }
+        let servers = try AdminSession.with(masters) { cluster async throws(ClientFailure) in
+            try await cluster.readableReplicas(of: name.id, on: node)
+        }
+        return (servers.filter { !$0.hasGaps } + servers.filter(\.hasGaps)).map { server, hasGaps in
+            ExportReplica(hasGaps: hasGaps) {
+                let (data, rows) = (
+                    try ScratchDirectory.namelessFile(), try ScratchDirectory.namelessFile()
+                )
+                let meter = console.meter("volume \(name.id)")
+                defer { meter.finish() }
+                try AdminSession.with(masters) { cluster async throws(ClientFailure) in
+                    try await ClientFailure.catching {
+                        try await cluster.download(
+                            name, from: server, data: data, rows: rows, meter)
+                    }
+                }
+                return try ReadOnlyVolume(name, data: data, rows: rows)
+            }
+        }
+    }
+
+    package func assemble(_ manifest: ChunkManifest, of id: FileID) throws -> ExportContent {
+        let scratch = try ScratchDirectory()
+        defer { withExtendedLifetime(scratch) {} }
+        return try .file(
+            ClusterClient.with(masters: masters) { client async throws(ClientFailure) in
+                try await ClientFailure.catching {
+                    try await Downloader(cluster: client, directory: scratch.path, progress: nil)
+                        .open(id)
+                }
+            })
+    }
+}
+
+extension AdminSession {
+    /// The replica on `node`, or else those that the master gives to readers: others may be stale.
+    fileprivate func readableReplicas(
+        of id: VolumeID, on node: PeerAddress?
+    ) async throws(ClientFailure) -> [(server: PeerAddress, hasGaps: Bool)] {
+        var servers = try await volumes(named: [id])[0].copies(on: node).map(\.node)
+        if node == nil { servers = servers.filter(try await lookUp(id).contains) }
+        var replicas: [(server: PeerAddress, hasGaps: Bool)] = []
+        for server in servers {
+            // A server that does not answer is tried last, and the download reports its error.
+            let status = try? await VolumeTransfer.status(of: id, at: server, channels)
+            replicas.append((server, status?.gapBytes != 0))
+        }
+        return replicas
+    }
+
+    /// Copies a volume's index and then its data file, which therefore has every record of the index.
+    ///
+    /// Fails if the volume is compacted in between.
+    fileprivate func download(
+        _ name: VolumeName, from node: PeerAddress, data: any DiskFile, rows: any DiskFile,
+        _ meter: any ProgressMeter
+    ) async throws(PeerError) {
+        try await channels.stream(node) { client in
+            let status = try await client.unary(
+                VolumeServerPb_VolumeServer.readVolumeFileStatus, .with { $0.volumeID = name.id })
+            meter.addToTotal(status.idxFileSize + status.datFileSize)
+            for (ending, file) in [(".idx", rows), (".dat", data)] {
+                var request = VolumeServerPb_CopyFileRequest(ending, of: status)
+                (request.volumeID, request.collection) = (name.id, name.collection)
+                try await client.serverStreaming(VolumeServerPb_VolumeServer.copyFile, request) {
+                    pieces in
+                    var length: UInt64 = 0
+                    for try await piece in pieces {
+                        let bytes = piece.fileContent
+                        try unsafe file.write(bytes.span.bytes, at: length)
+                        length += UInt64(bytes.count)
+                        meter.advance(UInt64(bytes.count))
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,141 @@
+internal import Bytes
+package import ClusterClient
+internal import Glibc
+internal import Needles
+internal import Platform
+
+/// Exports into a directory.
+///
+/// It replaces no file and follows no symbolic link below the directory. A file that is there already
+/// is left alone, so a repeated export continues an interrupted one.
+package final class DirectoryTarget: ExportTarget {
+    private let path: String
+    private let root: CInt
+    /// The paths that this run has used, so that two equal files of one name stay two.
+    private let names: NameSet
+
+    /// Creates the directory if its parent exists.
+    package init(_ path: String) throws(ClientFailure) {
+        names = try NameSet()
+        self.path = path
+        let name = PathText.path(path)
+        guard unsafe mkdir(name, 0o777) == 0 || errno == EEXIST else {
+            throw ClientFailure(writing: path, code: errno)
+        }
+        unsafe root = open(name, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard root >= 0 else { throw ClientFailure(writing: path, code: errno) }
+        guard !DirectoryTarget.holdsVolumes(root) else {
+            throw ClientFailure(
+                "\(path) is a data directory, where a server could take an exported file for a "
+                    + "volume: choose another -o")
+        }
+    }
+
+    deinit { close(root) }
+
+    package func add(
+        _ content: ExportContent, at path: ExportPath, modified: UInt64?
+    ) throws -> ExportAttempt {
+        guard try names.claim(path) else { return .taken }
+        var parent = root
+        defer { if parent != root { close(parent) } }
+        do {
+            for name in path.directories {
+                guard let child = try enter(name, in: parent) else { return .taken }
+                if parent != root { close(parent) }
+                parent = child
+            }
+            return try save(content, as: path.name, in: parent, modified: modified)
+        } catch let error as OutputError {
+            let failure = ClientFailure(
+                writing: "\(self.path)/\(PathText.shown(PathText.text(path.bytes)))",
+                code: error.code)
+            switch error.code {
+            // exFAT, SMB and others refuse a name with one of these.
+            case EINVAL, EILSEQ, ENAMETOOLONG, ENOENT: return .refused
+            case EACCES where !path.directories.isEmpty, EPERM where !path.directories.isEmpty,
+                EMLINK:
+                return .taken
+            case EFBIG: throw NeedleError.io(failure.description)
+            default: throw failure
+            }
+        }
+    }
+
+    /// Makes the files durable.
+    package func finish(_ coverage: ExportCoverage) throws -> String? {
+        guard Descriptor.syncFileSystem(of: root) else {
+            throw ClientFailure(writing: path, code: errno)
+        }
+        return nil
+    }
+
+    /// An error of the target, as opposed to one of reading the content.
+    private struct OutputError: Error { let code: CInt }
+
+    private func save(
+        _ content: ExportContent, as name: [UInt8], in parent: CInt, modified: UInt64?
+    ) throws -> ExportAttempt {
+        var status = stat()
+        let terminated = DirectoryTarget.terminated(name)
+        if unsafe fstatat(parent, terminated, &status, AT_SYMLINK_NOFOLLOW) == 0 {
+            let isCandidate = status.st_mode & S_IFMT == S_IFREG && status.st_size == content.length
+            return try isCandidate && holds(content, terminated, in: parent) ? .present : .taken
+        }
+        func output<Value>(_ body: () throws(DiskError) -> Value) throws(OutputError) -> Value {
+            do { return try body() } catch { throw OutputError(code: error.code) }
+        }
+        let file = try output { () throws(DiskError) in try PendingFile(in: ".", at: parent) }
+        try content.produce { piece in
+            let code = Descriptor.writeAll(Array(piece.readableBytesView), to: file.descriptor)
+            if let code { throw OutputError(code: code) }
+        }
+        if let modified {
+            let time = timespec(tv_sec: Int(modified), tv_nsec: 0)
+            unsafe futimens(file.descriptor, [time, time])
+        }
+        try output { () throws(DiskError) in try file.publish(as: name) }
+        return .saved
+    }
+
+    /// Whether a file of the right length has this content.
+    private func holds(_ content: ExportContent, _ name: [CChar], in parent: CInt) throws -> Bool {
+        let file = unsafe openat(parent, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+        guard file >= 0 else { return false }
+        defer { close(file) }
+        var isSame = true
+        try content.produce { piece in
+            guard isSame else { return }
+            var found = [UInt8](repeating: 0, count: piece.readableBytes)
+            isSame =
+                unsafe read(file, &found, found.count) == found.count
+                && found == Array(piece.readableBytesView)
+        }
+        return isSame
+    }
+
+    /// Opens a subdirectory, creating it if necessary; `nil` if the name belongs to something else.
+    private func enter(_ bytes: [UInt8], in parent: CInt) throws(OutputError) -> CInt? {
+        let name = DirectoryTarget.terminated(bytes)
+        guard unsafe mkdirat(parent, name, 0o777) == 0 || errno == EEXIST else {
+            throw OutputError(code: errno)
+        }
+        let child = unsafe openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+        guard child >= 0 else {
+            guard errno == ENOTDIR || errno == ELOOP else { throw OutputError(code: errno) }
+            return nil
+        }
+        guard DirectoryTarget.holdsVolumes(child) else { return child }
+        close(child)
+        return nil
+    }
+
+    private static func holdsVolumes(_ directory: CInt) -> Bool {
+        var status = stat()
+        return unsafe fstatat(directory, "vol_dir.uuid", &status, AT_SYMLINK_NOFOLLOW) == 0
+    }
+
+    private static func terminated(_ name: [UInt8]) -> [CChar] {
+        name.map { CChar(bitPattern: $0) } + [0]
+    }
+}

@@ -1,0 +1,70 @@
+package import Model
+package import Needles
+
+/// Where the volumes of an export are.
+package protocol ExportSource: AnyObject {
+    /// The chosen volumes, by id.
+    var volumes: [VolumeName] { get }
+    /// Says that there are volumes to export beside ``volumes``, which cannot be named.
+    var gap: String? { get }
+    /// The replicas of the volume at an index of ``volumes``, the best one first.
+    func replicas(_ index: Int) throws -> [ExportReplica]
+    /// The content of the large file `id`.
+    func assemble(_ manifest: ChunkManifest, of id: FileID) throws -> ExportContent
+}
+
+/// A replica that an export can read.
+package struct ExportReplica {
+    /// Whether its server knows that it has lost records.
+    var hasGaps = false
+    /// Takes as long as a download of the volume.
+    let open: () throws -> ReadOnlyVolume
+}
+
+/// Volumes in data directories.
+package final class DirectorySource: ExportSource {
+    /// Volumes that stay open for their chunks; each takes two descriptors and a copy of its index.
+    private static let openLimit = 64
+
+    private let chosen: [VolumeOnDisk]
+    private let locate: (VolumeID) throws -> VolumeOnDisk
+    /// The most recently used last.
+    private var opened: [ReadOnlyVolume] = []
+
+    /// `locate` finds the volume of a chunk, which need not be among the chosen ones.
+    package init(_ chosen: [VolumeOnDisk], locate: @escaping (VolumeID) throws -> VolumeOnDisk) {
+        (self.chosen, self.locate) = (chosen, locate)
+    }
+
+    package var volumes: [VolumeName] { chosen.map(\.name) }
+    package var gap: String? { nil }
+
+    package func replicas(_ index: Int) -> [ExportReplica] {
+        [ExportReplica(open: chosen[index].openReadOnly)]
+    }
+
+    package func assemble(_ manifest: ChunkManifest, of id: FileID) throws -> ExportContent {
+        try .assembled(manifest) { [self] chunk in
+            guard let needle = try volume(of: chunk).read(chunk.key, cookie: chunk.cookie) else {
+                throw NeedleError.invalid("its chunk \(chunk) does not exist")
+            }
+            return needle
+        }
+    }
+
+    private func volume(of chunk: FileID) throws -> ReadOnlyVolume {
+        if let place = opened.firstIndex(where: { $0.id == chunk.volume }) {
+            opened.append(opened.remove(at: place))
+        } else {
+            let found: VolumeOnDisk
+            do {
+                found = try locate(chunk.volume)
+            } catch {
+                throw NeedleError.invalid("chunk \(chunk): \(error)")
+            }
+            if opened.count == DirectorySource.openLimit { opened.removeFirst() }
+            opened.append(try found.openReadOnly())
+        }
+        return opened[opened.count - 1]
+    }
+}

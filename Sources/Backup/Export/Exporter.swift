@@ -1,0 +1,198 @@
+internal import Bytes
+package import ClusterClient
+internal import Model
+internal import Needles
+
+/// Goes through the volumes of a source, and saves or lists their files.
+///
+/// A file or volume that no replica can deliver is reported and does not stop the others.
+package struct Exporter {
+    /// What becomes of a file.
+    package enum Output {
+        case listing(any ExportList)
+        case files(any ExportTarget, NameFormat, decompresses: Bool)
+    }
+
+    /// Which files are taken.
+    package struct Filter {
+        /// Unix seconds before which a file is too old.
+        package var newer: UInt64 = 0
+        /// 0 for no limit.
+        package var limit = 0
+        package var includesDeleted = false
+
+        package init() {}
+    }
+
+    private let source: any ExportSource
+    private let filter: Filter
+    private let output: Output
+    private let console: any Console
+    private var taken = 0, saved = 0, present = 0, renamed = 0, simplified = 0
+    private var failedFiles = 0, failedVolumes = 0, damages = 0
+
+    package init(_ source: any ExportSource, filter: Filter, output: Output, console: any Console) {
+        (self.source, self.filter, self.output, self.console) = (source, filter, output, console)
+    }
+
+    /// Throws at the end if anything is missing from the output.
+    package mutating func run() throws {
+        for (index, name) in source.volumes.enumerated() where wantsMore {
+            var replicas: OpenReplicas
+            do {
+                replicas = try OpenReplicas(source.replicas(index))
+            } catch {
+                fail(name, error)
+                continue
+            }
+            do {
+                try export(&replicas)
+            } catch let error as NeedleError {
+                fail(name, error)
+            }
+        }
+        var problems = [
+            (failedFiles, "files not exported"), (failedVolumes, "volumes not read"),
+            (damages, "damaged regions"),
+        ].filter { $0.0 > 0 }.map { "\($0.1): \($0.0)" }
+        if !problems.isEmpty { problems.append("see above") }
+        if let gap = source.gap { problems.append(gap) }
+        switch output {
+        case .listing(let listing): try listing.finish()
+        case .files(let target, _, _):
+            let lacksVolumes = failedVolumes > 0 || source.gap != nil
+            let remark = try target.finish(
+                saved == 0 && !problems.isEmpty
+                    ? .nothing : lacksVolumes ? .someVolumes : .allVolumes)
+            let notes = [
+                (present, "were there already"),
+                (renamed, "names were taken, and got ~ and the file id"),
+                (simplified, "names were refused by the file system, and were simplified"),
+            ].filter { $0.0 > 0 }.map { "; \($0.0) \($0.1)" }
+            console.notice("exported \(saved) files\(notes.joined())")
+            if let remark { console.notice(remark) }
+        }
+        guard problems.isEmpty else { throw ClientFailure(problems.joined(separator: "; ")) }
+    }
+
+    private var wantsMore: Bool {
+        if case .listing(let listing) = output, !listing.isOpen { return false }
+        return filter.limit == 0 || taken < filter.limit
+    }
+
+    private mutating func export(_ replicas: inout OpenReplicas) throws {
+        let volume = replicas.primary
+        var meter: (any ProgressMeter)?
+        if case .files = output {
+            meter = console.meter("export \(volume.id)", total: volume.length)
+        }
+        defer { meter?.finish() }
+        var (regions, failedBefore) = (0, failedFiles)
+        try volume.scan(includingObsolete: filter.includesDeleted) { item in
+            switch item {
+            case .file(let needle, let range):
+                try take(needle, in: volume.id, at: range)
+                meter?.update(done: range.upperBound, total: volume.length)
+            case .obsolete(let needle, let range, let isTombstone):
+                try take(needle, in: volume.id, at: range, isDeleted: true, isTombstone)
+            case .unreadable(let key, let cookie, let reason):
+                let id = FileID(volume: volume.id, key: key, cookie: cookie ?? 0)
+                // A listing shows the offsets of one replica.
+                if meter != nil, let needle = replicas.readElsewhere(key) {
+                    console.notice("\(id) is damaged, and was taken from another replica")
+                    try take(needle, in: volume.id, at: 0..<0)
+                } else {
+                    fail(id, reason + (cookie == nil ? "; its cookie is not known" : ""))
+                }
+            case .damage(let text):
+                regions += 1
+                console.notice(text)
+            }
+            return wantsMore
+        }
+        let isHealed = replicas.canHeal && failedFiles == failedBefore
+        if !isHealed { damages += regions }
+    }
+
+    private mutating func take(
+        _ needle: StoredNeedle, in volume: VolumeID, at range: Range<UInt64>,
+        isDeleted: Bool = false, _ isTombstone: Bool = false
+    ) throws {
+        guard needle.lastModified ?? .max >= filter.newer else { return }
+        taken += 1
+        let id = FileID(volume: volume, key: needle.id, cookie: needle.cookie)
+        switch output {
+        case .listing(let listing):
+            listing.add(needle, id: id, at: range, isDeleted: isDeleted, isTombstone: isTombstone)
+        case .files(let target, let format, let decompresses):
+            do {
+                let file = try prepare(needle, id, format, decompresses: decompresses)
+                try save(file, id, modified: needle.lastModified, in: target)
+            } catch let error where !(error is ClientFailure) {
+                fail(id, "\(error)")
+            }
+        }
+    }
+
+    private typealias File = (content: ExportContent, name: [UInt8], suffix: String)
+
+    private mutating func prepare(
+        _ needle: StoredNeedle, _ id: FileID, _ format: NameFormat, decompresses: Bool
+    ) throws -> File {
+        func rendered(_ manifest: ChunkManifest?) -> [UInt8] {
+            func field(_ stored: ByteBuffer?, or other: String?) -> [UInt8] {
+                let bytes = stored.map { Array($0.readableBytesView) } ?? []
+                return bytes.isEmpty ? Array((other ?? "").utf8) : bytes
+            }
+            return format.render(
+                id, name: field(needle.name, or: manifest?.name),
+                mime: field(needle.mime, or: manifest?.mime))
+        }
+        var (name, suffix) = (rendered(nil), "")
+        do {
+            if needle.isChunkManifest, let manifest = try ChunkManifest.read(needle, id: id) {
+                name = rendered(manifest)
+                return (try source.assemble(manifest, of: id), name, "")
+            }
+        } catch {
+            suffix = ".manifest"
+            fail(id, "\(error); its list of chunks is saved as *\(suffix)")
+        }
+        guard try needle.holdsGzip() else { return (.stored(needle.body), name, suffix) }
+        do {
+            if decompresses { return (try .decompressed(needle.body), name, suffix) }
+        } catch let error as InflateError {
+            console.notice("\(id): \(error.reason); saved as it is stored")
+        }
+        let isMarked = suffix.isEmpty && ExportPath.fileExtension(of: name) == Array(".gz".utf8)
+        return (.stored(needle.body), name, isMarked ? "" : suffix + ".gz")
+    }
+
+    private mutating func save(
+        _ file: File, _ id: FileID, modified: UInt64?, in target: any ExportTarget
+    ) throws {
+        for (form, name) in [file.name, ExportPath.portable(file.name), []].enumerated() {
+            let paths = ExportPath.candidates(for: name, suffix: file.suffix, id: id)
+            for (number, path) in paths.enumerated() {
+                let attempt = try target.add(file.content, at: path, modified: modified)
+                if attempt == .taken { continue }
+                if attempt == .refused { break }
+                saved += 1
+                if attempt == .present { present += 1 }
+                if form > 0 { simplified += 1 } else if number > 0 { renamed += 1 }
+                return
+            }
+        }
+        fail(id, "all names for it are taken, or refused by the file system")
+    }
+
+    private mutating func fail(_ id: FileID, _ reason: String) {
+        failedFiles += 1
+        console.notice("\(id) not exported: \(reason)")
+    }
+
+    private mutating func fail(_ volume: VolumeName, _ error: any Error) {
+        failedVolumes += 1
+        console.notice("volume \(volume.id) not exported: \(error)")
+    }
+}

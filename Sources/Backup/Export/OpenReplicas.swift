@@ -1,0 +1,49 @@
+internal import ClusterClient
+internal import Model
+internal import Needles
+
+/// The replicas of one volume: the one that is exported, and the others, opened when a file is damaged in it.
+struct OpenReplicas {
+    let primary: ReadOnlyVolume
+    /// Whether the primary names every file that its damage has cost, and another replica can be asked for it.
+    let canHeal: Bool
+    private var others: [ReadOnlyVolume] = []
+    private var unopened: ArraySlice<ExportReplica>
+
+    /// Opens the first replica that can be read; throws if none can.
+    init(_ replicas: [ExportReplica]) throws {
+        var errors: [any Error] = []
+        unopened = replicas[...]
+        while let replica = unopened.popFirst() {
+            let volume: ReadOnlyVolume
+            do {
+                volume = try replica.open()
+            } catch {
+                errors.append(error)
+                continue
+            }
+            primary = volume
+            canHeal = !unopened.isEmpty && !replica.hasGaps && !volume.hasUnknownLoss
+            return
+        }
+        if errors.count == 1 { throw errors[0] }
+        let reasons = errors.isEmpty ? ["none is current"] : errors.map { "\($0)" }
+        throw ClientFailure("no replica could be read: \(reasons.joined(separator: "; "))")
+    }
+
+    /// A file from another replica; `nil` if none has it intact.
+    mutating func readElsewhere(_ key: NeedleKey) -> StoredNeedle? {
+        for volume in others {
+            if let needle = try? volume.read(key) { return needle }
+        }
+        while let replica = unopened.popFirst() {
+            // A replica with gaps may have an earlier version.
+            guard !replica.hasGaps, let volume = try? replica.open(), !volume.hasUnknownLoss else {
+                continue
+            }
+            others.append(volume)
+            if let needle = try? volume.read(key) { return needle }
+        }
+        return nil
+    }
+}

@@ -1,0 +1,145 @@
+internal import ClusterClient
+internal import Model
+internal import Needles
+
+/// Compares files of a backup with the members of a volume, and writes those that it may.
+struct FileRestorer: Sendable {
+    enum Outcome: Sendable, Hashable {
+        case same, restored
+        /// Left as the cluster has it.
+        case missing, changed
+        /// The backup has nothing to put back.
+        case expired, damaged
+        case failed(String)
+    }
+
+    /// How many files had each outcome.
+    struct Tally {
+        var counts: [Outcome: Int] = [:]
+        /// The first few files that are not as in the backup.
+        var examples: [Outcome: [String]] = [:]
+
+        subscript(outcome: Outcome) -> Int { counts[outcome] ?? 0 }
+    }
+
+    /// Files that are worked on at a time, and that are listed at a time.
+    private static let parallel = 32
+    private static let page = 4096
+    private static let examples = 10
+
+    let target: any RestoreTarget
+    let volume: VerifiedVolume
+    let members: [PeerAddress]
+    /// The TTL that the volume gives to files without their own.
+    let volumeTTL: TimeToLive
+    let options: RestoreOptions
+    let console: any Console
+
+    /// Goes through all files; throws at the first page in which a server fails.
+    func restoreAll() async throws -> Tally {
+        let image = volume.image
+        let bar = console.meter(
+            "comparing volume \(volume.backup.volume)", total: image.fileCount,
+            unit: .items("files"))
+        defer { bar.finish() }
+        var (tally, next) = (Tally(), NeedleKey?(0))
+        while let first = next {
+            let page = try image.keys(from: first, limit: FileRestorer.page)
+            var failure: String?
+            await OrderedWork.run(page.keys, parallel: FileRestorer.parallel) { key in
+                await restore(key)
+            } deliver: { id, outcome in
+                bar.advance(1)
+                if case .failed(let text) = outcome { return failure = failure ?? "\(id): \(text)" }
+                tally.counts[outcome, default: 0] += 1
+                if outcome != .same, tally[outcome] <= FileRestorer.examples {
+                    tally.examples[outcome, default: []].append("\(id)")
+                }
+            }
+            if let failure { throw ClientFailure(failure) }
+            next = page.next
+        }
+        return tally
+    }
+
+    private func restore(_ key: NeedleKey) async -> (FileID, Outcome) {
+        var id = FileID(volume: volume.backup.volume, key: key, cookie: 0)
+        do {
+            guard let file = try volume.image.file(key) else { return (id, .damaged) }
+            id.cookie = file.needle?.cookie ?? 0
+            let outcome = await restore(file)
+            return (id, outcome)
+        } catch {
+            return (id, .failed("\(error)"))
+        }
+    }
+
+    /// Restores one file; `prepare` runs before it is written.
+    func restore(
+        _ file: VolumeImage.File, prepare: () async throws -> Void = {}
+    ) async -> Outcome {
+        guard let needle = file.needle else { return .damaged }
+        guard !file.isExpired else { return .expired }
+        do {
+            let differing = try await differences(from: needle)
+            guard let node = differing.first?.node else { return .same }
+            guard !file.isExpired else { return .expired }
+            let isMissing = differing.allSatisfy { $0.found == .missing }
+            // what the cluster has may be the very version that the backup has lost
+            guard isMissing || !volume.mayBeOutdated(file) else { return .damaged }
+            guard isMissing ? options.addsMissing : options.overwrites else {
+                return isMissing ? .missing : .changed
+            }
+            // the key has been given to another file, which no flag gives up
+            for case .there(let cookie, _, _) in differing.map(\.found)
+            where cookie != needle.cookie {
+                return .changed
+            }
+            try await prepare()
+            guard try await send(file, to: node) else { return .changed }
+            guard let other = try await differences(from: needle).first else { return .restored }
+            return .failed("it was written, but \(other.node.http) does not return it")
+        } catch {
+            return .failed("\(error)")
+        }
+    }
+
+    /// The members that do not have a file as it is here; each reads and verifies all of its data.
+    private func differences(
+        from needle: StoredNeedle
+    ) async throws -> [(node: PeerAddress, found: FoundFile)] {
+        var statuses: [(node: PeerAddress, status: FileStatus)] = []
+        for node in members {
+            let status = await target.stat(needle.id, in: volume.backup.name, on: node)
+            if case .unreachable(let text) = status.file { throw ClientFailure(text) }
+            statuses.append((node, status))
+        }
+        // Replicas count as equal whatever their modification times, and the backup has those of one.
+        let modified = needle.length == 0 ? 0 : needle.lastModified ?? 0
+        let isSameAge = modified == 0 || statuses.contains { $0.status.modified == modified }
+        return statuses.filter { !isSameAge || !matches(needle, $0.status) }
+            .map { ($0.node, $0.status.file) }
+    }
+
+    /// Whether a server has a file with the same content, name, type, pairs, flags and TTL.
+    private func matches(_ needle: StoredNeedle, _ status: FileStatus) -> Bool {
+        let own = FoundFile.there(
+            cookie: needle.cookie, checksum: needle.checksum,
+            size: needle.length == 0 ? 0 : needle.recordSize)
+        guard status.file == own, case .there(_, _, let size) = status.file else { return false }
+        guard needle.length > 0 else { return true }
+        let ttls = needle.ttl.isNone ? [.none, volumeTTL] : [needle.ttl]
+        guard ttls.contains(where: { $0.seconds == status.ttl.seconds }) else { return false }
+        if let digest = status.metadataDigest { return digest == needle.metadataDigest }
+        // Of an older server only the size tells, unless the server has added a field.
+        return size == needle.recordSize || needle.lastModified == nil || needle.ttl != status.ttl
+    }
+
+    /// `false` if a client has written the file in the meantime.
+    private func send(_ file: VolumeImage.File, to node: PeerAddress) async throws -> Bool {
+        try await target.write(
+            { [image = volume.image] in try await image.send([file.range], $0) },
+            version: volume.image.version, to: volume.backup.volume, on: node,
+            overwrites: options.overwrites)
+    }
+}

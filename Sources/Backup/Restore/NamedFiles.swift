@@ -1,0 +1,96 @@
+internal import ClusterClient
+internal import Model
+internal import Needles
+
+/// Restores single files.
+///
+/// The chunks of a manifest come first, so that no reader finds it without them.
+struct NamedFiles {
+    /// Manifests within manifests that are followed.
+    private static let depthLimit = 8
+    /// Volumes that are kept open.
+    private static let openLimit = 64
+
+    private let run: RestoreRun
+    private var opened: [VolumeID: VolumeInstaller] = [:]
+
+    init(run: RestoreRun) { self.run = run }
+
+    /// Returns whether anything had to be written.
+    mutating func restore(_ id: FileID, depth: Int = 0) async throws -> Bool {
+        let installer = try await open(id.volume)
+        let volume = installer.volume
+        let (file, needle) = try find(id, in: volume)
+        var hasWritten = false
+        func restoreChunks() async throws {
+            let chunks = try needle.chunks()
+            guard chunks.isEmpty || depth < NamedFiles.depthLimit else {
+                throw ClientFailure("its manifests are nested too deeply")
+            }
+            for chunk in chunks.sorted(by: { $0.volume < $1.volume }) {
+                do {
+                    if try await restore(chunk, depth: depth + 1) { hasWritten = true }
+                } catch {
+                    throw ClientFailure("chunk \(chunk): \(error)")
+                }
+            }
+        }
+        let before = try await installer.inspect()
+        if before?.hasMembers != true {
+            // The file is in it from the start: the leader deletes an empty replica of a deleted volume.
+            try await installer.install(.file(file))
+            hasWritten = true
+        } else if let before, before.awaitsReplicas, before.members[0].files == 1,
+            await (try run.restorer(of: volume, before, RestoreOptions())).restore(file) == .same
+        {
+            // An interrupted run has created the volume for this file.
+            try await installer.complete(before, as: before.info.replication)
+        }
+        let row = try await run.target.requireVolume(id.volume)
+        let restorer = try run.restorer(of: volume, row, run.options)
+        switch await restorer.restore(file, prepare: restoreChunks) {
+        case .restored where volume.mayBeOutdated(file):
+            throw ClientFailure("the backup is damaged: what was put back may be an older version")
+        case .restored: return true
+        case .damaged:
+            throw ClientFailure(
+                "the backup is damaged and may have an older version than the cluster")
+        case .same:
+            try await restoreChunks()
+            return hasWritten
+        case .changed:
+            throw ClientFailure(
+                run.options.overwrites
+                    ? "its key belongs to another file"
+                    : "it was changed since the backup, or is damaged: pass -overwrite to replace it"
+            )
+        case .failed(let text): throw ClientFailure(text)
+        case .missing, .expired: throw ClientFailure("its TTL has run out")
+        }
+    }
+
+    private mutating func open(_ id: VolumeID) async throws -> VolumeInstaller {
+        if let installer = opened[id] { return installer }
+        if opened.count >= NamedFiles.openLimit { opened = [:] }
+        let installer = try await run.prepare(run.reader.open(run.reader.backup(of: id)))
+        opened[id] = installer
+        return installer
+    }
+
+    private func find(
+        _ id: FileID, in volume: VerifiedVolume
+    ) throws -> (VolumeImage.File, StoredNeedle) {
+        let generation = "generation \(volume.backup.generation)"
+        let file = try volume.image.file(id.key)
+        guard let file, file.needle?.cookie ?? id.cookie == id.cookie else {
+            throw ClientFailure(
+                "\(generation) does not have it; choose another with -generation"
+                    + (volume.problem.map { "; \($0)" } ?? ""))
+        }
+        guard let needle = file.needle else {
+            throw ClientFailure("it is damaged in \(generation); choose another with -generation")
+        }
+        guard !file.isExpired else { throw ClientFailure("its TTL has run out") }
+        return (file, needle)
+    }
+}

@@ -1,0 +1,112 @@
+package import ClusterClient
+package import Model
+internal import RPC
+internal import Wire
+internal import WireMessages
+
+/// A running cluster whose masters have a catalog, as the target of a restore.
+package struct RemoteTarget: RestoreTarget {
+    private typealias Pb = VolumeServerPb_VolumeServer
+
+    private let cluster: AdminSession
+
+    /// Throws if the masters cannot restore.
+    package init(_ cluster: AdminSession) async throws(ClientFailure) {
+        try await cluster.requireJobs()
+        self.cluster = cluster
+    }
+
+    package func topologyID() async throws -> String { try await cluster.topologyID() }
+
+    package func raise(_ ids: IssuedIDs) async throws {
+        _ = try await cluster.client.ask(
+            IssuedIDs.self, "POST", "/vol/ids",
+            [("maxVolumeId", "\(ids.maxVolumeId)"), ("maxFileKey", "\(ids.maxFileKey)")],
+            isFollowing: true)
+    }
+
+    package func volume(_ id: VolumeID) async throws -> CatalogVolume? {
+        try await cluster.client.catalogVolume(id)
+    }
+
+    package func placement(
+        of info: VolumeInfo, excluding servers: [PeerAddress]
+    ) async throws -> [PeerAddress] {
+        struct Placement: Decodable { var nodes: [String] }
+        let parameters = [
+            ("replication", "\(info.replication)"), ("disk", info.diskType),
+            ("size", "\(info.size)"),
+            ("exclude", servers.map(\.http).joined(separator: ",")),
+        ]
+        return try await cluster.client.ask(
+            Placement.self, "GET", "/vol/placement", parameters, isFollowing: true
+        ).nodes.compactMap { PeerAddress($0) }
+    }
+
+    package func send(
+        _ info: VolumeInfo, to node: PeerAddress, _ content: @escaping ByteStream
+    ) async throws {
+        let head = VolumeServerPb_ReceiveFileInfo.with {
+            ($0.volumeID, $0.collection, $0.ext) = (info.id, info.collection, ".dat")
+            ($0.fileSize, $0.diskType, $0.mounts) = (
+                info.size, DiskTypeName.inner(info.diskType), true
+            )
+        }
+        let answer = try await cluster.channels.stream(node, timeout: VolumeTransfer.timeout) {
+            try await $0.clientStreaming(Pb.receiveFile) { requests in
+                try await requests.write(.with { $0.info = head })
+                try await content { bytes in
+                    try await requests.write(.with { $0.fileContent = bytes })
+                }
+            }
+        }
+        guard answer.error.isEmpty else { throw ClientFailure("\(node.http): \(answer.error)") }
+        guard answer.bytesWritten == info.size else {
+            throw ClientFailure("\(node.http) wrote \(answer.bytesWritten) of \(info.size) bytes")
+        }
+        // A server of 0.2 does not mount it by itself.
+        _ = try await cluster.ask(
+            node, Pb.volumeMount, .with { $0.volumeID = info.id }, within: nil)
+    }
+
+    package func accept(_ id: VolumeID, on node: PeerAddress?) async throws {
+        try await cluster.accept(id, on: node)
+    }
+
+    package func replicate(_ id: VolumeID, as replication: ReplicaPlacement) async throws {
+        do throws(JobFailure) {
+            try await cluster.perform("replication", id, [("replication", "\(replication)")])
+        } catch {
+            throw ClientFailure("its replication was not set: \(error.text)")
+        }
+        _ = try await cluster.awaitPlacement(of: id)
+        // A long copy may seem to stand still while it is verified.
+        while let now = try await volume(id), now.absence != nil, now.job != nil {
+            try await Task.sleep(for: ClusterClient.pause)
+        }
+    }
+
+    package func stat(_ key: NeedleKey, in volume: VolumeName, on node: PeerAddress) async
+        -> FileStatus
+    {
+        await ReplicaReader(address: node, channels: cluster.channels).stat(key, in: volume)
+    }
+
+    package func write(
+        _ record: @escaping ByteStream, version: UInt8, to id: VolumeID, on node: PeerAddress,
+        overwrites: Bool
+    ) async throws -> Bool {
+        let head = VolumeServerPb_RestoreFileRequest.with {
+            ($0.volumeID, $0.version, $0.overwrites) = (id, UInt32(version), overwrites)
+        }
+        return try await !cluster.channels.call(node, timeout: VolumeTransfer.timeout) { client in
+            try await client.clientStreaming(VolumeServerPb_Restore.restoreFile) { requests in
+                try await record { bytes in
+                    var piece = head
+                    piece.record = bytes
+                    try await requests.write(piece)
+                }
+            }
+        }.exists
+    }
+}

@@ -1,0 +1,148 @@
+package import ClusterClient
+package import Model
+internal import Needles
+
+/// What a restore may do.
+package struct RestoreOptions: Sendable {
+    package var addsMissing = false
+    package var overwrites = false
+    package var replacesLost = false
+    /// For the volumes that it creates, in place of their own.
+    package var replication: ReplicaPlacement?
+    package var ttl: TimeToLive?
+    package var diskType: String?
+
+    package init() {}
+}
+
+/// Restores volumes of a generation.
+package struct RestoreRun {
+    /// Ids that are skipped in another cluster: the old one went on issuing after its last backup.
+    private static let margin = IssuedIDs(maxVolumeId: 1 << 10, maxFileKey: 1 << 32)
+    /// Masters issue no key from here on.
+    private static let keyLimit: NeedleKey = 1 << 63
+
+    let target: any RestoreTarget
+    let reader: GenerationReader
+    let options: RestoreOptions
+
+    package init(
+        from reader: GenerationReader, to target: any RestoreTarget, _ options: RestoreOptions
+    ) {
+        (self.reader, self.target, self.options) = (reader, target, options)
+    }
+
+    /// Restores the volumes in a scope; one that fails is reported and does not stop the others.
+    package func restore(
+        _ scope: VolumeScope, report: @Sendable (VolumeID, Result<String, ClientFailure>) -> Void
+    ) async throws {
+        let backups = try reader.backups(in: scope, report)
+        if !backups.isEmpty { try await reserveIDs() }
+        for backup in backups {
+            do {
+                report(backup.volume, .success(try await restore(reader.open(backup))))
+            } catch {
+                report(backup.volume, .failure(ClientFailure(thrown: error)))
+            }
+        }
+        try reader.checkCoverage(of: scope)
+    }
+
+    /// Restores files by their ids, with their chunks.
+    package func restore(
+        _ ids: [FileID], report: @Sendable (VolumeID, Result<String, ClientFailure>) -> Void
+    ) async throws {
+        try await reserveIDs()
+        var files = NamedFiles(run: self)
+        for id in ids.sorted(by: { $0.volume < $1.volume }) {
+            do {
+                let state = try await files.restore(id) ? "restored" : "is there already"
+                report(id.volume, .success("\(id) \(state)"))
+            } catch {
+                report(id.volume, .failure(ClientFailure("\(id): \(error)")))
+            }
+        }
+    }
+
+    /// Comes before anything else, or the cluster could give a new volume the id of one that is still to come.
+    private func reserveIDs() async throws {
+        var ids = reader.newest.ids
+        if try await target.topologyID() != reader.newest.cluster {
+            ids.maxVolumeId += min(RestoreRun.margin.maxVolumeId, .max - ids.maxVolumeId)
+            ids.maxFileKey += min(RestoreRun.margin.maxFileKey, .max - ids.maxFileKey)
+        }
+        ids.maxFileKey = min(ids.maxFileKey, RestoreRun.keyLimit - 1)
+        try await target.raise(ids)
+    }
+
+    /// Makes sure that no key of a volume is issued any more, and returns what creates it.
+    func prepare(_ volume: VerifiedVolume) async throws -> VolumeInstaller {
+        try await target.raise(
+            IssuedIDs(
+                maxVolumeId: volume.backup.volume,
+                maxFileKey: volume.image.largestKey(below: RestoreRun.keyLimit)))
+        return VolumeInstaller(
+            target: target, volume: volume, options: options, console: reader.directory.console)
+    }
+
+    /// Works on the files of a volume on the members that it has now.
+    func restorer(
+        of volume: VerifiedVolume, _ row: CatalogVolume, _ options: RestoreOptions
+    ) throws -> FileRestorer {
+        guard row.hasMembers else { throw ClientFailure("no member is connected") }
+        return FileRestorer(
+            target: target, volume: volume, members: row.members.compactMap(\.address),
+            volumeTTL: row.info.ttl, options: options, console: reader.directory.console)
+    }
+
+    private func restore(_ volume: VerifiedVolume) async throws -> String {
+        let installer = try await prepare(volume)
+        let before = try await installer.inspect()
+        let isNew = before?.hasMembers != true
+        if isNew {
+            // The leader would delete these at once.
+            if !volume.backup.ttl.isEmpty || before?.isDeleted == true, try !volume.image.hasFiles()
+            {
+                if let problem = volume.problem { throw ClientFailure(problem) }
+                return "not restored: it has no files, or all have expired"
+            }
+            try await installer.install(.allFiles)
+        }
+        var row = try await target.requireVolume(volume.backup.volume)
+        // What differs in a new volume was changed by a client just now.
+        var tally = try await restorer(of: volume, row, isNew ? RestoreOptions() : options)
+            .restoreAll()
+        if !isNew, row.awaitsReplicas, tally[.restored] + tally[.missing] + tally[.changed] == 0 {
+            try await installer.complete(row, as: row.info.replication)
+            row = try await target.requireVolume(row.volume)
+            tally = try await restorer(of: volume, row, RestoreOptions()).restoreAll()
+        }
+        let files = Quantity.count(tally[.same] + tally[.restored], "file")
+        var text =
+            (isNew ? "created, " : tally[.restored] > 0 ? "\(tally[.restored]) restored, " : "")
+            + "\(files) verified on \(Quantity.count(row.members.count, "replica"))"
+        if tally[.expired] > 0 { text += ", \(tally[.expired]) expired" }
+        let problems = problems(tally) + [volume.problem, row.absence].compactMap(\.self)
+        guard problems.isEmpty else {
+            throw ClientFailure(([text] + problems).joined(separator: "; "))
+        }
+        return text
+    }
+
+    private func problems(_ tally: FileRestorer.Tally) -> [String] {
+        let kinds: [(FileRestorer.Outcome, String, String)] = [
+            (.missing, "deleted or lost since the backup", ": -missing puts them back"),
+            (
+                .changed, "changed since the backup, or damaged",
+                options.overwrites
+                    ? ": their keys belong to other files" : ": -overwrite replaces them"
+            ),
+            (.damaged, "damaged in the backup", ""),
+        ]
+        return kinds.filter { tally[$0.0] > 0 }.map { outcome, what, advice in
+            let examples = tally.examples[outcome] ?? []
+            let more = tally[outcome] > examples.count ? " ..." : ""
+            return "\(tally[outcome]) \(what) (\(examples.joined(separator: " "))\(more))\(advice)"
+        }
+    }
+}

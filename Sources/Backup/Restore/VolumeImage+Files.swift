@@ -1,0 +1,32 @@
+internal import Model
+internal import Needles
+
+extension VolumeImage {
+    private static let pieceBytes = 1 << 20
+
+    /// Whether it has a file that has not expired.
+    func hasFiles() throws -> Bool { try contains { !$0.isExpired } }
+
+    /// Reads the files until `isWanted` returns true for one.
+    func contains(where isWanted: (File) -> Bool) throws -> Bool {
+        var next = NeedleKey?(0)
+        while let first = next {
+            let page = try keys(from: first, limit: 4096)
+            if try page.keys.contains(where: { try file($0).map(isWanted) ?? false }) {
+                return true
+            }
+            next = page.next
+        }
+        return false
+    }
+
+    /// Hands ranges of the data file to `write`, piece by piece.
+    func send(_ ranges: [Range<UInt64>], _ write: ([UInt8]) async throws -> Void) async throws {
+        for range in ranges {
+            for start in stride(from: range.lowerBound, to: range.upperBound, by: Self.pieceBytes) {
+                try await write(
+                    bytes(start..<min(start + UInt64(Self.pieceBytes), range.upperBound)))
+            }
+        }
+    }
+}

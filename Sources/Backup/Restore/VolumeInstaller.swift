@@ -1,0 +1,216 @@
+internal import ClusterClient
+internal import Model
+internal import Needles
+internal import ReplicaControl
+
+/// Makes a volume of a backup a volume of the cluster: sends it to one server, and has the leader replicate it.
+///
+/// Every step can be interrupted. The next run finds out from the catalog how far the last one came.
+struct VolumeInstaller {
+    /// What the new volume is to hold.
+    enum Content {
+        case allFiles
+        case file(VolumeImage.File)
+    }
+
+    /// Servers that are tried for one volume.
+    private static let attempts = 8
+    /// How long a restore waits for a server that is indexing what an interrupted one has sent.
+    private static let mountTimeout = Duration.seconds(900)
+
+    let target: any RestoreTarget
+    let volume: VerifiedVolume
+    let options: RestoreOptions
+    let console: any Console
+
+    private var id: VolumeID { volume.backup.volume }
+
+    /// What the catalog has under the volume's id; throws if that is in the way.
+    func inspect() async throws -> CatalogVolume? {
+        guard let row = try await target.volume(id) else { return nil }
+        guard row.collection.isExactly(volume.backup.collection) else {
+            throw ClientFailure(
+                "not restored: the cluster has used its id for a volume of collection "
+                    + "\"\(row.collection)\"; restore it into another cluster")
+        }
+        guard row.hasMembers || row.isDeleted || row.missing.isEmpty || options.replacesLost else {
+            throw ClientFailure(
+                "not restored: its replicas on \(row.missing.map(\.node).listed(8)) are not connected "
+                    + "and may have newer files; start them, or pass -replaceLost")
+        }
+        return row
+    }
+
+    /// Creates the volume, which has no member.
+    func install(_ content: Content) async throws {
+        var info = volume.backup.info
+        info.replication = options.replication ?? info.replication
+        info.diskType = options.diskType ?? info.diskType
+        info.ttl = try options.ttl ?? volume.ownTTL()
+        let ranges = ranges(of: content)
+        info.size = UInt64(ranges.map(\.count).reduce(0, +))
+        var failed: [(node: PeerAddress, error: String)] = []
+        let began = ContinuousClock.now
+        while true {
+            var unfinished: PeerAddress?
+            if let row = try await inspect() {
+                if row.hasMembers { return try await complete(row, as: info.replication) }
+                if let node = try await leftover(in: row, with: content) {
+                    return try await complete(row, from: node, as: info.replication)
+                }
+                unfinished = row.replicas.first { $0.state == .opening }?.address
+            }
+            // A server takes the files again if it has never mounted them, and refuses while it is mounting.
+            if let unfinished, failed.contains(where: { $0.node == unfinished }) {
+                guard ContinuousClock.now - began < VolumeInstaller.mountTimeout else {
+                    throw ClientFailure(
+                        "\(unfinished.http) is still opening a replica: try again later")
+                }
+                try await Task.sleep(for: ClusterClient.pause)
+                continue
+            }
+            let node =
+                if let unfinished { unfinished } else {
+                    try await chooseServer(for: info, after: failed)
+                }
+            let row: CatalogVolume
+            do {
+                row = try await send(ranges, as: info, to: node)
+            } catch  where !Task.isCancelled {
+                failed.append((node, "\(error)"))
+                continue
+            }
+            return try await complete(row, from: node, as: info.replication)
+        }
+    }
+
+    /// Makes the replica on `node` a member if there is none, and waits until the leader has made the others.
+    func complete(
+        _ row: CatalogVolume, from node: PeerAddress? = nil, as replication: ReplicaPlacement
+    ) async throws {
+        let meter = console.meter("replicating volume \(id)")
+        defer { meter.finish() }
+        var (row, attempts) = (row, VolumeInstaller.attempts)
+        // Without this the leader would wait for the other replicas to come back.
+        while !row.hasMembers || row.stage == .adopting && row.members.count < row.wanted {
+            do {
+                try await target.accept(id, on: node)
+                break
+            } catch {
+                // The leader may have changed the row at the same moment, as it does when it adopts.
+                attempts -= 1
+                guard attempts > 0 else { throw error }
+            }
+            try await Task.sleep(for: ClusterClient.pause)
+            row = try await target.requireVolume(id)
+        }
+        try await target.replicate(id, as: replication)
+    }
+
+    /// The parts of the data file to send.
+    private func ranges(of content: Content) -> [Range<UInt64>] {
+        if case .file(let file) = content { return [volume.image.superBlock, file.range] }
+        var (ranges, start) = ([Range<UInt64>](), UInt64(0))
+        // A server would take damage that was corrected for lost files.
+        for gap in volume.hasHarmlessGaps ? volume.image.gaps : [] {
+            ranges.append(start..<gap.lowerBound)
+            start = gap.upperBound
+        }
+        return ranges + [start..<volume.image.length]
+    }
+
+    /// The server with the replica that an interrupted restore has mounted; throws if there is only another one.
+    private func leftover(in row: CatalogVolume, with content: Content) async throws -> PeerAddress?
+    {
+        let replicas = row.replicas.filter(\.isOpen)
+        for replica in replicas {
+            guard let node = replica.address else { continue }
+            let restorer = FileRestorer(
+                target: target, volume: volume, members: [node], volumeTTL: row.info.ttl,
+                options: RestoreOptions(), console: console)
+            switch content {
+            case .file(let file):
+                if replica.files == 1, await restorer.restore(file) == .same { return node }
+            case .allFiles:
+                guard replica.files ?? .max <= volume.image.fileCount else { continue }
+                let tally = try await restorer.restoreAll()
+                if tally[.missing] + tally[.changed] == 0 { return node }
+            }
+        }
+        guard let other = replicas.first else { return nil }
+        throw ClientFailure(
+            "not restored: \(other.node) has a replica that is no member and differs from the "
+                + "backup; use it with `weed volume accept -node=\(other.node.shellWord) \(id)`, or delete it"
+        )
+    }
+
+    /// A server from which the leader can place the other replicas.
+    private func chooseServer(
+        for info: VolumeInfo, after failed: [(node: PeerAddress, error: String)]
+    ) async throws -> PeerAddress {
+        var errors = failed.map(\.error)
+        // A leader of 0.2 excludes no server, and chooses at random.
+        for _ in 0..<VolumeInstaller.attempts where failed.count < VolumeInstaller.attempts {
+            do {
+                let nodes = try await target.placement(of: info, excluding: failed.map(\.node))
+                if let node = nodes.first(where: { !failed.map(\.node).contains($0) }) {
+                    return node
+                }
+            } catch {
+                errors.append(
+                    "no place for replication \(info.replication): \(error); add servers, or pass "
+                        + "-replication or -disk")
+                break
+            }
+        }
+        throw ClientFailure(
+            errors.isEmpty ? "the leader named no server" : errors.joined(separator: "; "))
+    }
+
+    /// Returns the volume once the leader has heard of the new replica.
+    private func send(
+        _ ranges: [Range<UInt64>], as info: VolumeInfo, to node: PeerAddress
+    ) async throws -> CatalogVolume {
+        let meter = console.meter("restoring volume \(id)", total: info.size)
+        defer { meter.finish() }
+        // The superblock in the backup may have the values of `weed backup -ttl` and `-replication`.
+        let head = volume.image.head(replication: info.replication, ttl: info.ttl)
+        let rest = [UInt64(head.count)..<ranges[0].upperBound] + ranges.dropFirst()
+        try await target.send(info, to: node) { [image = volume.image] write in
+            try await write(head)
+            try await image.send(rest) { bytes in
+                try await write(bytes)
+                meter.advance(UInt64(bytes.count))
+            }
+            meter.note("indexing")
+        }
+        var deadline = ContinuousClock.now + AdminSession.timeout
+        while ContinuousClock.now < deadline {
+            let found = try await target.volume(id)
+            let replicas = found?.replicas.filter { $0.node == node.http } ?? []
+            if let found, replicas.contains(where: \.isOpen) { return found }
+            if replicas.contains(where: { $0.state == .opening }) {
+                deadline = .now + AdminSession.timeout
+            }
+            try await Task.sleep(for: .milliseconds(20))
+        }
+        throw ClientFailure("\(node.http) has not reported it to the leader; see that server's log")
+    }
+}
+
+extension CatalogVolume {
+    /// Whether it exists, and can be read.
+    var hasMembers: Bool { !isDeleted && !members.isEmpty }
+    /// Whether it lacks replicas that no absent server has, as an interrupted restore leaves it.
+    var awaitsReplicas: Bool { absence != nil && missing.isEmpty }
+}
+
+extension RestoreTarget {
+    /// What the catalog has under an id; throws if it has nothing.
+    func requireVolume(_ id: VolumeID) async throws -> CatalogVolume {
+        guard let row = try await volume(id) else {
+            throw ClientFailure("not on any connected server; see `weed volume list`")
+        }
+        return row
+    }
+}

@@ -1,0 +1,107 @@
+internal import Cluster
+package import Model
+
+/// The volumes of a cluster, connected or not, as far as its leader knows them.
+package struct VolumeInventory: Sendable {
+    /// By id.
+    package var volumes: [ListedVolume]
+    /// SeaweedFS's erasure-coded volumes, which are not among ``volumes``.
+    package var encoded: [VolumeName]
+    /// Says that the leader misses volumes that it cannot name; `nil` if it reports none.
+    package var gap: String?
+    /// Says that the replicas of some volumes differ, if the leader cannot name those.
+    package var divergence: String?
+}
+
+extension AdminSession {
+    /// All volumes, those of a collection (empty for files without one), or some.
+    ///
+    /// - Parameter isExhaustive: For commands whose success vouches for every volume. It waits for a new
+    ///   leader's warm-up and reads the whole catalog, so a volume that moves or reconnects is not missed.
+    package func inventory(
+        collection: String? = nil, _ ids: [VolumeID] = [], isExhaustive: Bool = false
+    ) async throws(ClientFailure) -> VolumeInventory {
+        let access = try await catalogAccess()
+        if access == .available, isExhaustive { try await awaitWarmUp() }
+        // Asked before and after the listing, so that a server that comes or goes meanwhile is noticed.
+        let asksReport = access == .disabled || access == .absent && isExhaustive
+        let earlier = asksReport ? try await healthSummary() : nil
+        var inventory = try await connectedVolumes(collection: collection, ids)
+        guard access == .available else {
+            if let earlier, let later = try await healthSummary() {
+                inventory.addGaps(from: [earlier, later], namesVolumes: !ids.isEmpty)
+            }
+            return inventory
+        }
+        let absences: [VolumeIssue.Kind] = [.lost, .onlyStale, .underReplicated]
+        let entries =
+            if ids.count == 1 {
+                try await client.catalog([("volumeId", "\(ids[0])")])
+            } else if isExhaustive {
+                try await client.catalog([])
+            } else {
+                try await client.catalog(with: absences)
+            }
+        var found = Dictionary(inventory.volumes.map { ($0.id, $0) }) { first, _ in first }
+        let wanted = Set(ids)
+        for entry in entries
+        where (wanted.isEmpty || wanted.contains(entry.volume))
+            && collection?.isExactly(entry.collection) ?? true
+        {
+            let isUnlisted = found[entry.volume] == nil && !entry.isDeleted && isExhaustive
+            guard isUnlisted || absences.contains(where: entry.has) else { continue }
+            var volume =
+                found[entry.volume] ?? ListedVolume(id: entry.volume, copies: [], limit: .max)
+            (volume.entry, volume.absence) = (entry, entry.absence)
+            if volume.copies.isEmpty {
+                volume.reason =
+                    "unavailable: its replicas were on " + entry.missing.map(\.node).listed(8)
+            }
+            found[entry.volume] = volume
+        }
+        inventory.volumes = found.values.sorted { $0.id < $1.id }
+        inventory.encoded.removeAll { found[$0.id] != nil }
+        return inventory
+    }
+
+    /// Waits until a new leader has heard from its volume servers, or has given up on them.
+    private func awaitWarmUp() async throws(ClientFailure) {
+        struct Page: Decodable { var isWarmingUp: Bool }
+        let deadline = ContinuousClock.now + AdminSession.timeout
+        while try await client.ask(
+            Page.self, "GET", "/vol/replicas", [("limit", "1")], isFollowing: true
+        ).isWarmingUp {
+            guard ContinuousClock.now < deadline else {
+                throw ClientFailure("the leader is still waiting for its volume servers: try again")
+            }
+            try? await Task.sleep(for: ClusterClient.pause)
+        }
+    }
+}
+
+extension VolumeInventory {
+    /// Takes from health reports what a catalog would have told.
+    fileprivate mutating func addGaps(from reports: [HealthSummary], namesVolumes: Bool) {
+        let advice = "see `weed cluster status`"
+        let unavailable = reports.compactMap(\.volumesUnavailable).max()
+        if let unavailable, unavailable > 0 {
+            gap =
+                "\(Quantity.count(unavailable, "volume")) of the cluster cannot be reached, and "
+                + "the leader names none with -disableHttp: \(advice)"
+        } else if unavailable == nil,
+            reports.contains(where: { $0.troubles.contains { $0.effect == "unreadable" } })
+        {
+            gap = "the leader reports volumes that cannot be read: \(advice)"
+        }
+        // A named volume that is missing is noticed without the report.
+        if namesVolumes { gap = nil }
+        if reports.contains(where: { $0.volumesDiverged ?? 0 > 0 }) {
+            divergence = "the replicas of some volumes differ: \(advice)"
+        }
+        guard unavailable != nil else { return }
+        for (place, volume) in volumes.enumerated() where volume.lacksCopies {
+            volumes[place].absence =
+                "only \(volume.copies.count) of \(volume.info.replication.copies) replicas are connected"
+        }
+    }
+}

@@ -1,0 +1,81 @@
+internal import Backup
+internal import ClusterClient
+internal import Flags
+internal import Model
+
+/// `-volumeId` and `-collection` of `weed backup` and `weed restore`.
+struct ScopeFlags: Sendable {
+    /// As given; SeaweedFS's default is -1.
+    private let number: Int
+    private let collection: String?
+
+    init(_ flags: FlagReader) {
+        number = flags.value("volumeId", default: -1, "Only this volume; -1 is all.")
+        collection = flags.optional("collection", "Only the volumes of this collection.")
+    }
+
+    func scope() throws(UsageError) -> VolumeScope {
+        let volume = VolumeID(exactly: number)
+        guard number == -1 || volume ?? 0 > 0 else {
+            throw UsageError("-volumeId must be 1 to \(VolumeID.max), or -1 for all volumes")
+        }
+        return VolumeScope(volume: volume, givenCollection: collection)
+    }
+}
+
+extension VolumeScope {
+    /// The scope that the flags `-volumeId` and `-collection` name.
+    init(volume: VolumeID?, givenCollection collection: String?) {
+        // Scripts for SeaweedFS pass an empty collection whatever the volume's is.
+        self.init(volume: volume, collection: volume != nil && collection == "" ? nil : collection)
+    }
+}
+
+/// `-replication` and `-ttl` of `weed backup` and `weed restore`.
+///
+/// They are not taken from the environment, where they may have been set for `weed upload`.
+struct SettingFlags: Sendable {
+    private let replicationText, ttlText: String
+
+    init(_ flags: FlagReader, replication: String, ttl: String) {
+        (replicationText, ttlText) = flags.local {
+            ($0.value("replication", default: "", replication), $0.value("ttl", default: "", ttl))
+        }
+    }
+
+    func replication() throws(UsageError) -> ReplicaPlacement? {
+        guard !replicationText.isEmpty else { return nil }
+        guard let parsed = try? ReplicaPlacement(parsing: replicationText) else {
+            throw UsageError("-replication must be three digits, such as 001")
+        }
+        return parsed
+    }
+
+    func ttl() throws(UsageError) -> TimeToLive? {
+        do {
+            return ttlText.isEmpty ? nil : try TimeToLive(parsing: ttlText)
+        } catch {
+            throw UsageError("-ttl: \(error)")
+        }
+    }
+
+    /// Says which of these flags are set in the environment.
+    static func warnOfVariables(for flags: [String]) {
+        for flag in flags where Weed.variable("WEED_\(flag.uppercased())")?.isEmpty == false {
+            Terminal.error(
+                "weed: WEED_\(flag.uppercased()) is ignored here; pass -\(flag) if it is meant")
+        }
+    }
+}
+
+extension Outcomes {
+    /// Takes the results of a backup or a restore.
+    var report: VolumeReport {
+        { [self] id, result in
+            switch result {
+            case .success(let text): done(id, text)
+            case .failure(let error): failed(id, error)
+            }
+        }
+    }
+}

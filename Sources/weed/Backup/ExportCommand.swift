@@ -1,0 +1,168 @@
+internal import Backup
+internal import ClusterClient
+internal import Flags
+internal import Glibc
+internal import Model
+internal import Needles
+internal import Platform
+
+/// `weed export`: the files of volumes as a list, a tar archive or a directory.
+struct ExportCommand: Runnable {
+    static let command = Command(
+        "export", "List the files of volumes, or save them to a tar archive or a directory.",
+        details: """
+            weed export -dir=./data -volumeId=3
+            weed export -dir=./data -volumeId=3 -o=files.tar
+            weed export -master=localhost:9333 -collection=pics -o=pics/ -fileNameFormat='{{.Name}}'
+
+            The server may be running. Chunked files are reassembled, and no stored name leads \
+            outside the target. From a damaged volume every intact file is saved, the others are \
+            listed on standard error, and the exit code is 1.
+            """, ExportCommand.init)
+
+    /// What happens to files that are stored compressed.
+    enum Gzip: String, CaseIterable, FlagValue {
+        case keep, unpack
+    }
+
+    private enum Target {
+        case listing(OutputFormat)
+        case tar, directory
+    }
+
+    let selection: VolumeSelection
+    let masters: MasterList?
+    let node: PeerAddress?
+    let output: String
+    let nameFormat: String
+    let gzip: Gzip?
+    let newer: String
+    let limit: Int
+    let includesDeleted: Bool
+
+    init(_ flags: FlagReader) {
+        selection = VolumeSelection(flags, withoutID: "all volumes in -dir, or of the cluster")
+        masters = flags.local {
+            $0.optional(
+                "master", as: MasterList.self,
+                "Read from the cluster of these masters instead of from -dir.")
+        }
+        node = flags.node("node", "With -master, read the replicas on this volume server.")
+        output = flags.local {
+            $0.path(
+                "o", default: "",
+                """
+                NAME.tar, - for a tar archive on standard output, or DIRECTORY/. Without it the \
+                files are listed; json lists them as JSON Lines.
+                """)
+        }
+        nameFormat = flags.value(
+            "fileNameFormat", default: NameFormat.standard,
+            """
+            Path of each file, from {{.Id}} (hexadecimal key), {{.Key}} (file id), {{.Name}}, \
+            {{.Ext}} and {{.Mime}}.
+            """)
+        gzip = flags.optional(
+            "gzip",
+            """
+            Whether files stored compressed are saved as NAME.gz or unpacked. Default: keep in a \
+            tar archive, as in SeaweedFS, and unpack in a directory.
+            """)
+        newer = flags.value(
+            "newer", default: "", "Only files modified since this local time: 2006-01-02T15:04:05.")
+        limit = flags.value("limit", default: 0, "Stop after this many files; 0 is unlimited.")
+        includesDeleted = flags.isOn(
+            "deleted", "In a listing, include deleted and overwritten files, and tombstones.")
+    }
+
+    private var target: Target {
+        if let format = OutputFormat(rawValue: output.isEmpty ? "text" : output) {
+            return .listing(format)
+        }
+        return output == "-" || output.hasSuffix(".tar") ? .tar : .directory
+    }
+
+    func check() throws {
+        guard masters == nil || !selection.hasDirFlag else {
+            throw UsageError("pass either -master or -dir")
+        }
+        guard masters != nil || node == nil else { throw UsageError("-node requires -master") }
+        guard limit >= 0 else { throw UsageError("-limit must be 0 (no limit) or more") }
+        guard newer.isEmpty || LocalTime.parse(newer) != nil else {
+            throw UsageError("-newer=\(newer) is not a time such as 2006-01-02T15:04:05")
+        }
+        do {
+            _ = try NameFormat(nameFormat)
+        } catch {
+            throw UsageError("-fileNameFormat=\(nameFormat) is invalid: \(error)")
+        }
+        guard output != "-" || isatty(STDOUT_FILENO) != 1 else {
+            throw UsageError("-o=- writes a tar archive: redirect standard output")
+        }
+        if case .directory = target, output.utf8.last != UInt8(ascii: "/"),
+            !PosixDisk().exists(output + "/")
+        {
+            throw UsageError(
+                "-o=\(output) must end in .tar, or in / for a new directory, or be '-' or 'json'")
+        }
+        try selection.check(needsTarget: masters == nil)
+    }
+
+    func run() throws {
+        InterruptCleanup.install()
+        let source = try openSource()
+        var filter = Exporter.Filter()
+        (filter.newer, filter.limit) = (LocalTime.parse(newer) ?? 0, limit)
+        let format = try NameFormat(nameFormat)
+        let result: Exporter.Output
+        switch target {
+        case .listing(let format):
+            filter.includesDeleted = includesDeleted
+            result = .listing(ExportListing(format))
+        case .tar: result = .files(try TarTarget(output), format, decompresses: gzip == .unpack)
+        case .directory:
+            result = .files(try DirectoryTarget(output), format, decompresses: gzip != .keep)
+        }
+        var exporter = Exporter(source, filter: filter, output: result, console: .terminal)
+        try exporter.run()
+    }
+
+    private func openSource() throws -> any ExportSource {
+        let scope = VolumeScope(
+            volume: selection.volumeID, givenCollection: selection.givenCollection)
+        let source: any ExportSource =
+            if let masters {
+                try ClusterSource(masters, node: node, scope: scope, console: .terminal)
+            } else {
+                DirectorySource(
+                    try selection.volumes().filter { scope.contains($0.name) }, locate: locate)
+            }
+        if scope.collection == "" {
+            Terminal.error("weed: -collection= chooses only the volumes without a collection")
+        }
+        guard source.volumes.isEmpty, source.gap == nil else { return source }
+        let place =
+            node.map { "on \($0.http)" }
+            ?? (masters == nil
+                ? "in \(selection.directories.joined(separator: ", "))" : "in the cluster")
+        guard scope.isEverything, node == nil else {
+            throw CommandFailure("there is no \(scope) \(place); nothing was written")
+        }
+        if case .tar = target, output != "-", PosixDisk().exists(output) {
+            throw CommandFailure("there are no volumes \(place); \(output) was left as it is")
+        }
+        Terminal.error("weed: no matching volumes \(place)")
+        return source
+    }
+
+    /// Finds the volume of a chunk, in the chosen collection or else in any.
+    private func locate(_ id: VolumeID) throws -> VolumeOnDisk {
+        var selection = selection
+        selection.volumeID = id
+        if let found = try? selection.volumes() { return found[0] }
+        selection.givenCollection = nil
+        return try selection.volumes { _ in
+            CommandFailure("its volume is not in -dir; name all disks, or use -master")
+        }[0]
+    }
+}

@@ -1,0 +1,89 @@
+internal import Backup
+internal import Bytes
+internal import ClusterClient
+internal import Glibc
+internal import Model
+internal import Needles
+internal import Wire
+
+/// The list that `weed export` prints without a target: SeaweedFS's columns, or JSON Lines.
+final class ExportListing: ExportList {
+    private let format: OutputFormat
+    private var output = StandardOutput()
+
+    init(_ format: OutputFormat) {
+        self.format = format
+        guard format == .text else { return }
+        output.line("key\tname\tsize\tgzip\tmime\tmodified\tttl\tdeleted\tstart\tstop")
+    }
+
+    /// False once nobody reads it any more.
+    var isOpen: Bool { output.isOpen }
+
+    func add(
+        _ needle: StoredNeedle, id: FileID, at range: Range<UInt64>, isDeleted: Bool,
+        isTombstone: Bool
+    ) {
+        let name = isTombstone ? "*tombstone" : needle.name.map { String(buffer: $0) } ?? ""
+        let mime = needle.mime.map { String(buffer: $0) } ?? ""
+        guard format == .json else {
+            let columns: [any CustomStringConvertible] = [
+                id, Terminal.line(name), needle.length, needle.isCompressed, Terminal.line(mime),
+                LocalTime.text(needle.lastModified ?? 0), needle.ttl, isDeleted, range.lowerBound,
+                range.upperBound,
+            ]
+            return output.line(columns.map(\.description).joined(separator: "\t"))
+        }
+        var json = JSONWriter()
+        json.object {
+            $0.field("fid", "\(id)")
+            $0.field("name", name)
+            $0.field("size", needle.length)
+            $0.field("gzip", needle.isCompressed)
+            $0.field("chunked", needle.isChunkManifest)
+            $0.field("mime", mime)
+            $0.field("modified", needle.lastModified ?? 0)
+            $0.field("ttl", "\(needle.ttl)")
+            $0.field("deleted", isDeleted)
+            $0.field("start", range.lowerBound)
+            $0.field("stop", range.upperBound)
+        }
+        output.line(json.text)
+    }
+
+    func finish() throws(CommandFailure) { try output.finish() }
+}
+
+/// Times as `2006-01-02T15:04:05` in the local time zone.
+enum LocalTime {
+    static func text(_ seconds: UInt64) -> String {
+        var time = time_t(clamping: seconds)
+        var fields = unsafe tm()
+        unsafe localtime_r(&time, &fields)
+        var text = [CChar](repeating: 0, count: 32)
+        let count = unsafe strftime(&text, text.count, "%Y-%m-%dT%H:%M:%S", &fields)
+        return String(decoding: text[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
+    }
+
+    /// Unix seconds, 0 for times before 1970; `nil` if the text is no such time.
+    static func parse(_ text: String) -> UInt64? {
+        guard let match = text.wholeMatch(of: /(\d{4})-(\d\d)-(\d\d)T(\d\d):([0-5]\d):([0-5]\d)/)
+        else { return nil }
+        let parts = [match.1, match.2, match.3, match.4, match.5, match.6].compactMap { CInt($0) }
+        guard parts.count == 6 else { return nil }
+        var fields = unsafe tm()
+        unsafe fields.tm_year = parts[0] - 1900
+        unsafe fields.tm_mon = parts[1] - 1
+        unsafe fields.tm_mday = parts[2]
+        unsafe fields.tm_hour = parts[3]
+        unsafe fields.tm_min = parts[4]
+        unsafe fields.tm_sec = parts[5]
+        unsafe fields.tm_isdst = -1
+        let seconds = unsafe mktime(&fields)
+        // it turns February 30 into a day of March
+        guard unsafe fields.tm_mday == parts[2], unsafe fields.tm_mon == parts[1] - 1 else {
+            return nil
+        }
+        return UInt64(clamping: seconds)
+    }
+}

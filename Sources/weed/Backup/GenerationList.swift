@@ -1,0 +1,46 @@
+internal import Backup
+internal import FoundationEssentials
+internal import Model
+internal import Platform
+internal import Wire
+
+/// What `weed restore -list` prints.
+struct GenerationList {
+    let summaries: [GenerationSummary]
+
+    func print(as format: OutputFormat) { Terminal.out(format == .json ? json : table) }
+
+    private var table: String {
+        var table = TextTable("GENERATION#", "STARTED", "STATE", "VOLUMES#", "SIZE#")
+        for row in summaries {
+            let time = Date(timeIntervalSince1970: Double(row.generation.started))
+            table.add(
+                "\(row.generation.number)", time.formatted(.iso8601), row.state.rawValue,
+                "\(row.whole) of \(row.volumes)", Quantity.size(row.bytes))
+        }
+        return table.text
+    }
+
+    private var json: String {
+        var (json, now) = (JSONWriter(pretty: true), WallClock.seconds)
+        json.array {
+            for row in summaries {
+                let generation = row.generation
+                $0.object {
+                    $0.field("generation", generation.number)
+                    $0.field("started", generation.started)
+                    if let finished = generation.finished { $0.field("finished", finished) }
+                    $0.field("ageSeconds", now - min(now, generation.started))
+                    $0.field("state", row.state.rawValue)
+                    if let id = generation.scope?.volume { $0.field("volumeId", id) }
+                    if let name = generation.scope?.collection { $0.field("collection", name) }
+                    $0.field("wholeVolumes", row.whole)
+                    $0.field("prunedVolumes", row.pruned)
+                    $0.field("volumes", row.volumes)
+                    $0.field("bytes", row.bytes)
+                }
+            }
+        }
+        return json.text
+    }
+}

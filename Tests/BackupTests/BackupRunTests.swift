@@ -1,0 +1,181 @@
+import ClusterClient
+import Model
+import Needles
+import Platform
+import Synchronization
+import TestSupport
+import Testing
+
+@testable import Backup
+
+@Suite struct BackupRunTests {
+    /// Volumes 1, 2, … of these collections, each with one file of 10,000 bytes.
+    private func makeWorld(_ collections: String...) async throws -> BackupWorld {
+        let world = try BackupWorld()
+        for (id, collection) in zip(1..., collections)
+            as Zip2Sequence<PartialRangeFrom<VolumeID>, [String]>
+        {
+            try await add(VolumeInfo(id: id, collection: collection), to: world.cluster)
+        }
+        return world
+    }
+
+    private func add(_ info: VolumeInfo, to cluster: ModelCluster) async throws {
+        try cluster.create(info)
+        _ = try await cluster.volume(info.id).put(
+            [UInt8](repeating: 1, count: 10_000), at: 1, cookie: 7)
+    }
+
+    private func failure(_ body: () async throws -> some Any) async -> String {
+        do {
+            _ = try await body()
+            return "no failure"
+        } catch {
+            return "\(error)"
+        }
+    }
+
+    @Test
+    func
+        `a volume keeps the number that was last given for it, and a lower one says what it removes`()
+        async throws
+    {
+        let world = try await makeWorld("a", "b")
+        for _ in 0..<4 { _ = try await world.backUp() }
+        let console = RecordingConsole()
+        _ = try await world.backUp(BackupOptions(VolumeScope(collection: "a"), keeping: 2), console)
+        #expect(console.text.contains("volume 1 keeps 2 generations instead of 7: removed 1, 2"))
+        try await add(VolumeInfo(id: 3, collection: "a"), to: world.cluster)
+        for _ in 0..<3 { _ = try await world.backUp() }
+        #expect(
+            try [1, 2, 3].map(world.generations) == [[7, 8], [1, 2, 3, 4, 6, 7, 8], [7, 8]])
+        #expect(
+            try world.list().map(\.state).suffix(4) == [.pruned, .pruned, .complete, .complete])
+    }
+
+    @Test func `a disk with room for one more volume takes a new copy of all`() async throws {
+        var world = try await makeWorld("a", "b", "c", "d")
+        _ = try await world.backUp(BackupOptions(keeping: 1))
+        for id in 1...4 as ClosedRange<VolumeID> { try await world.cluster.volume(id).vacuum() }
+        world.disk.capacity = world.disk.used + 5000
+        let text = await failure { try await world.backUp() }
+        #expect(text.contains("free space") && !text.contains("-generations"))
+        world.disk.capacity += 8000
+        #expect(try await world.backUp().isComplete)
+    }
+
+    @Test func `a folder that cannot be written costs only its volume`() async throws {
+        var world = try await makeWorld("a", "b")
+        _ = try await world.backUp()
+        world.disk.forbidden = world.directory().history(of: 1).folder
+        let console = RecordingConsole()
+        #expect(try await world.backUp(BackupOptions(), console).failed == [1])
+        #expect(console.text.contains("chown") && !console.text.contains("-generations"))
+        #expect(try world.generations(of: 2) == [1, 2])
+    }
+
+    @Test func `a narrower run does not finish the generation of an interrupted one`() async throws
+    {
+        var world = try await makeWorld("a", "b")
+        world.disk.capacity = 15_000
+        _ = try? await world.backUp()
+        world.disk.capacity = .max
+        _ = try await world.backUp(BackupOptions(VolumeScope(volume: 1), keeping: nil))
+        #expect(try world.list().map(\.state) == [.unfinished, .complete])
+        #expect(try world.directory().lastCompleteGeneration(of: VolumeScope()) == nil)
+    }
+
+    @Test func `new masters are accepted if the volumes continue, and another cluster is not`()
+        async throws
+    {
+        let world = try await makeWorld("a", "b")
+        _ = try await world.backUp()
+        world.cluster.catalog.withLock { $0.topologyID = "second" }
+        try await world.cluster.volume(1).vacuum()
+        #expect(try await world.backUp().isComplete)
+
+        world.cluster.catalog.withLock { $0.topologyID = "third" }
+        try world.cluster.delete(2)
+        try await add(VolumeInfo(id: 2, collection: "b"), to: world.cluster)
+        #expect(
+            await failure { try await world.backUp() }.contains(
+                /volume 2 does not continue.*-rebind/))
+        var options = BackupOptions()
+        (options.rebinds, options.isFull) = (true, true)
+        #expect(try await world.backUp(options).isComplete)
+        #expect(try await world.backUp().isComplete)
+    }
+
+    @Test func `a volume whose id was used again keeps its generations`() async throws {
+        let world = try await makeWorld("a")
+        _ = try await world.backUp(BackupOptions(keeping: 2))
+        try world.cluster.delete(1)
+        try await add(VolumeInfo(id: 1, collection: "b"), to: world.cluster)
+        #expect(try await world.backUp().failed == [1])
+        var options = BackupOptions()
+        options.isFull = true
+        #expect(try await world.backUp(options).isComplete)
+        #expect(Files.names(in: world.disk.root).filter { $0.hasSuffix(".dat") } == ["b_1.dat"])
+        try await world.restore(1, VolumeScope(collection: "a"), into: ModelCluster(id: "other"))
+    }
+
+    @Test func `a generation stays complete when a deleted volume has aged out`() async throws {
+        let world = try await makeWorld("a", "b")
+        _ = try await world.backUp(BackupOptions(keeping: 2))
+        try world.cluster.delete(2)
+        for _ in 0..<2 { _ = try await world.backUp() }
+        #expect(try world.directory().volumes() == [1])
+        #expect(try world.list().map(\.state) == [.complete, .complete])
+        for number in [2, 3] { try world.verify(number) }
+    }
+
+    @Test func `the metrics keep the time of the last complete run through failed ones`()
+        async throws
+    {
+        let world = try await makeWorld("a\"b")
+        let complete = try await world.backUp(BackupOptions(keeping: 1))
+        try await add(VolumeInfo(id: 2), to: world.cluster)
+        world.cluster.change(2) { $0.isDown = true }
+        for _ in 0..<2 { #expect(try await !world.backUp().isComplete) }
+        let text = BackupMetrics(
+            world.directory(), VolumeScope(collection: "a\"b"), hasSucceeded: false
+        ).text
+        let labels = #"{dir="\#(world.disk.root)",collection="a\"b"}"#
+        #expect(
+            text.contains(
+                "weed_backup_last_complete_timestamp_seconds\(labels) \(complete.started)\n"))
+        #expect(text.contains("weed_backup_last_run_success\(labels) 0\n"))
+    }
+
+    @Test(arguments: [[], [FileID(volume: 1, key: 1, cookie: 7)]])
+    func `a restore that is stopped at any step is continued`(files: [FileID]) async throws {
+        let world = try await makeWorld()
+        let info = VolumeInfo(id: 1, replication: try ReplicaPlacement(parsing: "001"))
+        try await add(info, to: world.cluster)
+        _ = try await world.backUp()
+        var options = RestoreOptions()
+        options.addsMissing = !files.isEmpty
+        for limit in 0... {
+            let (target, steps) = (try ModelCluster(id: "other"), Steps(limit: limit))
+            target.catalog.withLock { $0.rows[1] = ModelCluster.Row(info: info, isDeleted: true) }
+            try? await world.restore(1, files: files, into: target, options, steps: steps)
+            try await world.restore(1, files: files, into: target, options)
+            #expect(target[1]?.members.count == 2, "stopped at step \(limit)")
+            guard steps.hasStopped else { break }
+        }
+    }
+
+    @Test func `a replica that is no member and differs from the backup is left alone`()
+        async throws
+    {
+        let world = try await makeWorld("a")
+        _ = try await world.backUp()
+        _ = try await world.cluster.volume(1).put([2], at: 2, cookie: 7)
+        world.cluster.change(1) {
+            ($0.isDeleted, $0.members, $0.unlisted) = (true, [], ModelCluster.nodes[0])
+        }
+        #expect(
+            await failure { try await world.restore(1, into: world.cluster) }.contains(
+                "is no member"))
+    }
+}

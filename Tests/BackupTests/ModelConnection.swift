@@ -1,0 +1,244 @@
+import FoundationEssentials
+import Log
+import Model
+import Needles
+import Synchronization
+import WireMessages
+
+@testable import Backup
+@testable import ClusterClient
+
+/// One command's requests to a ``ModelCluster``; the command can be stopped before and after each.
+struct ModelConnection: Sendable {
+    let cluster: ModelCluster
+    var steps = Steps()
+    var bug: PlantedBug?
+    /// What other clients do before a request.
+    var meanwhile: @Sendable () async throws -> Void = {}
+
+    fileprivate func request<Value>(_ body: () async throws -> Value) async throws -> Value {
+        guard steps.take() else { throw Steps.Stopped() }
+        try await meanwhile()
+        let value = try await body()
+        guard steps.take() else { throw Steps.Stopped() }
+        return value
+    }
+
+    /// The data file of a volume, unless it was vacuumed since `status`.
+    fileprivate func data(of status: VolumeTransfer.FileStatus) throws -> DataSnapshot {
+        let snapshot = try cluster.volume(status.volumeID).snapshot
+        guard snapshot.revision == status.compactionRevision else {
+            throw ClientFailure("volume \(status.volumeID) was compacted")
+        }
+        return snapshot
+    }
+
+    func topologyID() async throws -> String {
+        try await request { cluster.catalog.withLock { $0.topologyID } }
+    }
+}
+
+extension ModelConnection: BackupSource {
+    var name: String { "master:9333" }
+
+    func volumes(in scope: VolumeScope) async throws -> SourceVolumes {
+        try await request {
+            let names = cluster.volumes.filter {
+                !$0.isDown || bug != .unavailableVolumesAreLeftOut
+            }
+            .map { VolumeName(collection: $0.info.collection, id: $0.info.id) }
+            return SourceVolumes(
+                sizes: Dictionary(
+                    uniqueKeysWithValues: names.filter(scope.contains).map { ($0, 0) }))
+        }
+    }
+
+    func issuedIDs() async throws -> IssuedIDs { try await request { IssuedIDs() } }
+
+    func members(of id: VolumeID) async throws -> VolumeMembers? {
+        try await request {
+            cluster[id].map {
+                VolumeMembers(
+                    info: $0.info, nodes: $0.isDown ? [] : $0.members, epoch: 1,
+                    isDeleted: $0.isDeleted)
+            }
+        }
+    }
+
+    func status(of id: VolumeID, on node: PeerAddress) async throws -> VolumeTransfer.FileStatus {
+        try await request {
+            let info = try cluster.volume(id).info
+            return .with {
+                ($0.volumeID, $0.collection, $0.datFileSize) = (id, info.collection, info.size)
+                ($0.compactionRevision, $0.version, $0.gapBytes) = (
+                    UInt32(info.compactRevision), 3, 0
+                )
+            }
+        }
+    }
+
+    func bytes(
+        _ range: Range<UInt64>, of status: VolumeTransfer.FileStatus, on node: PeerAddress
+    ) async throws -> [UInt8]? {
+        try await request { try data(of: status).read(at: range.lowerBound, count: range.count) }
+    }
+
+    func transfer(
+        from node: PeerAddress, to target: any TransferTarget, bytesPerSecond: Int,
+        onProgress: @escaping @Sendable (Int) -> Void
+    ) -> any ReplicaTransfer {
+        ModelTransfer(connection: self, node: node, target: target, onProgress: onProgress)
+    }
+}
+
+private struct ModelTransfer: ReplicaTransfer {
+    /// Small, so that a transfer can be stopped halfway.
+    private static let pieceBytes = 2048
+
+    let connection: ModelConnection
+    let node: PeerAddress
+    let target: any TransferTarget
+    let onProgress: @Sendable (Int) -> Void
+
+    func fetchData(
+        _ status: VolumeTransfer.FileStatus, from start: UInt64
+    ) async throws -> VolumeTransfer.Progress {
+        for offset in stride(from: start, to: status.datFileSize, by: ModelTransfer.pieceBytes) {
+            let range = offset..<min(offset + UInt64(ModelTransfer.pieceBytes), status.datFileSize)
+            let bytes = try await connection.bytes(range, of: status, on: node) ?? []
+            try target.write(bytes, at: offset)
+            onProgress(bytes.count)
+        }
+        return VolumeTransfer.Progress(length: status.datFileSize, status: status)
+    }
+
+    func fetchIndex(after data: VolumeTransfer.Progress) throws -> (
+        length: UInt64, origin: CopyOrigin
+    ) {
+        throw ClientFailure("the copy of an intact volume is damaged")
+    }
+
+    func heal(
+        _ damaged: Set<NeedleKey>, of name: VolumeName, from replicas: [PeerAddress], logger: Logger
+    ) -> Set<NeedleKey> { damaged }
+}
+
+extension ModelConnection: RestoreTarget {
+    func raise(_ ids: IssuedIDs) async throws { try await request {} }
+
+    func volume(_ id: VolumeID) async throws -> CatalogVolume? {
+        try await request {
+            guard let row = cluster[id] else { return nil }
+            let open = row.isDown ? nil : cluster.store.volume(id)?.info
+            let replicas =
+                row.members.map { ($0, "member") } + (row.unlisted.map { [($0, "unlisted")] } ?? [])
+            let list = replicas.map { node, role in
+                let counts = open.map { #","size":\#($0.size),"files":\#($0.files)"# } ?? ""
+                return
+                    #"{"node":"\#(node.http)","role":"\#(role)","state":"open","issues":[]\#(counts)}"#
+            }
+            let json = """
+                {"volume":\(id),"collection":"\(row.info.collection)","diskType":"","issues":[],
+                "replication":"\(row.info.replication)","ttl":"\(row.info.ttl)","mode":"epochs",
+                "stage":"\(row.isDeleted ? "deleted" : "established")",
+                "replicas":[\(list.joined(separator: ","))]}
+                """
+            return try JSONDecoder().decode(CatalogVolume.self, from: Data(json.utf8))
+        }
+    }
+
+    func placement(of info: VolumeInfo, excluding servers: [PeerAddress]) async throws
+        -> [PeerAddress]
+    {
+        try await request { ModelCluster.nodes.filter { !servers.contains($0) } }
+    }
+
+    func send(_ info: VolumeInfo, to node: PeerAddress, _ content: @escaping ByteStream)
+        async throws
+    {
+        try await request {
+            guard node != cluster.catalog.withLock({ $0.full }) else {
+                throw ClientFailure("\(node.http): no space left on device")
+            }
+            var bytes = try await collect(content)
+            if bug == .restoreSendsTheBackupsTTL, info.ttl.isNone { (bytes[2], bytes[3]) = (3, 3) }
+            let file = try cluster.store.receive(
+                ".dat", of: info.id, collection: info.collection, diskType: "", length: info.size)
+            try file.append(bytes)
+            _ = try file.finish()
+            try cluster.store.mount(info.id)
+            let mounted = try cluster.volume(info.id).info
+            cluster.catalog.withLock { catalog in
+                // The leader adopts a volume that it has never known, and no replica of a deleted one.
+                if catalog.rows[info.id] == nil {
+                    catalog.rows[info.id] = ModelCluster.Row(info: mounted, members: [node])
+                } else {
+                    catalog.rows[info.id]?.unlisted = node
+                }
+            }
+        }
+    }
+
+    func accept(_ id: VolumeID, on node: PeerAddress?) async throws {
+        try await request {
+            guard let node, cluster[id]?.unlisted == node else {
+                throw ClientFailure("no such replica")
+            }
+            let info = try cluster.volume(id).info
+            cluster.change(id) { $0 = ModelCluster.Row(info: info, members: [node]) }
+        }
+    }
+
+    func replicate(_ id: VolumeID, as replication: ReplicaPlacement) async throws {
+        try await request {
+            cluster.change(id) { row in
+                let others = ModelCluster.nodes.filter { !row.members.contains($0) }
+                row.info.replication = replication
+                row.members = Array((row.members + others).prefix(replication.copies))
+            }
+        }
+    }
+
+    func stat(_ key: NeedleKey, in name: VolumeName, on node: PeerAddress) async -> FileStatus {
+        do {
+            return try await request {
+                let volume = try cluster.volume(name.id)
+                guard let cookie = try volume.cookie(of: key)?.cookie,
+                    let needle = try volume.read(key, cookie: cookie)
+                else { return FileStatus(.missing) }
+                var status = FileStatus(
+                    .there(cookie: cookie, checksum: needle.toldChecksum, size: needle.recordSize))
+                (status.modified, status.ttl) = (needle.lastModified ?? 0, needle.ttl)
+                if bug != .metadataIsNotCompared { status.metadataDigest = needle.metadataDigest }
+                return status
+            }
+        } catch {
+            return FileStatus(.unreachable("\(error)"))
+        }
+    }
+
+    func write(
+        _ record: @escaping ByteStream, version: UInt8, to id: VolumeID, on node: PeerAddress,
+        overwrites: Bool
+    ) async throws -> Bool {
+        try await request {
+            let (bytes, volume) = (try await collect(record), try cluster.volume(id))
+            var receiver = try RecordReceiver(
+                header: Array(bytes.prefix(DataSnapshot.headerBytes)), version: UInt32(version),
+                for: volume)
+            try receiver.take(Array(bytes.dropFirst(DataSnapshot.headerBytes)))
+            let file = try receiver.finish()
+            guard try overwrites || !volume.isLive(file.key) else { return false }
+            try await withCheckedThrowingContinuation { continuation in
+                volume.apply([file]) { continuation.resume(with: $0) }
+            }
+            return true
+        }
+    }
+
+    private func collect(_ stream: ByteStream) async throws -> [UInt8] {
+        var bytes: [UInt8] = []
+        try await stream { bytes += $0 }
+        return bytes
+    }
+}
