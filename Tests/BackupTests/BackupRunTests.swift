@@ -83,6 +83,31 @@ import Testing
         _ = try await world.backUp(BackupOptions(VolumeScope(volume: 1), keeping: nil))
         #expect(try world.list().map(\.state) == [.unfinished, .complete])
         #expect(try world.directory().lastCompleteGeneration(of: VolumeScope()) == nil)
+        #expect(await failure { try world.verify(2) }.contains("does not have volume 2"))
+    }
+
+    @Test func `a continued run keeps the only copy of a volume that was deleted meanwhile`()
+        async throws
+    {
+        var world = try await makeWorld("a", "b")
+        world.disk.capacity = 15_000
+        _ = try? await world.backUp()
+        world.disk.capacity = .max
+        try world.cluster.delete(1)
+        for _ in 0..<2 { #expect(try await world.backUp().isComplete) }
+        try await world.restore(1, VolumeScope(volume: 1), into: world.cluster)
+        #expect(try await world.cluster.content(of: 1).count == 1)
+    }
+
+    @Test func `a restore does not change the TTL that the catalog remembers`() async throws {
+        let world = try await makeWorld("a")
+        _ = try await world.backUp()
+        try world.cluster.delete(1)
+        var options = RestoreOptions()
+        options.ttl = try TimeToLive(parsing: "3d")
+        #expect(
+            await failure { try await world.restore(1, into: world.cluster, options) }.contains(
+                "-ttl=0"))
     }
 
     @Test func `new masters are accepted if the volumes continue, and another cluster is not`()

@@ -262,8 +262,11 @@ actor BackupSequence {
                 "generation \(number) was complete, and has lost data")
             guard summary.state == .complete else { continue }
             let volumes = saved[number].map { Set($0.volumes.keys) }
+            // An interrupted run may have saved a volume before its deletion.
+            let listed = summary.generation.names.map(\.id)
+                .filter { volumes?.contains($0) == true || cluster[$0]?.isDeleted != true }
             try require(
-                volumes == Set(summary.generation.names.map(\.id)),
+                volumes == Set(listed),
                 "generation \(number) is complete with \(summary.generation.volumes), not \(volumes ?? [])"
             )
         }

@@ -157,6 +157,8 @@ extension BlackBox {
             let new = try BackupSetup(volume: nil, directory: setup.directory)
             try new.run("restore")
             #expect(try new.master("/vol/replicas").text.contains(#""ttl":"""#))
+            // The original still runs, so this cluster does not take over its directory.
+            #expect(try new.run("backup", code: 78).contains("-rebind"))
         }
 
         @Test("a backup of format 1 is restored")

@@ -67,9 +67,8 @@ package struct BackupRun {
         let facts =
             "\(directory.path) has backups of cluster \"\(earlier)\", and \(source.name) leads "
             + "cluster \"\(generation.cluster)\""
-        if !options.rebinds,
-            let doubt = try await ClusterIdentity(source: source, directory: directory).doubt()
-        {
+        var identity = ClusterIdentity(source: source, directory: directory)
+        if !options.rebinds, let doubt = try await identity.doubt() {
             throw ClientFailure.state(
                 "\(facts); \(doubt): check -master, choose another -dir, or pass -rebind if it "
                     + "has the same volumes")
@@ -143,7 +142,12 @@ package struct BackupRun {
         }
         do {
             let outcome = try await saver.save(name.id)
-            try pruner.prune(name, upTo: generation.number)
+            do {
+                try pruner.prune(name, upTo: generation.number)
+            } catch  where !Task.isCancelled {
+                directory.console.notice(
+                    "volume \(name.id) is backed up, and was not pruned: \(error)")
+            }
             guard case .partial(let problem) = outcome else { return .success(outcome) }
             return .failure(ClientFailure("backed up in part: \(problem)"))
         } catch  where LocalFault(error) != .diskFull && !Task.isCancelled {

@@ -1,3 +1,4 @@
+internal import Glibc
 internal import Model
 internal import Needles
 internal import Platform
@@ -18,6 +19,6 @@ enum LocalFault {
 
     /// What to do about an error that is not for lack of space.
     static func accessAdvice(_ directory: BackupDirectory) -> String {
-        "check the disk, and that all of \(directory.path) belongs to this user (`chown -R`)"
+        "check the disk, and that all of \(directory.path) belongs to user \(geteuid()) (`chown -R`)"
     }
 }

@@ -14,7 +14,8 @@ struct SourceReplica: Sendable {
     /// Where its data file ends, given the bytes before that.
     func position(length: UInt64, anchor: [UInt8]) -> SourcePosition {
         SourcePosition(
-            node: node.http, epoch: epoch, revision: status.compactionRevision, length: length,
+            node: node.http, grpcPort: node.grpcPort, epoch: epoch,
+            revision: status.compactionRevision, length: length,
             anchor: Data(anchor))
     }
 

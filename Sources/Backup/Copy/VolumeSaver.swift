@@ -150,6 +150,11 @@ struct VolumeSaver {
                 "it is on no connected server, and its generations are kept; if it is gone for "
                     + "good, remove \(history.folder) and \(directory.path)/\(last.name).*")
         }
+        // The interrupted run of this generation may have made the only copy; the next one records the deletion.
+        if last.generation == generation, let content = last.content {
+            return content.loss.map(Outcome.partial)
+                ?? .whole(kind: "saved before its deletion", copied: 0)
+        }
         try history.commit(nil, of: last.info, generation: generation)
         return .deleted
     }

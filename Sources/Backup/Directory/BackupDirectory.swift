@@ -30,6 +30,14 @@ package struct BackupDirectory: Sendable {
         return nil
     }
 
+    /// Whether some generation belongs to root, as a run of 0.2 as root leaves it.
+    package var hasFilesOfRoot: Bool {
+        ((try? volumes()) ?? []).map(history).contains { history in
+            let files = ((try? disk.list(history.folder)) ?? []).map(history.path)
+            return ([history.folder] + files).contains { FileOwner(of: $0)?.user == 0 }
+        }
+    }
+
     /// Creates the directory if necessary, and locks it against other backups and against servers.
     ///
     /// Refuses one that has volumes of other origin: they would be replaced.

@@ -1,3 +1,4 @@
+internal import Glibc
 package import Platform
 
 /// The file system of a backup directory; every change to the directory goes through it.
@@ -13,6 +14,14 @@ package protocol BackupDisk: Disk {
 extension PosixDisk: BackupDisk {
     package func lock(_ path: String, isShared: Bool) throws(DirectoryLock.Failure) -> any Sendable
     {
-        isShared ? try DirectoryLock(sharing: path) : try DirectoryLock(existing: path)
+        if isShared { return try DirectoryLock(sharing: path) }
+        do {
+            // NFS grants an exclusive lock only on a file that is open for writing.
+            return try DirectoryLock(path: path)
+        } catch .disk(let error) where error.code == EISDIR {
+            return try DirectoryLock(existing: path)
+        } catch {
+            throw error
+        }
     }
 }

@@ -108,12 +108,20 @@ struct SourcePosition: Codable, Sendable, Equatable {
     static let anchorBytes = 32
 
     var node: String
+    /// `nil` from 0.2.
+    var grpcPort: Int?
     /// The volume's epoch in the catalog; while it stays, no replica was replaced or reconciled.
     var epoch: UInt64?
     var revision: UInt32
     var length: UInt64
     /// The bytes before `length`.
     var anchor: Data
+
+    var address: PeerAddress? {
+        PeerAddress(node).map {
+            PeerAddress(host: $0.host, port: $0.port, grpcPort: grpcPort ?? $0.grpcPort)
+        }
+    }
 }
 
 /// A JSON file with a format version and a checksum: a wrong length in it would truncate good data.

@@ -37,8 +37,13 @@ package struct GenerationReader: Sendable {
     func backups(in scope: VolumeScope, _ report: VolumeReport) throws -> [VolumeBackup] {
         let expected = Set(
             ((try? directory.generation(number))?.names ?? []).filter(scope.contains).map(\.id))
+        // A narrower run says nothing of the volumes that an earlier one has missed.
+        let missed = try runs(of: scope).flatMap { run in
+            run.names.filter { run.finished == nil || run.failed?.contains($0.id) == true }
+        }
+        let required = expected.union(missed.filter(scope.contains).map(\.id))
         var (found, hasFailed) = ([VolumeBackup](), false)
-        for id in try scope.volume.map({ [$0] }) ?? expected.union(directory.volumes()).sorted() {
+        for id in try scope.volume.map({ [$0] }) ?? required.union(directory.volumes()).sorted() {
             let history = directory.history(of: id)
             do {
                 let backup = try history.backup(asOf: number)
@@ -49,7 +54,7 @@ package struct GenerationReader: Sendable {
                     directory.console.notice(
                         "generation \(number) lacks volume \(id), which is taken from generation "
                             + "\(backup.generation)")
-                } else if scope.volume != nil || backup == nil && expected.contains(id) {
+                } else if scope.volume != nil || backup == nil && required.contains(id) {
                     throw absence(of: history)
                 }
             } catch {
@@ -66,10 +71,22 @@ package struct GenerationReader: Sendable {
         return found
     }
 
+    /// The runs that make up a scope in this generation, newest first, down to one that has covered all of it.
+    private func runs(of scope: VolumeScope) throws -> [Generation] {
+        var runs: [Generation] = []
+        for earlier in try directory.generations().reversed() where earlier <= number {
+            guard let run = try? directory.generation(earlier) else { continue }
+            runs.append(run)
+            if run.scope?.covers(scope) ?? true { break }
+        }
+        return runs
+    }
+
     /// Throws if the generation lacks volumes of a scope that it cannot name.
     func checkCoverage(of scope: VolumeScope) throws {
         guard scope.volume == nil else { return }
-        guard let gap = try directory.generation(number).gap else { return }
+        _ = try directory.generation(number)
+        guard let gap = try runs(of: scope).last?.gap else { return }
         throw ClientFailure(
             "generation \(number) may lack volumes or files; its backup said: \(gap)")
     }

@@ -55,6 +55,13 @@ struct VolumeInstaller {
             var unfinished: PeerAddress?
             if let row = try await inspect() {
                 if row.hasMembers { return try await complete(row, as: info.replication) }
+                // The catalog keeps a volume's TTL, and would take the new replica for a faulty one.
+                guard row.info.ttl.seconds == info.ttl.seconds else {
+                    let flag = "-ttl=\(row.ttl.isEmpty ? "0" : row.ttl)"
+                    throw ClientFailure(
+                        "not restored: the cluster remembers it with another TTL; pass \(flag), or restore it "
+                            + "into another cluster")
+                }
                 if let node = try await leftover(in: row, with: content) {
                     return try await complete(row, from: node, as: info.replication)
                 }

@@ -3,6 +3,7 @@ internal import ClusterClient
 internal import Flags
 internal import Model
 internal import Platform
+internal import Sockets
 
 /// `weed backup`: a generation of a running cluster's volumes in a directory.
 struct BackupCommand: Runnable {
@@ -83,6 +84,14 @@ struct BackupCommand: Runnable {
             guard let (user, path) = directory.owner else {
                 return try backUp(to: directory, options)
             }
+            guard user.user == 0 || !directory.hasFilesOfRoot else {
+                Terminal.error(
+                    "weed: parts of \(directory.path) belong to root: `chown -R` it to user \(user.user)"
+                )
+                return try backUp(to: directory, options)
+            }
+            // The owner may be unable to read the keys.
+            for endpoint in [TLSEndpoint.httpClient, .grpcClient] { _ = endpoint.policy }
             return try user.impersonating(in: path) { try backUp(to: directory, options) }
         }
         let metrics = Result {
