@@ -173,9 +173,9 @@ class Export(unittest.TestCase):
         target.mkdir(parents=True)
         outside.mkdir()
         (target / "link").symlink_to(outside)
-        for times in 1, 2:
+        for _ in range(2):
             self.weed("export", *flags, f"-o={target}")
-            self.assertCountEqual(tree(target).values(), bodies * times)
+            self.assertCountEqual(tree(target).values(), bodies)
         self.assertEqual(list(outside.iterdir()), [])
         self.assertNotIn(b"\x1b", self.weed("export", self.dir))
         self.weed("export", *flags, f"-o={self.data}", code=1)
