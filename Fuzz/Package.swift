@@ -65,6 +65,14 @@ let package = Package(
             "RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
         library("Needles", ["LMDB", "Platform", "Metrics", "Model", "Bytes", "Log", "CGzip"]),
         unreached("Replication", ["Model", "Needles", "ReplicaControl"]),
+        unreached("Allocation", ["Model", "ReplicaControl"]),
+        unreached("Cluster", ["Allocation", "Model", "ReplicaControl"]),
+        unreached(
+            "ClusterClient",
+            [
+                "Access", "Bytes", "Cluster", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
+                "Platform", "RPC", "ReplicaControl", "Sockets", "Wire", "WireMessages",
+            ]),
         unreached("Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
         unreached("Pages", ["Digests", "Log", "Model"]),
         library(
@@ -73,7 +81,7 @@ let package = Package(
                 "Access", "HTTPServer", "HTTPClient", "Wire", "Metrics", "Model", "Needles",
                 "Platform",
                 "CGzip", "Bytes", "Sockets", "Log", "Digests", "RPC", "WireMessages", "Pages",
-                "ReplicaControl", "Replication", "Images",
+                "ReplicaControl", "Replication", "Images", "ClusterClient",
             ]),
         .executableTarget(
             name: "Fuzz",

@@ -1,6 +1,7 @@
 import Model
 import Bytes
 
+@testable import Needles
 @testable import Volume
 
 /// Parsers of the volume server.

@@ -35,7 +35,11 @@ extension ClusterClient {
     ) async throws(ClientFailure) -> Found {
         let (answer, master) = try await send(method, path, parameters, isFollowing: isFollowing)
         guard answer.status == 404 else { return try answer.require(type, from: master, at: path) }
-        let isDisabled = try await send("GET", "/dir/status", []).answer.status == 404
+        // With -disableHttp, a master of weed serves its health report and no other route.
+        var isDisabled = try await send("GET", "/dir/status", []).answer.status == 404
+        if isDisabled {
+            isDisabled = try await send("GET", "/cluster/report", []).answer.status == 200
+        }
         throw isDisabled
             ? AdminSession.disabledHTTP
             : ClientFailure(
