@@ -154,6 +154,19 @@ import Testing
         for number in [2, 3] { try world.verify(number) }
     }
 
+    @Test func `a generation restores when the record of a deletion in it was pruned`() async throws
+    {
+        let world = try await makeWorld("a", "b")
+        _ = try await world.backUp()
+        try world.cluster.delete(2)
+        _ = try await world.backUp()
+        // An interrupted run prunes the volume, and does not get to remove its folder.
+        let history = world.directory().history(of: 2)
+        try history.commit(nil, of: VolumeInfo(id: 2, collection: "b"), generation: 3)
+        _ = try history.prune(keeping: 1, upTo: 3)
+        try world.verify(2)
+    }
+
     @Test func `the metrics keep the time of the last complete run through failed ones`()
         async throws
     {

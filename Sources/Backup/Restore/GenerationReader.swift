@@ -38,7 +38,8 @@ package struct GenerationReader: Sendable {
         let expected = Set(
             ((try? directory.generation(number))?.names ?? []).filter(scope.contains).map(\.id))
         // A narrower run says nothing of the volumes that an earlier one has missed.
-        let missed = try runs(of: scope).flatMap { run in
+        let runs = try self.runs(of: scope)
+        let missed = runs.flatMap { run in
             run.names.filter { run.finished == nil || run.failed?.contains($0.id) == true }
         }
         let required = expected.union(missed.filter(scope.contains).map(\.id))
@@ -60,6 +61,8 @@ package struct GenerationReader: Sendable {
             } catch {
                 let name = try? history.newestIntact()?.name
                 guard expected.contains(id) || name.map(scope.contains) ?? true else { continue }
+                // The record of a deletion may be pruned before the generation that it belongs to.
+                if scope.volume == nil, let name, GenerationReader.rulesOut(name, runs) { continue }
                 hasFailed = true
                 report(id, .failure(ClientFailure(thrown: error)))
             }
@@ -69,6 +72,14 @@ package struct GenerationReader: Sendable {
                 "generation \(number) has no \(scope); choose another with -generation")
         }
         return found
+    }
+
+    /// Whether the newest run that had to look for a volume is complete without it.
+    private static func rulesOut(_ name: VolumeName, _ runs: [Generation]) -> Bool {
+        guard let run = runs.first(where: { $0.scope?.contains(name) ?? true }) else {
+            return false
+        }
+        return run.isComplete && !run.names.contains { $0.id == name.id }
     }
 
     /// The runs that make up a scope in this generation, newest first, down to one that has covered all of it.
