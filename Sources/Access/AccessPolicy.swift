@@ -44,7 +44,7 @@ public struct AccessPolicy: Sendable {
         case .admin: admits(caller)
         case .peer: admits(caller) || isMaster()
         case .assign: admits(caller) || caller.isForwarded && isMaster()
-        case .join, .heartbeat: admits(caller) || isOwn(caller.address) || isMaster()
+        case .join: admits(caller) || isOwn(caller.address) || isMaster()
         }
     }
 

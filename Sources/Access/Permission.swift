@@ -16,12 +16,9 @@ public enum Permission: Sendable, Hashable {
     case assign
     /// Being admitted, a master, or this machine: joining the cluster and reading its topology.
     case join
-    /// As ``join``, but a cluster without volumes reads anybody's first heartbeat: it may show that
-    /// the cluster existed before its masters.
-    case heartbeat
 
     /// Whether earlier releases required nothing, so that it applies only where it is enforced.
-    public var needsEnforcement: Bool { self == .assign || self == .join || self == .heartbeat }
+    public var needsEnforcement: Bool { self == .assign || self == .join }
 }
 
 /// What is known about the other end of a request.

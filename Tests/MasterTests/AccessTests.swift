@@ -60,30 +60,33 @@ extension MasterConfiguration {
         try await withMaster(change: { $0.restrict(to: "10.0.0.0/8") }) { master in
             #expect(await master.hasLeader(within: .seconds(60)))
             #expect(master.core.refusal(.join, stranger)?.code == .permissionDenied)
-            _ = try await master.core.consensus.propose(.raiseMaxVolumeID(1))
             #expect(allowed(stranger, on: master.core) == ["Ping", "GetMasterConfiguration"])
             #expect(allowed(Caller("10.1.2.3"), on: master.core).count > 25)
         }
     }
 
     @Test(arguments: [
-        ("01234567-89ab-4def-8123-456789abcdef", false), ("", false),
-        ("01234567-89ab-8def-8123-456789abcdef", true),
+        "01234567-89ab-4def-8123-456789abcdef", "01234567-89ab-8def-8123-456789abcdef", "SeaweedFS",
     ])
-    func aMasterThatReplacesLostOnesTakesTheirDefault(lost: String, isEnforced: Bool) async throws {
+    func noHeartbeatEndsEnforcement(lost: String) async throws {
         try await withMaster(change: { $0.restrict(to: "10.0.0.0/8") }) { master in
             #expect(await master.hasLeader(within: .seconds(60)))
             let core = master.core
             try await core.awaitCatalog()
             var beat = Heartbeat(server: ServerIdentity(id: "a", url: "a:1"))
-            try await core.recognizeEarlierCluster(in: beat)
-            #expect(core.refusal(.heartbeat, stranger) == nil)
-            #expect(core.refusal(.join, stranger) != nil)
+            (beat.topologyID, beat.isOrphaned) = (lost, true)
+            for _ in 0..<2 { #expect(try await core.takesIn(beat) == (lost != "SeaweedFS")) }
+            #expect(allowed(stranger, on: core).count == 2)
+        }
+    }
 
-            (beat.topologyID, beat.isOrphaned) = (lost, !lost.isEmpty)
-            beat.volumes = lost.isEmpty ? [VolumeInfo(id: 7)] : []
-            try await core.recognizeEarlierCluster(in: beat)
-            #expect((core.refusal(.join, stranger) != nil) == isEnforced)
+    @Test(arguments: ["01234567-89ab-4def-8123-456789abcdef", "SeaweedFS"])
+    func aPredecessorCommittedBeforeTheUpgradeStillCounts(lost: String) async throws {
+        try await withMaster(change: { $0.restrict(to: "10.0.0.0/8") }) { master in
+            #expect(await master.hasLeader(within: .seconds(60)))
+            _ = try await master.core.consensus.propose(.succeed(lost))
+            #expect(master.core.refusal(.join, stranger) == nil)
+            #expect(master.core.accessTroubles.first?.remedy.contains("-guard.enforce") == true)
         }
     }
 

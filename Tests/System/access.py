@@ -175,7 +175,7 @@ def warning_period(lab):
 
 
 def lost_master(lab):
-    """A master with an empty directory serves the unlisted volume server of a cluster that did not enforce."""
+    """A master with an empty directory enforces, whichever cluster a volume server comes from."""
     for old in ("weed", "SeaweedFS"):
         (lab.place("master") / "m9333").mkdir()
         (lab.place("master") / "m9333/log").write_text('{"maxVolumeId":7}')
@@ -189,8 +189,12 @@ def lost_master(lab):
             (lab.place(old) / "cluster.json").unlink()
         lab.start("master", "master", f"-whiteList={NEAR}")
         lab.start(old, "volume", f"-master={NEAR}:9333", "-insecure", ip=FAR)
+        lab.wait("the refusal", lambda old=old: "add it to the master's -whiteList" in lab.log(old))
+        assert not lab.knows(f"{FAR}:8080")
+        lab.reload("master", f'guard.white_list = "{FAR}"')
         lab.wait("the file", lambda fid=fid: lab.http("GET", f"http://{NEAR}:9333/{fid}").status == 308)
-        assert b"-guard.enforce=true" in lab.http("GET", f"http://{NEAR}:9333/cluster/report").body
+        lab.reload("master", "")
+        assert lab.call(19333, "master_pb.Seaweed/Assign", far=True)[0] == DENIED
         lab.close()
         shutil.rmtree(lab.place("master"))
 

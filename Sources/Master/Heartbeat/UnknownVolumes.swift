@@ -142,12 +142,12 @@ extension MasterCore {
     func takesIn(_ beat: Heartbeat) async throws(ProposalError) -> Bool {
         try requireLeadership()
         let state = consensus.state
-        if state.predecessor == beat.topologyID { return true }
-        guard !beat.topologyID.isEmpty, state.predecessor == nil, state.maxVolumeID == 0 else {
-            return false
-        }
-        let result = try await consensus.propose(.succeed(beat.topologyID))
-        guard result == .predecessor(beat.topologyID) else { return false }
+        // The marked form keeps enforcement on, whichever release founded the lost cluster.
+        guard let lost = ClusterID(beat.topologyID)?.marked.description else { return false }
+        if let known = state.predecessor { return known == lost || known == beat.topologyID }
+        guard state.maxVolumeID == 0,
+            try await consensus.propose(.succeed(lost)) == .predecessor(lost)
+        else { return false }
         logger.notice(
             "this master replaces the lost masters of cluster \(beat.topologyID)",
             metadata: ["server": "\(beat.server.url)"])

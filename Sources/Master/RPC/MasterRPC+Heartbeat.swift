@@ -103,7 +103,8 @@ extension MasterRPC {
         }
         var messages = request.makeAsyncIterator()
         while let encoded = try await messages.nextEncoded() {
-            try require(.heartbeat, context)
+            // A reload may have removed the server from the white list.
+            try require(.join, context)
             life.begin()
             defer { life.end() }
             // A write can wait for the server, so only the first one is made during a turn.
@@ -136,17 +137,13 @@ extension MasterRPC {
                 try await response.write(news)
             }
         }
-        try require(.join, context)
     }
 
     private func apply(
         _ message: MasterPb_Heartbeat, _ reader: inout HeartbeatReader, _ connection: ConnectionID,
         _ context: ServerContext, _ greet: (String) async throws -> Void
     ) async throws -> Applied {
-        let beat = reader.read(message)
-        if let beat { try await core.recognizeEarlierCluster(in: beat) }
-        try require(.join, context)
-        guard let beat, let address = PeerAddress(beat.server) else {
+        guard let beat = reader.read(message), let address = PeerAddress(beat.server) else {
             if message.ip.isEmpty, !HeartbeatReader.isFull(message) { return .ignored }
             throw HeartbeatRefusal.nameless
         }

@@ -17,7 +17,7 @@ extension MasterRPC {
         routes.requiring(.anyone, registerOpen)
         routes.requiring(.assign, registerAssigns)
         routes.requiring(.join, registerTopology)
-        routes.requiring(.heartbeat) { routes in
+        routes.requiring(.join) { routes in
             routes.bidirectional(
                 MasterPb_Seaweed.sendHeartbeat, limit: MasterRPC.reportEntries,
                 MasterRPC.offLoop(on: globalConcurrentExecutor, sendHeartbeat))

@@ -76,7 +76,7 @@ final class MasterCore: Sendable {
     /// Whether it was said that others look for another gRPC port.
     let hasWarnedOfPort = Atomic(false)
     /// Callers that lacked a permission which earlier releases did not require.
-    let unlistedCallers = RecentCallers()
+    let unlistedCallers = UnlistedCallers()
 
     /// A master that follows `consensus` from ``start()`` on.
     init(

@@ -170,7 +170,8 @@ extension HeartbeatClient {
                     })
             }
         } catch {
-            return error.kind == .unreachable ? nil : false
+            // A master that denies access has not decided yet, and its white list may be corrected.
+            return error.kind == .unreachable || error.kind == .refused ? nil : false
         }
         guard let answer, answer.topologyID == found.cluster, PeerAddress(answer.leader) == master
         else { return nil }

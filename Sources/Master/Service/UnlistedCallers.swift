@@ -1,0 +1,33 @@
+import Access
+import Log
+import Pages
+
+/// The callers that joined, assigned or took the admin lock without being admitted, or tried to.
+struct UnlistedCallers: Sendable {
+    private let recent = RecentCallers()
+
+    /// Remembers a call, and logs it unless the same caller was logged recently.
+    func record(_ caller: Caller, _ policy: AccessPolicy, isRefused: Bool, logger: Logger) {
+        guard recent.record(caller) else { return }
+        let remedy = policy.remedy(on: "master")
+        logger.warning(
+            isRefused
+                ? "unlisted caller refused: \(remedy)"
+                : "unlisted caller served: \(remedy), then set -guard.enforce=true",
+            metadata: ["remote": caller.address])
+    }
+
+    /// Returns a note that lists the callers that `policy` still does not admit, if there are any.
+    func troubles(_ policy: AccessPolicy, areRefused: Bool) -> [Trouble] {
+        let callers = recent.all().filter { !policy.admits($0) }.map(\.address)
+        guard !callers.isEmpty else { return [] }
+        var note = Trouble(
+            .note, "Unlisted callers were refused", reasons: callers.limited,
+            remedy: "If a caller belongs to the cluster, \(policy.remedy(on: "master")).")
+        if !areRefused {
+            note.title = "Unlisted callers are served: any host can join and receive files"
+            note.remedy += " Then set `-guard.enforce=true` on every master."
+        }
+        return [note]
+    }
+}
