@@ -17,7 +17,12 @@ public final class EventLog: Sendable {
     public func add(_ event: Logger.Event) {
         guard event.level >= .info else { return }
         var event = event
-        event.text = String(event.text.prefix(EventLog.lineLimit))
+        var text = event.text.prefix(EventLog.lineLimit)
+        if text.endIndex < event.text.endIndex {
+            // A file id that is cut short would not be recognized, and would show part of its cookie.
+            text.removeLast(text.suffix(24).reversed().prefix(while: \.isHexDigit).count)
+        }
+        event.text = String(text)
         state.withLock { events in
             if events.count == EventLog.limit { events.removeFirst() }
             events.append(event)

@@ -1,3 +1,4 @@
+import Access
 import Bytes
 import HTTPServer
 import Sockets
@@ -35,7 +36,8 @@ extension VolumeService {
         retryAfter seconds: Int? = nil
     ) {
         var json = JSONWriter(pretty: request.wantsPretty)
-        json.object { $0.field("error", error) }
+        let text = showsCookies(to: exchange) ? error : CookieMask.text(error)
+        json.object { $0.field("error", text) }
         respond(exchange, to: request, status, json: json) {
             if let seconds { $0.add("Retry-After", seconds) }
         }

@@ -42,6 +42,9 @@ extension VolumeService {
         }
     }
 
+    /// Whether a response may show the cookies of file ids.
+    func showsCookies(to exchange: Exchange) -> Bool { policy.admits(Caller(exchange)) }
+
     /// Answers a caller that is not admitted; returns false.
     private func refuse(
         _ caller: Caller, _ policy: AccessPolicy, _ request: HTTPRequest, _ exchange: Exchange
@@ -88,10 +91,6 @@ extension HTTPRequest {
                 return parts[1].utf8.trimmedText
             }
         }
-        for pair in (header("cookie") ?? "").split(separator: ";") {
-            let text = pair.utf8.trimmedText
-            if text.hasPrefix("AT=") { return String(text.dropFirst(3)) }
-        }
-        return nil
+        return cookie("AT")
     }
 }

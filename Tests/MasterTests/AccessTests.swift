@@ -4,6 +4,7 @@ import Model
 import Pages
 import Sockets
 import Testing
+import Wire
 import WireMessages
 
 @testable import Master
@@ -43,7 +44,19 @@ extension MasterConfiguration {
             Set(Route.allCases).subtracting(Route.table.map(\.1))
                 == [.assign, .lookup, .file, .unclean, .unknown])
         try await withMaster(change: { $0.restrict(to: "10.0.0.0/8") }) { master in
+            #expect(await master.hasLeader(within: .seconds(60)))
+            try await master.core.awaitCatalog()
+            let server = FakeServer("a:1")
+            var report = server.report
+            report.directoryProblems = [
+                "volumes in /d": "volume 3 has 1 damaged file (3,07c0ffee42)"
+            ]
+            try await master.core.report(report, from: server)
+            let pages = ["/", "/ui/index.html", "/cluster/report"]
             for path in paths {
+                let text = try await http(master.port, "GET", path).body
+                #expect(!text.contains("c0ffee42"), "\(path)")
+                #expect(text.contains("3,07xxxxxxxx") == pages.contains(path), "\(path)")
                 for method in ["GET", "POST"] {
                     let answer = try await http(master.port, method, path)
                     #expect((answer.status == 401) != open.contains(path), "\(method) \(path)")
@@ -53,6 +66,11 @@ extension MasterConfiguration {
                 }
             }
             #expect(try await http(master.port, "GET", "/3,01637037d6").status == 404)
+
+            master.core.configuration.access.replace(with: AccessPolicy())
+            for path in pages {
+                #expect(try await http(master.port, "GET", path).body.contains("3,07c0ffee42"))
+            }
         }
     }
 

@@ -1,4 +1,5 @@
 import Access
+import Foundation
 import Sockets
 import Testing
 
@@ -23,7 +24,26 @@ extension VolumeConfiguration {
             "/status", "/healthz", "/readyz", "/ui/index.html", "/favicon.ico", "/stats/disk",
             "/stats/memory", "/stats/counter", "/stats/tls",
         ]
-        try await ServiceFixture.run({ $0.restrict(to: ["10.0.0.0/8"]) }) { server async throws in
+        try await ServiceFixture.run({ $0.restrict() }) { server async throws in
+            #expect(try await server.post("/3,07c0ffee42", [1, 2, 3]).status == 201)
+            let data = try FileHandle(forUpdating: URL(filePath: server.directory + "/3.dat"))
+            // The first byte of the body follows the superblock, the header and the length.
+            try data.seek(toOffset: 8 + 16 + 4)
+            try data.write(contentsOf: Data([9]))
+            try data.close()
+            #expect(try await server.send("GET", "/3,07c0ffee42").status == 500)
+            let pages = ["/status", "/ui/index.html"]
+            for path in pages {
+                #expect(try await server.send("GET", path).text.contains("3,07c0ffee42"), "\(path)")
+            }
+
+            server.service.configuration.access.replace(
+                with: AccessPolicy(whiteList: [try #require(IPNetwork("10.0.0.0/8"))]))
+            for path in FixedRoute.allCases.map(\.rawValue) + ["/3,0700000001"] {
+                let text = try await server.send("GET", path).text
+                #expect(!text.contains("c0ffee42"), "\(path)")
+                #expect(text.contains("3,07xxxxxxxx") || !pages.contains(path), "\(path)")
+            }
             for path in FixedRoute.allCases.map(\.rawValue) + ["/3,01637037d6", "/3/01/a", "/x"] {
                 for method in ["POST", "PUT", "DELETE"] {
                     let answer = try await server.send(method, path, body: [])
@@ -83,6 +103,8 @@ extension VolumeConfiguration {
             }
             let jwt = try #require(keys.sign("3,01637037d6"))
             #expect(try await server.send("GET", "/3,01637037d6?jwt=\(jwt)").text == "A")
+            let quoted = [("Cookie", "AT=\"\(jwt)\"")]
+            #expect(try await server.send("GET", "/3,01637037d6", quoted).text == "A")
         }
     }
 }

@@ -1,8 +1,9 @@
+import Access
+import Bytes
 import Glibc
 import HTTPServer
 import Log
 import Model
-import Bytes
 import Pages
 import RPC
 import Sockets
@@ -44,9 +45,11 @@ extension MasterHandler {
 
     func page(_ request: HTTPRequest, _ exchange: Exchange) {
         let address = PageAddress(prefixes: StatusPage.tables) { request.query[$0] }
+        let showsCookies = showsCookies(request, exchange)
         sendListing(request, exchange) {
-            let page = StatusPage.html(core, address)
-            return Reply(status: 200, contentType: Reply.html, body: Array(page.markup.utf8))
+            let markup = StatusPage.html(core, address).markup
+            let page = showsCookies ? markup : CookieMask.text(markup)
+            return Reply(status: 200, contentType: Reply.html, body: Array(page.utf8))
         }
     }
 

@@ -60,7 +60,14 @@ struct MasterHandler: RequestHandler {
         case .file: redirect(request, exchange)
         case .unclean: clean(request, exchange)
         case .page, .ownPage: page(request, exchange)
-        case .clusterReport, .directories:
+        case .clusterReport:
+            let showsCookies = showsCookies(request, exchange)
+            sendListing(request, exchange) {
+                var reply = simpleReply(route, request)
+                if !showsCookies { reply.body = CookieMask.json(reply.body) }
+                return reply
+            }
+        case .directories:
             sendListing(request, exchange) { simpleReply(route, request) }
         case .health, .favicon, .clusterStatus, .clusterHealth, .ready, .unknown,
             .statsCounter, .statsMemory, .statsTLS:
@@ -86,6 +93,13 @@ struct MasterHandler: RequestHandler {
         _ request: HTTPRequest, _ exchange: Exchange, _ reply: @escaping @Sendable () -> Reply
     ) {
         Task(executorPreference: ListingExecutor.shared) { reply().sendLater(request, exchange) }
+    }
+
+    /// Whether a status page may show the cookies of file ids.
+    ///
+    /// A follower forwards such a request for any client, so the follower's own admission does not count.
+    func showsCookies(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
+        !request.hasHeader("x-weed-forwarded") && refusal(.admin, request, exchange) == nil
     }
 
     /// Why a client may not use a route; `nil` when it may.

@@ -101,7 +101,11 @@ extension VolumeService {
                 }
             }
         }
-        respond(exchange, to: request, 200, json: json)
+        let body = showsCookies(to: exchange) ? json.bytes : CookieMask.json(json.bytes)
+        respond(exchange, to: request, 200, type: "application/json", body: ByteBuffer(bytes: body))
+        {
+            $0.add("X-Content-Type-Options", "nosniff")
+        }
     }
 
     private func statistics(
@@ -149,16 +153,23 @@ extension VolumeService {
 
     private func overview(_ request: HTTPRequest, _ exchange: Exchange) {
         guard !policy.writeTokens.isRequired || policy.showsPage else {
-            return respondEmpty(exchange, to: request, 404)
+            let text =
+                "This page is off because writes need tokens. To show it, set "
+                + "access.ui = true in security.toml.\n"
+            return respond(
+                exchange, to: request, 404, type: "text/plain; charset=utf-8",
+                body: ByteBuffer(string: text))
         }
+        let showsCookies = showsCookies(to: exchange)
         let address = PageAddress(prefixes: StatusPage.tables) { request.query[$0] }
         // beside the event loop: a server may have very many volumes
         Task {
-            let html = StatusPage.html(self, address)
+            let markup = StatusPage.html(self, address).markup
+            let html = showsCookies ? markup : CookieMask.text(markup)
             exchange.loop.execute {
                 self.respond(
                     exchange, to: request, 200, type: "text/html; charset=utf-8",
-                    body: ByteBuffer(string: html.markup))
+                    body: ByteBuffer(string: html))
             }
         }
     }

@@ -1,0 +1,67 @@
+/// Hides the cookies of file ids in text for callers that are not admitted.
+///
+/// Without a read key, a file id is enough to read the file. Ids reach status pages inside log lines
+/// and the reports of other servers, also of earlier releases, so the finished response is masked.
+/// `3,01637037d6` becomes `3,01xxxxxxxx`.
+package enum CookieMask {
+    private static let cookieDigits = 8
+    /// Engine errors print a cookie by itself after this word, without leading zeros.
+    private static let label = Array("cookie ".utf8)
+
+    /// Returns plain text or HTML with all cookies hidden.
+    package static func text(_ text: String) -> String {
+        var bytes = Array(text.utf8)
+        mask(&bytes, in: bytes.indices)
+        return String(decoding: bytes, as: UTF8.self)
+    }
+
+    /// Returns JSON with the cookies in its strings hidden; a list of numbers can resemble a file id.
+    package static func json(_ json: some Sequence<UInt8>) -> [UInt8] {
+        var bytes = Array(json)
+        var stringStart: Int?
+        var index = 0
+        while index < bytes.count {
+            if bytes[index] == UInt8(ascii: "\"") {
+                if let stringStart { mask(&bytes, in: stringStart..<index) }
+                stringStart = stringStart == nil ? index + 1 : nil
+            }
+            index += bytes[index] == UInt8(ascii: "\\") ? 2 : 1
+        }
+        return bytes
+    }
+
+    /// Overwrites the end of each run of hexadecimal digits that ends in a cookie.
+    private static func mask(_ bytes: inout [UInt8], in range: Range<Int>) {
+        var start = range.lowerBound
+        while start < range.upperBound {
+            var end = start
+            while end < range.upperBound, isHexDigit(bytes[end]) { end += 1 }
+            if end - start >= 4,
+                endsInCookie(bytes[start..<end], after: bytes[range.lowerBound..<start])
+            {
+                for index in max(start, end - cookieDigits)..<end {
+                    bytes[index] = UInt8(ascii: "x")
+                }
+            }
+            start = end + 1
+        }
+    }
+
+    private static func endsInCookie(_ run: ArraySlice<UInt8>, after text: ArraySlice<UInt8>)
+        -> Bool
+    {
+        if text.suffix(label.count).elementsEqual(label) { return true }
+        guard run.count >= cookieDigits, let separator = text.last,
+            let last = text.dropLast().last, isDigit(last)
+        else { return false }
+        // A path spells an id as `/3/01637037d6`; the `2C` of `3%2C01637037d6` is part of the run.
+        guard separator == UInt8(ascii: "/") else { return ",%".utf8.contains(separator) }
+        return run.count > cookieDigits && text.dropLast().last { !isDigit($0) } == separator
+    }
+
+    private static func isDigit(_ byte: UInt8) -> Bool { byte >= 0x30 && byte <= 0x39 }
+
+    private static func isHexDigit(_ byte: UInt8) -> Bool {
+        isDigit(byte) || byte | 0x20 >= 0x61 && byte | 0x20 <= 0x66
+    }
+}
