@@ -96,6 +96,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} still accepts plaintext"
           action: "Finish the rollout: `weed cluster status` lists the plaintext peers."
+      - alert: WeedSecurityReloadFailed
+        expr: weed_security_reload_failed == 1
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} could not reload its security settings or certificates"
+          action: "The previous ones still apply, and a restart may fail. The server's log gives the reason."
       # These come from `weed backup -metricsFile`, through the textfile collector of the node exporter.
       - alert: WeedBackupTooOld
         expr: time() - weed_backup_last_complete_timestamp_seconds > 2 * 86400

@@ -7,6 +7,7 @@ public final class AccessControl: Sendable {
 
     private let current: Mutex<AccessPolicy>
     private let hasReadKey: Atomic<Bool>
+    private let reloadFailed = Atomic(false)
 
     /// Begins with a policy.
     public init(_ policy: AccessPolicy = AccessPolicy()) {
@@ -19,6 +20,12 @@ public final class AccessControl: Sendable {
 
     /// Whether reads may need a token; takes no lock, since every read asks.
     public var guardsReads: Bool { hasReadKey.load(ordering: .relaxed) }
+
+    /// Whether the last reload failed, so that the settings on disk are not those in effect.
+    package var hasFailedReload: Bool {
+        get { reloadFailed.load(ordering: .relaxed) }
+        set { reloadFailed.store(newValue, ordering: .relaxed) }
+    }
 
     /// Puts another policy into effect.
     public func replace(with policy: AccessPolicy) {

@@ -60,7 +60,8 @@ public struct AccessPolicy: Sendable {
         hasWhiteList
             ? "add it to the \(server)'s -whiteList or guard.white_list"
             : "start the \(server) with a -whiteList that includes it or with -insecure, or use "
-                + "a client certificate"
+                + "a client certificate, which counts on an HTTP port only with "
+                + "[https.\(server == "master" ? server : "volume")] and [https.client]"
     }
 
     /// Why a caller is refused, and the settings that would admit it.

@@ -85,6 +85,9 @@ public final class FlagReader {
         fileNames = []
     }
 
+    /// The path of the `-options` file; `nil` if there is none.
+    public var optionsPath: String? { file.path.isEmpty ? nil : file.path }
+
     /// Whether a word asks for help.
     static func isHelp(_ word: String) -> Bool {
         ["-h", "--h", "-help", "--help"].contains(word)

@@ -57,6 +57,19 @@ public struct Trouble: Sendable, Hashable {
         self.remedy = remedy
     }
 
+    /// Reports servers that could not reload their security settings.
+    ///
+    /// The reason stays in the log, because it may quote settings and status is open to everyone.
+    package static func failedReload(on servers: [String]) -> Trouble {
+        Trouble(
+            .attention, "Changed security settings are not in effect: the reload failed",
+            reasons: servers.limited,
+            remedy:
+                "The previous settings and certificates still apply, and a restart may fail. The "
+                + "server's log gives the reason after \"security settings not reloaded\". Correct the "
+                + "file, then send SIGHUP.")
+    }
+
     /// Reasons shown of one trouble.
     static let reasonLimit = 20
     /// The share of a disk from which on it is nearly full.

@@ -71,10 +71,10 @@ package final class SecurityMonitor: Sendable {
         try state.withLock { apply(snapshot(of: load(), for: $0.subscribers), &$0) }.get()
     }
 
-    /// Reloads if the files have changed; returns the outcome, or `nil` if nothing was attempted.
+    /// Reloads if the files have changed; returns the outcome, or `nil` if it is not new.
     ///
     /// Two polls in a row must see the same contents, so that a file is not taken half written, nor a
-    /// certificate without its new key.
+    /// certificate without its new key. A failed reload is retried, because a certificate may become valid.
     package func poll() -> Result<Void, SecurityError>? {
         state.withLock { state in
             var seen = snapshot(of: load(), for: state.subscribers)
@@ -85,8 +85,10 @@ package final class SecurityMonitor: Sendable {
                     SecurityError("\(path) is missing or empty; send SIGHUP if that is intended"))
             }
             defer { state.polled = seen }
-            guard seen != state.attempted, seen == state.polled else { return nil }
-            return apply(seen, &state)
+            let (isChanged, previous) = (seen != state.attempted, failure)
+            guard isChanged || previous != nil, seen == state.polled else { return nil }
+            let outcome = apply(seen, &state)
+            return isChanged || failure != previous ? outcome : nil
         }
     }
 
@@ -107,6 +109,11 @@ package final class SecurityMonitor: Sendable {
         do {
             let settings = try seen.settings.get()
             let commits = try state.subscribers.map { try $0.prepare(settings) }
+            // The subscribers may have validated one version of a file and loaded another.
+            guard snapshot(of: seen.settings, for: state.subscribers) == seen else {
+                throw SecurityError(
+                    "a certificate or key changed during the reload, which is retried")
+            }
             for commit in commits { commit() }
             effective.withLock { $0 = (settings, nil) }
             return .success(())

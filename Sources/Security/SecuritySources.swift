@@ -23,10 +23,13 @@ package struct SecuritySources: Sendable {
         self.readFile = readFile
     }
 
-    /// The directories that SeaweedFS searches.
+    /// The directory of the package's options file, which SeaweedFS does not search.
+    package static let packageDirectory = "/etc/weed"
+
+    /// The directories that SeaweedFS searches, followed by ``packageDirectory``.
     package static func standardDirectories(home: String?) -> [String] {
         ["."] + (home.map { ["\($0)/.seaweedfs"] } ?? [])
-            + ["/usr/local/etc/seaweedfs", "/etc/seaweedfs"]
+            + ["/usr/local/etc/seaweedfs", "/etc/seaweedfs", packageDirectory]
     }
 
     /// Reads the settings; `warn` is told of places that were skipped.
@@ -46,6 +49,21 @@ package struct SecuritySources: Sendable {
             warn("there is no security.toml in \(configDirectory) (-config_dir) or elsewhere")
         }
         return SecuritySettings(path: nil, entries: [:], environment: environment)
+    }
+
+    /// Returns the security files in the searched and `further` directories that are not in effect.
+    ///
+    /// A copy of the file that `settings` were read from is not listed.
+    package func ignoredFiles(beside settings: SecuritySettings, further: [String]) -> [String] {
+        var known = [settings.path.flatMap { try? readFile($0) }].compactMap(\.self)
+        let paths = (directories + further).flatMap {
+            ["\($0)/security.toml", "\($0)/security.json"]
+        }
+        return paths.filter { path in
+            guard let text = try? readFile(path) else { return PosixDisk().exists(path) }
+            defer { known.append(text) }
+            return Self.mayProtect(text) && !known.contains(text)
+        }
     }
 
     private func file(
@@ -81,9 +99,12 @@ package struct SecuritySources: Sendable {
             throw SecurityError("\(problem): correct -config_dir")
         }
         guard code != ENOENT, code != ENOTDIR else { return false }
-        // A service user often cannot enter the home or working directory that it inherits; a
-        // configuration directory that visibly exists was created for such a file.
-        guard directory == "." || (unsafe lstat(PathText.path(directory), &status)) != 0 else {
+        // A service user often cannot enter the home or working directory that it inherits, and the
+        // package's directory has other uses. Any other directory that exists was created for this file.
+        guard
+            [".", Self.packageDirectory].contains(directory)
+                || (unsafe lstat(PathText.path(directory), &status)) != 0
+        else {
             throw SecurityError(
                 "\(problem): give this user access to the directory, or move it away")
         }

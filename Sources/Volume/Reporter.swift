@@ -140,6 +140,7 @@ extension VolumeService {
         report.takesDirectives = true
         report.peerFailures = replicas.peerFailures
         report.keyMarks = policy.writeTokens.marks
+        report.hasFailedReload = configuration.access.hasFailedReload
     }
 
     /// The bytes of each disk type; a file system counts once, however many directories it has.

@@ -3,7 +3,7 @@ internal import Flags
 internal import Security
 internal import Wire
 
-/// `weed config`: what a server would be told, and by whom.
+/// `weed config`: shows the value and the source of each setting of a server.
 enum ConfigCommand {
     static let command = Command(
         "config", "Show the effective configuration of a server.",
@@ -12,7 +12,7 @@ enum ConfigCommand {
 
             Insert `config` into a server's command line to print each flag's value and source \
             without starting the server. Exits with 2 for an invalid flag, and with 78 for invalid \
-            security settings or a certificate that is unusable or has expired, so it can be used \
+            security settings or a certificate that its peers would reject, so it can be used \
             as a check before a restart.
             """,
         commands: [
@@ -20,7 +20,9 @@ enum ConfigCommand {
             part(VolumeCommand.self, "volume"),
         ])
 
-    private static func part<Task: Runnable & SendableMetatype>(_ task: Task.Type, _ name: String)
+    private static func part<Task: Runnable & ServesBlobs & SendableMetatype>(
+        _ task: Task.Type, _ name: String
+    )
         -> Command
     {
         Command(
@@ -29,7 +31,7 @@ enum ConfigCommand {
 }
 
 /// Shows the flags of a server in place of starting it.
-private struct ShownSettings<Task: Runnable>: Runnable {
+private struct ShownSettings<Task: Runnable & ServesBlobs>: Runnable {
     private let task: Task
     private let settings: [FlagSetting]
     private let format: OutputFormat
@@ -45,16 +47,20 @@ private struct ShownSettings<Task: Runnable>: Runnable {
 
     func run() throws {
         let security = try SecurityFile.monitor().current
+        let tls = TLSConfiguration(security, for: task)
+        var warnings = try AccessSettings(task.process, ownAddress: "", security: security)
+            .warnings(security)
+        warnings +=
+            ServiceUser()?.warnings(about: [security.path].compactMap(\.self) + tls.files) ?? []
         do {
-            try TLSSetup.check(
-                TLSConfiguration(
-                    settings: security, isMaster: !(task is VolumeCommand),
-                    isVolume: !(task is MasterCommand)))
+            warnings += try TLSSetup.check(tls)
         } catch {
             throw CommandFailure.state(error.description)
         }
-        for line in UnknownSettings(security).warnings { Terminal.error("weed: warning: \(line)") }
-        // a flag that is also a security setting is shown once, with the value that counts
+        // Standard output stays a table of flags for the programs that read it.
+        Terminal.error("weed: security settings: \(SecurityFile.summary(of: security))")
+        for line in warnings { Terminal.error("weed: warning: \(line)") }
+        // A flag that is also a security setting is shown once, with the value that counts.
         let given = Set(self.settings.filter { $0.value != nil }.map(\.name))
         let names = (AccessSettings.names + TLSConfiguration.names).filter {
             security[$0] != nil && !given.contains($0)

@@ -84,7 +84,8 @@ struct ScaffoldCommand: Runnable {
     }
 
     private static let security = """
-        # security.toml is searched for in ., $HOME/.seaweedfs, /usr/local/etc/seaweedfs and /etc/seaweedfs.
+        # security.toml is searched for in ., $HOME/.seaweedfs, /usr/local/etc/seaweedfs,
+        # /etc/seaweedfs and /etc/weed.
         # Servers reload it when it changes. Keep it readable only by the user that runs weed.
         # `weed certs` writes a file that also has the settings for TLS.
 

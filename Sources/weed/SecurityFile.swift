@@ -50,8 +50,25 @@ enum SecurityFile {
     }
 
     /// The path of another of SeaweedFS's settings files, if it exists.
+    ///
+    /// The last directory is weed's own, where such a name may belong to an options file.
     static func find(_ name: String) -> String? {
-        sources.directories.map { "\($0)/\(name)" }.first { PosixDisk().exists($0) }
+        sources.directories.dropLast().map { "\($0)/\(name)" }.first { PosixDisk().exists($0) }
+    }
+
+    /// Names the file that was read, or says that there is none.
+    static func summary(of settings: SecuritySettings) -> String {
+        let hasVariables = settings.variables.contains(where: SecuritySettings.isVariable)
+        guard let path = settings.path else {
+            return "no security.toml found: "
+                + (hasVariables ? "only WEED_* variables apply" : "tokens and TLS are off")
+        }
+        return PathText.shown(path) + (hasVariables ? ", and WEED_* variables" : "")
+    }
+
+    /// Returns the directory that contains a file.
+    static func directory(of path: String) -> String {
+        path.utf8.lastIndex(of: UInt8(ascii: "/")).map { String(path[..<$0]) } ?? "."
     }
 
     /// Whether an environment variable is read here.

@@ -110,15 +110,13 @@ enum Weed {
                     Terminal.writeJSON()
                 }
                 for note in notes { Terminal.error("weed: \(note)") }
-                if task is any ServesBlobs {
-                    try TLSSetup.startServer(
-                        isMaster: !(task is VolumeCommand), isVolume: !(task is MasterCommand))
-                }
+                if let server = task as? any ServesBlobs { try TLSSetup.startServer(server) }
                 try task.run()
             }
             if let failure = Terminal.outputFailure { throw failure }
             return 0
         } catch let failure as CommandFailure {
+            for flaw in TLSSetup.commandFlaws { Terminal.error("weed: warning: \(flaw)", .warning) }
             Terminal.error("weed: \(failure.description)", .error)
             return failure.exitCode
         } catch {

@@ -57,6 +57,32 @@ import Testing
         #expect(values == ["one", "two"] && monitor.failure == nil)
     }
 
+    @Test func aFailedReloadIsRetriedAndReportedOnce() throws {
+        let permit = directory.file("permit")
+        try monitor.subscribe("waiting") { new in
+            guard new["a"] == "one" || Files.exist(permit) else { throw new.error("a", "is early") }
+            return {}
+        }
+        try directory.write("a = 'two'")
+        #expect((0..<5).compactMap { _ in monitor.poll() }.count == 1)
+        #expect(values == ["one"] && monitor.failure != nil)
+        try directory.write("", to: "permit")
+        #expect((0..<5).compactMap { _ in monitor.poll() }.count == 1)
+        #expect(values == ["one", "two"] && monitor.failure == nil)
+    }
+
+    @Test func aFileThatAnotherOneHidesIsListed() throws {
+        let later = try TemporaryDirectory()
+        let both = sources(directory.path, later.path)
+        for place in [directory, later] { try place.write("jwt.signing.key = 'one'") }
+        #expect(both.ignoredFiles(beside: try both.load(), further: []).isEmpty)
+        try later.write("jwt.signing.key = 'two'")
+        #expect(
+            both.ignoredFiles(beside: try both.load(), further: []) == [later.file("security.toml")]
+        )
+        #expect(SecuritySources.standardDirectories(home: nil).last == "/etc/weed")
+    }
+
     @Test func anEmptiedFileIsAppliedOnlyOnRequest() throws {
         try directory.write("")
         poll(times: 4)

@@ -148,6 +148,7 @@ struct CommandLineServerTests {
                 "  volume server  http://10.0.0.9:8080",
                 "  address        10.0.0.9: set by -ip",
                 "  listening on   0.0.0.0",
+                "  security       no security.toml found: tokens and TLS are off",
                 "  data           /d",
                 "  sync           none: a power failure may lose about the last 30 s of acknowledged writes",
                 "  recovery       1 volume in 12 ms",

@@ -178,6 +178,7 @@ struct CommandLineSettingsTests {
                 "  master         http://10.0.0.1:9333",
                 "  address        10.0.0.1: set by -ip",
                 "  listening on   10.0.0.1",
+                "  security       no security.toml found: tokens and TLS are off",
                 "  master state   /m",
             ])
         let volume = try Line.read(
@@ -193,6 +194,7 @@ struct CommandLineSettingsTests {
                 "                 gRPC on port 99: 10.0.0.2:8080.99",
                 "  address        10.0.0.2: set by -ip",
                 "  listening on   10.0.0.2",
+                "  security       no security.toml found: tokens and TLS are off",
                 "  masters        10.0.0.1:9333",
                 "  data           /v",
                 "  sync           always: acknowledged writes are on disk",

@@ -172,6 +172,37 @@ import Testing
         #expect(throws: SecurityError.self) { try TLSSetup.check(configuration) }
     }
 
+    @Test func allowedNamesApplyToAnHTTPSPortWithItsOwnAuthority() throws {
+        let https = "https.master.ca = '\(host)/ca.crt'\n" + identity("https.master.")
+        let policies = try plan(grpc + https + "grpc.master.allowed_commonNames = 'a.test'")
+        #expect(policies["master_http"]?.context?.options.allowedNames == ["a.test"])
+    }
+
+    @Test func onlyANewFlawBlocksAReload() throws {
+        func check(_ text: String) throws -> CertificateCheck {
+            let settings = try SecuritySettings(text: text, path: "s.toml")
+            return try CertificateCheck(TLSConfiguration(settings: settings, isMaster: true))
+        }
+        let sound = try check(grpc)
+        let excluded = try check(grpc + "grpc.volume.allowed_commonNames = 'b.test'")
+        #expect(sound.findings.isEmpty)
+        #expect(excluded.regression(from: sound)?.description.contains("is not allowed") == true)
+        #expect(excluded.regression(from: excluded) == nil)
+
+        // A lone master need not allow its own name, but a renewal must not lose a name that it had.
+        let names = "grpc.master.allowed_commonNames = 'b.test'"
+        #expect(try check(grpc + names).regression(from: sound) == nil)
+        try certs("b.test")
+        let listed = try check(grpc.replacing("a.test", with: "b.test") + names)
+        #expect(try check(grpc + names).regression(from: listed) != nil)
+    }
+
+    @Test func aFileThatTheServiceCannotReadIsNamed() {
+        let key = ["\(host)/tls.key"]
+        #expect(ServiceUser(user: geteuid(), group: getegid()).warnings(about: key).isEmpty)
+        #expect(ServiceUser(user: geteuid() + 1, group: getegid()).warnings(about: key).count == 1)
+    }
+
     @Test func theModeDecidesWhoStillUsesPlaintext() throws {
         for (mode, accepts, dials) in [
             ("allow", true, true), ("prefer", true, false), ("", false, false),

@@ -71,7 +71,7 @@ package struct AdminSession: Sendable {
             guard let status = MasterStatus(answer) else {
                 reasons.append(
                     answer.requiresTLS
-                        ? "\(master.http) requires TLS: set [https.client] in security.toml"
+                        ? "\(master.http) requires TLS: \(ClusterClient.tlsRemedy)"
                         : answer.isRefusalOrFault
                             ? "\(master.http): \(answer.failure)"
                             : "\(master.http) is not a master: it returned status \(answer.status)")

@@ -45,7 +45,7 @@ package struct MasterStatus: Sendable, Decodable {
             guard let answer = found[address] else { continue }
             if let status = MasterStatus(answer), isWanted(status) { return (address, status) }
             if answer.requiresTLS {
-                refusal = "\(address) requires TLS: set [https.client] in security.toml"
+                refusal = "\(address) requires TLS: \(ClusterClient.tlsRemedy)"
             }
             if answer.isRefusalOrFault { refusal = "\(address): \(answer.failure)" }
         }

@@ -54,6 +54,13 @@ package struct ClusterClient: Sendable {
         )
     }
 
+    /// The setting that makes this process use HTTPS.
+    static var tlsRemedy: String {
+        TLSEndpoint.httpClient.policy.context == nil
+            ? "set [https.client] in security.toml"
+            : "change tls.mode from \"allow\" to \"require\" in security.toml"
+    }
+
     // MARK: One request
 
     /// A small answer.
@@ -73,6 +80,7 @@ package struct ClusterClient: Sendable {
 
         /// What it says of a failure: the field `error`, or the text itself.
         package var complaint: String {
+            if requiresTLS { return "this port requires TLS: \(ClusterClient.tlsRemedy)" }
             if let text = decoded(Complaint.self)?.error, !text.isEmpty { return text }
             return head.header(AccessControl.refusalHeader) ?? text
         }

@@ -85,6 +85,8 @@ struct Heartbeat: Sendable {
     var peerFailures: [String: String]?
     /// The `TokenKeys.marks` of its write tokens; `nil` says nothing.
     var keyMarks: [UInt32]?
+    /// Whether the server's last reload of its security settings failed.
+    var hasFailedReload: Bool?
     /// The cluster it remembers; empty when it does not tell.
     var topologyID = ""
     /// That cluster has no master any more, as far as the server can know.

@@ -49,6 +49,7 @@ struct HeartbeatReader {
         if isFull {
             (beat.problems, beat.peerFailures) = (message.directoryProblems, message.peerFailures)
             beat.keyMarks = message.keyMarks
+            beat.hasFailedReload = message.isReloadFailing
         }
         (beat.takesDirectives, beat.isStopping) = (message.takesDirectives, message.isStopping)
         (beat.statuses, beat.absences) = (message.replicaStatuses, message.volumeAbsences)

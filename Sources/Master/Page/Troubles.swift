@@ -1,3 +1,4 @@
+import Access
 import Allocation
 import Cluster
 import Model
@@ -7,7 +8,15 @@ import Raft
 extension MasterCore {
     /// Everything that is wrong as far as this master knows.
     func troubles(_ view: ClusterView) -> [Trouble] {
-        peerTroubles + clusterTroubles(view) + accessTroubles
+        peerTroubles + failedReloads(view) + clusterTroubles(view) + accessTroubles
+    }
+
+    private func failedReloads(_ view: ClusterView) -> [Trouble] {
+        let masters =
+            (configuration.access.hasFailedReload ? [advertised] : []) + followerReloads.addresses
+        let servers = view.leader?.view.topology.sortedServers.filter(\.hasFailedReload) ?? []
+        let all = masters.map { "master \($0)" } + servers.map { "volume server \($0.url)" }
+        return all.isEmpty ? [] : [.failedReload(on: all)]
     }
 
     private func clusterTroubles(_ view: ClusterView) -> [Trouble] {

@@ -51,6 +51,7 @@ struct MasterRPC: RPCService {
             $0.topologyID = core.topologyID
             $0.topologyEpoch = core.topologyEpoch
             $0.masters = core.memberNames
+            $0.isReloadFailing = core.configuration.access.hasFailedReload
         }
     }
 

@@ -19,6 +19,7 @@ extension MasterService {
 private struct GRPCSide: RemoteSide {
     let server: RPCServer
     let channels: PeerChannels
+    let polling: Task<Void, Never>
 
     var port: Int { server.port }
     var locations: any LocationSource { RemoteLocations(channels: channels) }
@@ -38,10 +39,19 @@ private struct GRPCSide: RemoteSide {
             services: [MasterRPC(core: core, peers: calls)], loops: loops, tls: .masterGRPC,
             maxRequestBytes: RPCSettings.heartbeatBytes, fast: core.fastPath,
             connectionLimit: Topology.serverLimit + RPCServer.connectionLimit, logger: core.logger)
-        return GRPCSide(server: server, channels: channels)
+        let polling = Task {
+            while (try? await Task.sleep(for: FollowerReloads.interval)) != nil {
+                let followers = core.masterAddresses.filter { $0 != core.ownAddress }
+                await core.followerReloads.poll(core.isLeading ? followers : [], over: channels)
+            }
+        }
+        return GRPCSide(server: server, channels: channels, polling: polling)
     }
 
     func shutdown(grace: Duration) async { await server.shutdown(grace: grace) }
 
-    func close() async { await channels.close() }
+    func close() async {
+        polling.cancel()
+        await channels.close()
+    }
 }

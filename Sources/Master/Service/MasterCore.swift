@@ -77,6 +77,7 @@ final class MasterCore: Sendable {
     let hasWarnedOfPort = Atomic(false)
     /// Callers that lacked a permission which earlier releases did not require.
     let unlistedCallers = UnlistedCallers()
+    let followerReloads = FollowerReloads()
 
     /// A master that follows `consensus` from ``start()`` on.
     init(

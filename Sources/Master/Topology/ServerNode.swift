@@ -71,6 +71,8 @@ struct ServerNode {
     private(set) var peerFailures: [String: String] = [:]
     /// The `TokenKeys.marks` of its write tokens; empty if it does not tell.
     private(set) var keyMarks: [UInt32] = []
+    /// Whether the server's last reload of its security settings failed.
+    private(set) var hasFailedReload = false
     /// It takes no new volumes for as long as its operator says.
     private(set) var isInMaintenance = false
     /// It remembers this cluster, so its volumes are this cluster's.
@@ -150,6 +152,7 @@ struct ServerNode {
         if !beat.topologyID.isEmpty { isKnown = true }
         if let reported = beat.problems { problems = reported }
         if let marks = beat.keyMarks { keyMarks = marks }
+        hasFailedReload = beat.hasFailedReload ?? hasFailedReload
         if let reported = beat.peerFailures, reported != peerFailures {
             (peerFailures, areFactsStale) = (reported, true)
         }

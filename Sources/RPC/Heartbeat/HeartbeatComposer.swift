@@ -17,6 +17,7 @@ struct HeartbeatComposer {
     private var toldProblems: [String: String] = [:]
     private var toldPeerFailures: [String: String] = [:]
     private var toldKeyMarks: [UInt32] = []
+    private var toldFailedReload = false
     private var toldHeld: [VolumeID] = []
     private var toldState: UInt32 = 0
     private var toldStatuses: [VolumeID: ReplicaStatus] = [:]
@@ -72,6 +73,7 @@ struct HeartbeatComposer {
         toldProblems = report.directoryProblems
         toldPeerFailures = report.peerFailures
         toldKeyMarks = report.keyMarks
+        toldFailedReload = report.hasFailedReload
         toldHeld = report.heldVolumes
         toldState = report.stateVersion
         toldClosed = report.closedDirectories
@@ -107,6 +109,7 @@ struct HeartbeatComposer {
         message.directoryProblems = report.directoryProblems
         message.peerFailures = report.peerFailures
         message.keyMarks = report.keyMarks
+        message.isReloadFailing = report.hasFailedReload
         return message
     }
 
@@ -114,7 +117,7 @@ struct HeartbeatComposer {
         report.directorySlots != toldSlots || report.directoryProblems != toldProblems
             || report.stateVersion != toldState || report.heldVolumes != toldHeld
             || report.closedDirectories != toldClosed || report.peerFailures != toldPeerFailures
-            || report.keyMarks != toldKeyMarks
+            || report.keyMarks != toldKeyMarks || report.hasFailedReload != toldFailedReload
     }
 
     /// The whole list.

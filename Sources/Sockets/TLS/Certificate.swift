@@ -49,9 +49,33 @@ public struct CertificateSummary: Sendable, Equatable {
         unsafe X509_check_issued(pointer, other.pointer) == X509_V_OK
     }
 
+    /// The common name of the issuer; empty if it has none.
+    var issuerName: String {
+        unsafe Certificate.commonName(in: X509_get_issuer_name(pointer)) ?? ""
+    }
+
+    /// How HTTPS clients match a host name: only against the alternative names, as SeaweedFS does.
+    static let hostFlags = UInt32(
+        X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS)
+
+    /// Returns a host as certificates spell it: without an IPv6 zone or a final dot.
+    static func name(ofHost host: String) -> String {
+        guard IPAddress(host) == nil else { return String(host.prefix { $0 != "%" }) }
+        return host.hasSuffix(".") ? String(host.dropLast()) : host
+    }
+
+    func isValid(forHost host: String) -> Bool {
+        let name = Certificate.name(ofHost: host)
+        guard IPAddress(host) == nil else { return unsafe X509_check_ip_asc(pointer, name, 0) == 1 }
+        return unsafe X509_check_host(pointer, name, 0, Certificate.hostFlags, nil) == 1
+    }
+
     /// The last common name of the subject, which is the one that SeaweedFS compares.
     static func commonName(of certificate: OpaquePointer?) -> String? {
-        let subject = unsafe X509_get_subject_name(certificate)
+        unsafe commonName(in: X509_get_subject_name(certificate))
+    }
+
+    private static func commonName(in subject: OpaquePointer?) -> String? {
         var index: CInt = -1
         while case let next = unsafe X509_NAME_get_index_by_NID(subject, NID_commonName, index),
             next >= 0

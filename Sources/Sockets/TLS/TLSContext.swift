@@ -139,9 +139,24 @@ internal import COpenSSL
             unsafe X509_STORE_CTX_free(chain)
             ERR_clear_error()
         }
-        return unsafe X509_STORE_CTX_init(
-            chain, SSL_CTX_get_cert_store(pointer), leaf, SSL_get_peer_cert_chain(ssl)) == 1
-            && X509_STORE_CTX_set_default(chain, "ssl_client") == 1 && verify(chain)
+        return unsafe prepareVerification(
+            chain, of: leaf, SSL_get_peer_cert_chain(ssl), as: .client)
+            && verify(chain)
+    }
+
+    /// Sets up an `X509_STORE_CTX` as a handshake does; returns false if OpenSSL fails.
+    func prepareVerification(
+        _ verification: OpaquePointer?, of leaf: OpaquePointer, _ intermediates: OpaquePointer?,
+        as side: TLSOptions.Side
+    ) -> Bool {
+        let store = unsafe SSL_CTX_get_cert_store(pointer)
+        guard unsafe X509_STORE_CTX_init(verification, store, leaf, intermediates) == 1 else {
+            return false
+        }
+        unsafe X509_VERIFY_PARAM_set_auth_level(
+            X509_STORE_CTX_get0_param(verification), SSL_CTX_get_security_level(pointer))
+        let purpose = side == .client ? "ssl_client" : "ssl_server"
+        return unsafe X509_STORE_CTX_set_default(verification, purpose) == 1
     }
 
     private func verify(_ chain: OpaquePointer?) -> Bool {

@@ -53,6 +53,8 @@ public struct TLSOptions: Sendable, Equatable {
     public var maximumVersion = Version.tls13
     /// IANA names of the cipher suites for TLS 1.2; empty for ECDHE with AES-GCM or ChaCha20.
     public var cipherSuites: [String] = []
+    /// The advice in a client's error if the server does not use TLS.
+    package var plaintextRemedy: String?
 
     /// Options with the default versions and ciphers, and no restriction of names.
     public init(side: Side, identity: TLSIdentity?, trust: Trust) {
@@ -96,4 +98,7 @@ public struct PEMFile: Sendable, Equatable, CustomStringConvertible {
         description = name
         self.bytes = bytes
     }
+
+    /// Whether another file has the same contents, whatever its name.
+    package func hasContents(of other: PEMFile) -> Bool { bytes == other.bytes }
 }

@@ -61,17 +61,14 @@ internal import Glibc
         guard unsafe list.isEmpty || SSL_set_alpn_protos(ssl, list, UInt32(list.count)) == 0 else {
             return false
         }
-        let isAddress = IPAddress(host) != nil
-        var name = isAddress ? String(host.prefix { $0 != "%" }) : host
-        if name.hasSuffix(".") { name.removeLast() }
-        if !isAddress {
+        let name = Certificate.name(ofHost: host)
+        if IPAddress(host) == nil {
             var text = Array(name.utf8CString)
             unsafe SSL_ctrl(
                 ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, Int(TLSEXT_NAMETYPE_host_name), &text)
         }
         guard context.options.verifiesHost else { return true }
-        unsafe SSL_set_hostflags(
-            ssl, UInt32(X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))
+        unsafe SSL_set_hostflags(ssl, Certificate.hostFlags)
         // An empty name would switch the check off.
         return unsafe !name.isEmpty && SSL_set1_host(ssl, name) == 1
     }
@@ -187,17 +184,26 @@ internal import Glibc
         } else if code == SSL_R_CERTIFICATE_VERIFY_FAILED {
             let text = unsafe String(cString: X509_verify_cert_error_string(verdict))
             fail("the peer's certificate is not trusted: \(text)")
-        } else if code == SSL_R_WRONG_VERSION_NUMBER, !isEstablished {
-            fail("the peer does not use TLS on this port")
+        } else if TLSSession.signsOfPlaintext.contains(code), !isEstablished {
+            let remedy = context.options.plaintextRemedy.map { " (\($0))" } ?? ""
+            fail("the peer does not use TLS on this port" + remedy)
         } else if TLSSession.certificateAlerts.contains(code - SSL_AD_REASON_OFFSET), !hasReceived {
             // In TLS 1.3 a client learns this only after its own part of the handshake.
             isEstablished = false
-            fail("the peer rejected our certificate: \(reason)")
+            let remedy =
+                context.options.identity == nil
+                ? " (none is configured: set https.client.cert and https.client.key)" : ""
+            fail("the peer rejected our certificate: \(reason)" + remedy)
         } else {
             fail(reason)
         }
         return -Int(EPROTO)
     }
+
+    /// A master sends the alert if it uses TLS for only one of the two protocols on its HTTP port.
+    private static let signsOfPlaintext = [
+        SSL_R_WRONG_VERSION_NUMBER, SSL_AD_REASON_OFFSET + SSL_AD_NO_APPLICATION_PROTOCOL,
+    ]
 
     private static let certificateAlerts = [
         SSL_AD_BAD_CERTIFICATE, SSL_AD_UNSUPPORTED_CERTIFICATE, SSL_AD_CERTIFICATE_EXPIRED,

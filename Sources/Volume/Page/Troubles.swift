@@ -1,3 +1,4 @@
+import Access
 import Model
 import Needles
 import Pages
@@ -48,7 +49,8 @@ extension VolumeService {
 
     /// Everything that is wrong as far as this server knows.
     func troubles(_ directories: [DirectoryRow], _ volumes: [VolumeInfo]) -> [Trouble] {
-        diskTroubles(directories) + volumeTroubles(volumes, directories)
+        let reload = configuration.access.hasFailedReload ? [Trouble.failedReload(on: [url])] : []
+        return diskTroubles(directories) + volumeTroubles(volumes, directories) + reload
             + [damagedFiles, lostData, owedCopies, waitingReplicas, unheard, opening, maintenance]
             .compactMap(\.self)
     }

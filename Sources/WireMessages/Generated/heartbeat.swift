@@ -60,6 +60,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     private var _replicaDigest: UInt64?
     public var peerFailures: [String: String] = [:]
     public var keyMarks: [UInt32] = []
+    public var isReloadFailing = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -102,6 +103,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1011: try reader.read(&_replicaDigest)
         case 1012: try reader.read(&peerFailures)
         case 1013: try reader.read(&keyMarks)
+        case 1014: try reader.read(&isReloadFailing)
         default: reader.keep()
         }
     }
@@ -144,6 +146,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1011, _replicaDigest)
         writer.write(1012, peerFailures)
         writer.write(1013, keyMarks)
+        writer.write(1014, isReloadFailing)
     }
 }
 

@@ -808,6 +808,7 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
     public var topologyID = ""
     public var masters: [String] = []
     public var topologyEpoch: UInt64 = 0
+    public var isReloadFailing = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -824,6 +825,7 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         case 1001: try reader.read(&topologyID)
         case 1002: try reader.read(&masters)
         case 1003: try reader.read(&topologyEpoch)
+        case 1004: try reader.read(&isReloadFailing)
         default: reader.keep()
         }
     }
@@ -840,6 +842,7 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         writer.write(1001, topologyID)
         writer.write(1002, masters)
         writer.write(1003, topologyEpoch)
+        writer.write(1004, isReloadFailing)
     }
 }
 

@@ -11,6 +11,7 @@ final class AccessSettings: Sendable {
     private let flags: Mutex<Flags>
     private let isInsecure: Bool
     private let ownAddress: String
+    private let optionsPath: String?
 
     /// The flags that SIGHUP reads again.
     private struct Flags {
@@ -27,6 +28,7 @@ final class AccessSettings: Sendable {
         self.flags = Mutex(try Flags(flags))
         isInsecure = flags.isInsecure
         self.ownAddress = ownAddress
+        optionsPath = flags.optionsPath
         control = AccessControl()
         do {
             try prepare(security)()
@@ -104,13 +106,8 @@ final class AccessSettings: Sendable {
     /// What leaves the server less protected than its settings suggest.
     func warnings(_ security: SecuritySettings) -> [String] {
         let policy = control.policy
-        var lines = UnknownSettings(security).warnings
-        if security["https.master.cert"] ?? security["https.volume.cert"] != nil,
-            (try? security.flag("https.client.enabled")) != true
-        {
-            lines.append(
-                "https.client.enabled is not true: requests to other servers use plaintext")
-        }
+        var lines =
+            UnknownSettings(security).warnings + ignoredFiles(security) + Self.httpsGaps(security)
         if policy.hasKeys, security["grpc.ca"] == nil {
             lines.append(
                 policy.isInsecure && !policy.hasWhiteList
@@ -122,6 +119,46 @@ final class AccessSettings: Sendable {
         for (section, keys) in [("", policy.writeTokens), (".read", policy.readTokens)]
         where keys.hasKey && !keys.isRequired {
             lines.append("jwt.signing\(section).enforce is false: tokens are issued, not required")
+        }
+        if security["grpc.ca"] != nil, policy.isInsecure || policy.hasWhiteList {
+            for role in ["master", "volume"]
+            where security["grpc.\(role).allowed_commonNames"]
+                ?? security["grpc.allowed_wildcard_domain"] != nil
+                && security["https.\(role).ca"] == nil
+            {
+                lines.append(
+                    "allowed names do not protect the \(role) HTTP port from callers that are admitted "
+                        + "by address: set https.\(role).ca to require a certificate there")
+            }
+        }
+        return lines
+    }
+
+    private func ignoredFiles(_ security: SecuritySettings) -> [String] {
+        let further = optionsPath.map { [SecurityFile.directory(of: $0)] } ?? []
+        return SecurityFile.sources.ignoredFiles(beside: security, further: further).map { path in
+            security.path.map {
+                "\(path) is ignored because \($0) is read instead: merge the files"
+            }
+                ?? "\(path) is ignored: set -config_dir, or move it to \(SecuritySources.packageDirectory)"
+        }
+    }
+
+    /// Describes HTTPS settings with which servers or commands cannot reach each other.
+    private static func httpsGaps(_ security: SecuritySettings) -> [String] {
+        let plain = ["master", "volume"].filter { security["https.\($0).cert"] == nil }
+        guard (try? security.flag("https.client.enabled")) == true else {
+            return plain.count == 2
+                ? [] : ["https.client.enabled is not true: requests to other servers use plaintext"]
+        }
+        var lines = plain.map {
+            "https.client.enabled is set, but https.\($0).cert is not: commands and servers cannot "
+                + "reach a \($0) HTTP port without HTTPS"
+        }
+        for name in ["https.master.ca", "https.volume.ca"]
+        where security[name] != nil && security["https.client.cert"] == nil {
+            lines.append(
+                "\(name) is set, but https.client.cert is not: other servers will refuse this one")
         }
         return lines
     }

@@ -1,3 +1,4 @@
+internal import Access
 internal import Glibc
 internal import Metrics
 internal import Platform
@@ -14,6 +15,9 @@ final class MetricsSources: Sendable {
 
     private let sources = Mutex<[(part: String, write: Source)]>([])
     private let startSeconds = clock(CLOCK_REALTIME)
+    private let access: AccessControl
+
+    init(access: AccessControl) { self.access = access }
 
     /// Adds a part, by the name that the original's metrics give it.
     func add(_ part: String, _ write: @escaping Source) {
@@ -25,6 +29,11 @@ final class MetricsSources: Sendable {
         var text = MetricsText()
         writeProcess(to: &text)
         TLSStatus().writeMetrics(to: &text)
+        text.gauge(
+            "weed_security_reload_failed", "1 if the last reload of the security settings failed."
+        ) {
+            $0.add(access.hasFailedReload ? 1 : 0)
+        }
         for (part, write) in sources.withLock({ $0 }) where only == nil || only == part {
             text.gauge(
                 "SeaweedFS_\(part)_start_time_seconds",

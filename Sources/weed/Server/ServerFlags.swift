@@ -12,6 +12,7 @@ struct ProcessFlags {
     let metricsPort: Int
     let metricsIP: String?
     let isLogJSON: Bool
+    let optionsPath: String?
 
     init(_ flags: FlagReader) {
         ip = flags.optional(
@@ -55,6 +56,7 @@ struct ProcessFlags {
         ).flatMap { $0.isEmpty ? nil : $0 }
         isLogJSON = flags.isOn(
             "log_json", "Log one JSON object per line, with UTC timestamps.")
+        optionsPath = flags.optionsPath
         flags.takeForeignServerFlags()
     }
 }

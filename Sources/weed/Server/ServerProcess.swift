@@ -5,7 +5,6 @@ internal import HTTPServer
 internal import Log
 internal import Platform
 internal import Raft
-internal import Security
 internal import Sockets
 
 /// The process of a server: starts everything, says so, waits for a signal, stops everything.
@@ -84,7 +83,8 @@ struct ServerProcess: Sendable {
         var departure: Departure?
         repeat {
             let context = Context(
-                loops: loops, logger: logger, listening: listening, metrics: MetricsSources(),
+                loops: loops, logger: logger, listening: listening,
+                metrics: MetricsSources(access: settings.access.control),
                 departure: departure, restart: { ending.restart(for: $0) },
                 fail: { ending.stop(failure: $0) })
             try await serve(context, signals, until: ending)
@@ -116,9 +116,8 @@ struct ServerProcess: Sendable {
                     + "exit immediately")
             ending.stop(failure: nil)
         }
-        let security = try SecurityFile.monitor()
-        try subscribe(to: security)
-        let watching = Task { await ServerProcess.watch(security) }
+        let security = try SecurityReloader(settings.access, logger: logger)
+        let watching = Task { await security.watch() }
         signals.onReload { Task { await reload(running, security) } }
         async let ended: Void = {
             await ending.wait()
@@ -134,42 +133,9 @@ struct ServerProcess: Sendable {
         await ended
     }
 
-    /// Keeps the access policy current, and warns of gaps in it.
-    private func subscribe(to security: SecurityMonitor) throws {
-        try security.subscribe("access") { [access = settings.access, logger] new in
-            let apply = try access.prepare(new)
-            return {
-                apply()
-                for line in access.warnings(new) { logger.warning("\(line)") }
-            }
-        }
-    }
-
-    /// Reloads the security settings whenever their files change.
-    private static func watch(_ security: SecurityMonitor) async {
-        while (try? await Task.sleep(for: SecurityMonitor.pollInterval)) != nil {
-            switch security.poll() {
-            case .success: Terminal.error("weed: security settings changed and were reloaded")
-            case .failure(let error):
-                Terminal.error("weed: security settings not reloaded: \(error)", .error)
-            case nil: break
-            }
-        }
-    }
-
     /// Reloads the security settings and the white list, and looks for new volumes.
-    private func reload(_ running: Running, _ security: SecurityMonitor) async {
-        do {
-            if case .run(let task, _) = try Weed.read(Weed.arguments),
-                let command = task as? any ServesBlobs
-            {
-                try settings.access.update(command.process)
-            }
-            try security.reload()
-            Terminal.error("weed: SIGHUP: security settings reloaded")
-        } catch {
-            Terminal.error("weed: SIGHUP: security settings not reloaded: \(error)", .error)
-        }
+    private func reload(_ running: Running, _ security: SecurityReloader) async {
+        await security.reload()
         do {
             for line in try await running.loadNewVolumes() {
                 Terminal.error("weed: SIGHUP: \(line)")

@@ -1,6 +1,7 @@
 internal import ClusterClient
 internal import Model
 internal import Platform
+internal import Security
 internal import Sockets
 
 /// What a start found and did, for the lines it prints; parts that did not start are `nil`.
@@ -56,6 +57,9 @@ struct StartReport {
                 "\(masterHost): stored in the master's directory; override with -ip=<host>")
         }
         add("listening on", listening?.text ?? facts.process.bind)
+        if let security = try? SecurityFile.monitor().current {
+            add("security", SecurityFile.summary(of: security))
+        }
         for (index, line) in TLSStatus().reportLines.enumerated() {
             add(index == 0 ? "TLS" : "", line)
         }

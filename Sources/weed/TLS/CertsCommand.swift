@@ -1,5 +1,6 @@
 internal import ClusterClient
 internal import Flags
+internal import Model
 internal import Platform
 internal import Sockets
 
@@ -81,6 +82,40 @@ struct CertsCommand: Runnable {
                 hosts: names + ownMachine.filter { !names.contains($0) })
         }
         try write("client", in: target, name: "client", hosts: [])
+        Terminal.out("\nNext steps:")
+        for (index, step) in nextSteps(hasNewAuthority: target.isNew).enumerated() {
+            Terminal.out("  \(index + 1). \(step)")
+        }
+    }
+
+    private func nextSteps(hasNewAuthority: Bool) -> [String] {
+        let root = PathText.shown(directory).shellWord
+        let destination = PathText.shown(installDirectory).shellWord
+        var steps =
+            isInPlace
+            ? [
+                "Start each server with -config_dir=\(root)/hosts/<host>.",
+                "Run commands with -config_dir=\(root)/client.",
+            ]
+            : [
+                "Install each host's files on that host, for the user that runs weed:\n"
+                    + "       install -D -o weed -m 600 -t \(destination) \(root)/hosts/<host>/*",
+                "Copy \(root)/client/* to \(destination) on machines that only run commands.",
+            ]
+        steps.append("Check the result: weed cluster status -master=<host:port>")
+        if mode != "require" {
+            steps.append(
+                "Change tls.mode to \(mode == "allow" ? "prefer, then to " : "")require, on all "
+                    + "servers and clients. Then set jwt.signing.enforce and guard.enforce to true."
+            )
+        }
+        steps.append("Keep \(root)/ca off the servers.")
+        if hasNewAuthority {
+            steps.append(
+                "Only if this CA replaces another: follow \"Rotating the CA\" in the manual instead, "
+                    + "because these files have a new token key.")
+        }
+        return steps
     }
 
     /// Writes the directory of a server, or without `hosts` that of a client.

@@ -1,3 +1,4 @@
+internal import Platform
 internal import RaftNode
 internal import Security
 internal import Sockets
@@ -6,15 +7,19 @@ internal import Sockets
 ///
 /// Settings that are given in part are errors: they must not be taken for "no TLS".
 struct TLSConfiguration {
-    let settings: SecuritySettings
+    var settings: SecuritySettings
     /// Whether this process runs a master.
     var isMaster = false
     /// Whether this process runs a volume server.
     var isVolume = false
+    /// The host that this server advertises, and whether `-ip` names it; `nil` for a command.
+    var host: (name: String, isGiven: Bool)?
+
+    /// The servers of this process, as the settings name them.
+    var roles: [String] { (isMaster ? ["master"] : []) + (isVolume ? ["volume"] : []) }
 
     /// The files that the settings name for this process.
     var files: [String] {
-        let roles = (isMaster ? ["master"] : []) + (isVolume ? ["volume"] : [])
         let names =
             roles.flatMap { role in
                 TLSConfiguration.identityKeys.map { "grpc.\(role).\($0)" }
@@ -92,7 +97,7 @@ struct TLSConfiguration {
 
     // MARK: - Sections
 
-    private func grpc(
+    func grpc(
         _ role: String, _ side: TLSOptions.Side, _ name: String
     ) throws(SecurityError) -> TLSOptions? {
         let section = "grpc.\(role)"
@@ -114,13 +119,20 @@ struct TLSConfiguration {
         }
         var options = TLSOptions(side: side, identity: identity, trust: .authorities(authorities))
         options.applicationProtocol = name
-        guard side == .server else { return options }
-        options.allowedNames = settings.list("\(section).allowed_commonNames")
-        options.allowedSuffix = settings["grpc.allowed_wildcard_domain"] ?? ""
-        return try restricted(options)
+        guard side == .client else { return try restricted(withNames(of: role, options)) }
+        options.plaintextRemedy = "servers need [grpc.master] or [grpc.volume] in security.toml"
+        return options
     }
 
-    private func https(_ role: String) throws(SecurityError) -> TLSOptions? {
+    /// Returns a listener's options with the common names that its role allows.
+    func withNames(of role: String, _ options: TLSOptions) -> TLSOptions {
+        var options = options
+        options.allowedNames = settings.list("grpc.\(role).allowed_commonNames")
+        options.allowedSuffix = settings["grpc.allowed_wildcard_domain"] ?? ""
+        return options
+    }
+
+    func https(_ role: String) throws(SecurityError) -> TLSOptions? {
         let section = "https.\(role)"
         let authorities = try file("\(section).ca")
         guard let identity = try identity("\(section).") else {
@@ -137,17 +149,16 @@ struct TLSConfiguration {
             case .authorities(let file) = mutual.trust
         {
             options.trust = .optional(file)
-            (options.allowedNames, options.allowedSuffix) = (
-                mutual.allowedNames, mutual.allowedSuffix
-            )
         }
-        return try restricted(options)
+        return try restricted(withNames(of: role, options))
     }
 
-    private func httpClient() throws(SecurityError) -> TLSOptions? {
+    func httpClient() throws(SecurityError) -> TLSOptions? {
         guard try settings.flag("https.client.enabled") == true else { return nil }
         var options = TLSOptions(
             side: .client, identity: try identity("https.client."), trust: .unverified)
+        options.plaintextRemedy =
+            "https.client.enabled needs [https.master] on masters and [https.volume] on volume servers"
         if try settings.flag("https.client.insecure_skip_verify") == true { return options }
         let authorities = try file("https.client.ca")
         if authorities == nil, options.identity != nil {
@@ -195,7 +206,7 @@ struct TLSConfiguration {
         }
     }
 
-    private func file(_ name: String) throws(SecurityError) -> PEMFile? {
+    func file(_ name: String) throws(SecurityError) -> PEMFile? {
         guard let path = settings[name] else { return nil }
         // Errors quote the path, which must not turn out to be the key itself, as PEM or in base64.
         guard !path.contains("-----"), !path.contains("\n"), !path.hasPrefix("LS0tLS")
@@ -204,7 +215,28 @@ struct TLSConfiguration {
             return PEMFile(
                 name: "\(path) (\(name))", bytes: Array(try SettingsText.read(path).utf8))
         } catch {
-            throw settings.error(name, "cannot be read: \(error)")
+            throw settings.error(name, "cannot be read: \(error)" + adviceIfNotInstalled(path))
         }
+    }
+
+    /// Explains a missing file that lies beside `security.toml`, as in the output of `weed certs`.
+    private func adviceIfNotInstalled(_ path: String) -> String {
+        guard let own = settings.path, let name = path.split(separator: "/").last else { return "" }
+        let nearby = "\(SecurityFile.directory(of: own))/\(name)"
+        guard !PosixDisk().exists(path), PosixDisk().exists(nearby) else { return "" }
+        return "; copy \(nearby) there, or create the files with weed certs -inPlace"
+    }
+}
+
+extension TLSConfiguration {
+    /// The configuration of the server that `command` starts.
+    init(_ settings: SecuritySettings, for command: any ServesBlobs) {
+        let flags = command.process
+        let address = try? AdvertisedAddress.choose(
+            flag: flags.ip.map(AdvertisedAddress.bare), bind: flags.bind.map(AdvertisedAddress.bare)
+        )
+        self.init(
+            settings: settings, isMaster: !(command is VolumeCommand),
+            isVolume: !(command is MasterCommand), host: address.map { ($0.host, flags.ip != nil) })
     }
 }

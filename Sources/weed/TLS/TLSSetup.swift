@@ -1,13 +1,17 @@
 internal import ClusterClient
 internal import Log
-internal import Platform
 internal import Security
 internal import Sockets
+internal import Synchronization
 
 /// Puts the TLS settings of this process into effect.
 enum TLSSetup {
     /// How often the refused connections of a listener are logged at most.
     private static let logInterval = Duration.seconds(10)
+    /// The certificates that a server uses; `nil` until it has started.
+    private static let installed = Mutex<CertificateCheck?>(nil)
+    /// The settings that a command has connected with; `nil` if it has made no connection.
+    private static let commandSettings = Mutex<SecuritySettings?>(nil)
 
     /// Makes every connection of a command follow the settings; if they are broken, it fails.
     static func prepareCommand() {
@@ -16,6 +20,7 @@ enum TLSSetup {
                 do {
                     let settings = try SecurityFile.monitor().current
                     try UnknownSettings(settings).check()
+                    commandSettings.withLock { $0 = settings }
                     return try TLSConfiguration(settings: settings).policy(for: endpoint)
                 } catch {
                     return .unavailable("\(error)")
@@ -24,41 +29,57 @@ enum TLSSetup {
         }
     }
 
+    /// The flaws of a command's certificates, which may explain its failure; a peer's alert names none.
+    static var commandFlaws: [CertificateCheck.Finding] {
+        guard let settings = commandSettings.withLock({ $0 }) else { return [] }
+        return (try? CertificateCheck(TLSConfiguration(settings: settings)))?.findings ?? []
+    }
+
     /// Applies a server's settings now, and again whenever they or their files change.
-    static func startServer(isMaster: Bool, isVolume: Bool) throws(CommandFailure) {
+    static func startServer(_ command: any ServesBlobs) throws(CommandFailure) {
         let monitor = try SecurityFile.monitor()
         for endpoint in TLSEndpoint.all { endpoint.apply(.plaintext) }
+        let first = TLSConfiguration(monitor.current, for: command)
         let configuration = { @Sendable (settings: SecuritySettings) in
-            TLSConfiguration(settings: settings, isMaster: isMaster, isVolume: isVolume)
+            var next = first
+            next.settings = settings
+            return next
         }
         do {
             try monitor.subscribe(
                 "tls", files: { configuration($0).files },
-                prepare: { settings in
-                    let policies = try plan(configuration(settings), replacing: \.policy)
-                    return { for (endpoint, policy) in policies { endpoint.apply(policy) } }
-                })
+                prepare: { try prepare(configuration($0)) })
         } catch {
             throw .state("\(error)")
         }
         Task { await logRefusals() }
     }
 
-    /// Loads the certificates as a server's start does, and also throws for one that is not valid now.
-    static func check(_ configuration: TLSConfiguration) throws(SecurityError) {
-        for (_, policy) in try plan(configuration, replacing: { _ in .plaintext }) {
-            guard let context = policy.context, let first = context.firstToExpire,
-                let chain = context.options.identity?.chain
-            else { continue }
-            guard first.notAfter >= WallClock.seconds else {
-                throw SecurityError(
-                    "\(chain)\(first == context.certificate ? "" : ": its issuer") has expired: renew it"
-                )
-            }
-            guard context.certificate?.notBefore ?? 0 <= WallClock.seconds else {
-                throw SecurityError("\(chain) is not valid yet: check the clock")
-            }
+    /// Validates a configuration, and returns the closure that applies it.
+    ///
+    /// At start a flaw is only a warning: peers may have other settings, and there is no fallback.
+    private static func prepare(_ configuration: TLSConfiguration) throws(SecurityError) -> () ->
+        Void
+    {
+        let policies = try plan(configuration, replacing: \.policy)
+        let check = try CertificateCheck(configuration)
+        if let current = installed.withLock({ $0 }), let flaw = check.regression(from: current) {
+            throw SecurityError("\(flaw)")
         }
+        return {
+            for (endpoint, policy) in policies { endpoint.apply(policy) }
+            installed.withLock { $0 = check }
+            for flaw in check.findings { Terminal.error("weed: warning: \(flaw)", .warning) }
+        }
+    }
+
+    /// Loads and verifies the certificates for `weed config`; returns the flaws that may be harmless.
+    @discardableResult
+    static func check(_ configuration: TLSConfiguration) throws(SecurityError) -> [String] {
+        _ = try plan(configuration) { _ in .plaintext }
+        let findings = try CertificateCheck(configuration).findings
+        if let first = findings.first, first.isFatal { throw SecurityError("\(first)") }
+        return findings.map(\.description)
     }
 
     /// The policy of every endpoint; throws if any is unusable, or may not replace the `current` one.
@@ -74,12 +95,6 @@ enum TLSSetup {
                 throw SecurityError(
                     "\(settings): this would switch TLS off for \(endpoint.name); if that is "
                         + "intended, set tls.mode = \"allow\" first, or restart")
-            }
-            if let before = old.context?.certificate, let after = new.context?.certificate,
-                after != before, let chain = new.context?.options.identity?.chain,
-                after.notAfter < WallClock.seconds
-            {
-                throw SecurityError("\(chain) has expired")
             }
             policies.append((endpoint, new))
         }

@@ -1,0 +1,61 @@
+internal import Access
+internal import Flags
+internal import Log
+internal import Security
+
+/// Reloads a server's security settings, logs each outcome, and publishes it for status and metrics.
+actor SecurityReloader {
+    private let monitor: SecurityMonitor
+    private let access: AccessSettings
+    /// Whether the last SIGHUP could not read the options file; only another SIGHUP reads it again.
+    private var hasInvalidOptions = false
+
+    /// Applies the access settings, and logs the gaps in them now and after every reload.
+    init(_ access: AccessSettings, logger: Logger) throws {
+        monitor = try SecurityFile.monitor()
+        self.access = access
+        try monitor.subscribe("access") { new in
+            let apply = try access.prepare(new)
+            return {
+                apply()
+                for line in access.warnings(new) { logger.warning("\(line)") }
+            }
+        }
+    }
+
+    /// Reloads whenever the files change, until the task is cancelled.
+    func watch() async {
+        while (try? await Task.sleep(for: SecurityMonitor.pollInterval)) != nil {
+            let outcome = monitor.poll()
+            publish()
+            switch outcome {
+            case .success: Terminal.error("weed: security settings changed and were reloaded")
+            case .failure(let error):
+                Terminal.error("weed: security settings not reloaded: \(error)", .error)
+            case nil: break
+            }
+        }
+    }
+
+    /// Handles SIGHUP, which also rereads the white list in the options file.
+    func reload() {
+        defer { publish() }
+        do {
+            hasInvalidOptions = true
+            if case .run(let task, _) = try Weed.read(Weed.arguments),
+                let command = task as? any ServesBlobs
+            {
+                try access.update(command.process)
+            }
+            hasInvalidOptions = false
+            try monitor.reload()
+            Terminal.error("weed: SIGHUP: security settings reloaded")
+        } catch {
+            Terminal.error("weed: SIGHUP: security settings not reloaded: \(error)", .error)
+        }
+    }
+
+    private func publish() {
+        access.control.hasFailedReload = hasInvalidOptions || monitor.failure != nil
+    }
+}
