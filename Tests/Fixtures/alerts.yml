@@ -25,3 +25,10 @@ tests:
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname=~"WeedBackup.*"})', eval_time: 48h, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="WeedBackupTooOld", alertstate="firing"})', eval_time: 49h30m, exp_samples: [{value: 1}]}
+  - name: a reload keeps failing
+    interval: 1m
+    input_series:
+      - {series: 'weed_security_reload_failed{instance="a"}', values: 0 1x10}
+      - {series: 'weed_security_reload_failed{instance="b"}', values: 0 1 0x9}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedSecurityReloadFailed", alertstate="firing"})', eval_time: 8m, exp_samples: [{value: 1}]}

@@ -170,8 +170,10 @@ extension HeartbeatClient {
                     })
             }
         } catch {
+            guard error.kind == .refused else { return error.kind == .unreachable ? nil : false }
             // A master that denies access has not decided yet, and its white list may be corrected.
-            return error.kind == .unreachable || error.kind == .refused ? nil : false
+            logger.warning("cannot join cluster \(found.cluster): \(error)")
+            return nil
         }
         guard let answer, answer.topologyID == found.cluster, PeerAddress(answer.leader) == master
         else { return nil }

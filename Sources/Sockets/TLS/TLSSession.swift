@@ -190,9 +190,14 @@ internal import Glibc
         } else if TLSSession.certificateAlerts.contains(code - SSL_AD_REASON_OFFSET), !hasReceived {
             // In TLS 1.3 a client learns this only after its own part of the handshake.
             isEstablished = false
-            let remedy =
-                context.options.identity == nil
-                ? " (none is configured: set https.client.cert and https.client.key)" : ""
+            var remedy = ""
+            if context.options.identity == nil {
+                remedy = " (none is configured: set https.client.cert and https.client.key)"
+            } else if code == SSL_AD_REASON_OFFSET + SSL_AD_BAD_CERTIFICATE,
+                context.options.side == .client
+            {
+                remedy = " (check the server's allowed_commonNames; its log gives the reason)"
+            }
             fail("the peer rejected our certificate: \(reason)" + remedy)
         } else {
             fail(reason)
