@@ -186,15 +186,34 @@ import Testing
         let sound = try check(grpc)
         let excluded = try check(grpc + "grpc.volume.allowed_commonNames = 'b.test'")
         #expect(sound.findings.isEmpty)
-        #expect(excluded.regression(from: sound)?.description.contains("is not allowed") == true)
+        #expect(excluded.regression(from: sound)?.contains("is not allowed") == true)
         #expect(excluded.regression(from: excluded) == nil)
 
-        // A lone master need not allow its own name, but a renewal must not lose a name that it had.
-        let names = "grpc.master.allowed_commonNames = 'b.test'"
-        #expect(try check(grpc + names).regression(from: sound) == nil)
+        // A lone master may start without allowing its own name, but others may have joined it since.
+        let withoutOwnName = try check(grpc + "grpc.master.allowed_commonNames = 'b.test'")
+        #expect(withoutOwnName.findings.map(\.isFatal) == [false])
+        #expect(withoutOwnName.regression(from: sound) != nil)
+
+        let next = try TemporaryDirectory("weed-tls")
+        try Line.read(CertsCommand.self, ["certs", "-dir=\(next.path)", "a.test"]).run()
+        let rotated = grpc.replacing(directory.path, with: next.path)
+        #expect(try check(rotated).regression(from: sound)?.contains("replaced together") == true)
+        let both = [directory, next].flatMap { Files.read($0.file("ca/ca.crt")) ?? [] }
+        try Data(both).write(to: URL(filePath: next.file("hosts/a.test/ca.crt")))
+        #expect(try check(rotated).regression(from: sound) == nil)
+    }
+
+    @Test func aRenewalKeepsThePublicName() throws {
         try certs("b.test")
-        let listed = try check(grpc.replacing("a.test", with: "b.test") + names)
-        #expect(try check(grpc + names).regression(from: listed) != nil)
+        let command = try Line.read(
+            VolumeCommand.self, ["volume", "-publicUrl=https://a.test:8443"])
+        let checks = try ["a.test", "b.test"].map { name in
+            let text = identity("https.volume.").replacing("a.test", with: name)
+            return try CertificateCheck(
+                TLSConfiguration(SecuritySettings(text: text, path: "s.toml"), for: command))
+        }
+        #expect(checks[1].findings.isEmpty)
+        #expect(checks[1].regression(from: checks[0])?.contains("-publicUrl") == true)
     }
 
     @Test func aFileThatTheServiceCannotReadIsNamed() {

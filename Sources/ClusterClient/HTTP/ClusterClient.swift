@@ -55,7 +55,7 @@ package struct ClusterClient: Sendable {
     }
 
     /// The setting that makes this process use HTTPS.
-    static var tlsRemedy: String {
+    package static var tlsRemedy: String {
         TLSEndpoint.httpClient.policy.context == nil
             ? "set [https.client] in security.toml"
             : "change tls.mode from \"allow\" to \"require\" in security.toml"

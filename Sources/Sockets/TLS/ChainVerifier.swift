@@ -5,10 +5,14 @@ package struct ChainFlaw: Sendable, Equatable {
     /// What is wrong, and what to do.
     package let text: String
     /// The code of OpenSSL's verifier.
-    fileprivate let code: CInt
+    package let code: CInt
     /// The date that was violated, which distinguishes two expired certificates; otherwise 0.
     fileprivate var date: Int64 = 0
 
+    /// Whether no trusted authority has signed the chain.
+    package var isUntrusted: Bool {
+        code == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT || code == X509_V_ERR_CERT_SIGNATURE_FAILURE
+    }
     /// Whether the common name is not among the allowed ones.
     package var isExcludedName: Bool { code == X509_V_ERR_CERT_REJECTED }
     /// Whether the certificate does not name the host.
@@ -52,7 +56,7 @@ package struct ChainFlaw: Sendable, Equatable {
         if let host, !chain[0].isValid(forHost: host) {
             verifier.add(
                 X509_V_ERR_HOSTNAME_MISMATCH,
-                "\(host) is not among its subject alternative names: issue it for that host, or set -ip"
+                "\(host) is not among its subject alternative names: issue it for that host too"
             )
         }
         return verifier.flaws

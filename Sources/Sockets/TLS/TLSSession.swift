@@ -183,7 +183,8 @@ internal import Glibc
             fail("the common name of the peer's certificate is not allowed")
         } else if code == SSL_R_CERTIFICATE_VERIFY_FAILED {
             let text = unsafe String(cString: X509_verify_cert_error_string(verdict))
-            fail("the peer's certificate is not trusted: \(text)")
+            let remedy = context.options.trust == .system ? " (https.client.ca is not set)" : ""
+            fail("the peer's certificate is not trusted: \(text)" + remedy)
         } else if TLSSession.signsOfPlaintext.contains(code), !isEstablished {
             let remedy = context.options.plaintextRemedy.map { " (\($0))" } ?? ""
             fail("the peer does not use TLS on this port" + remedy)

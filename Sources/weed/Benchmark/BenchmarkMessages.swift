@@ -1,6 +1,8 @@
 internal import Bytes
+internal import ClusterClient
 internal import HTTPClient
 internal import Model
+internal import Sockets
 
 /// The requests of the benchmark as bytes.
 enum Requests {
@@ -60,6 +62,9 @@ enum Answers {
         _ statuses: [Int], _ answer: ClientAnswer, _ what: String
     ) throws(BenchmarkError) {
         guard !statuses.contains(answer.status) else { return }
+        if answer.body.readableBytesView.elementsEqual(PlaintextRefusal.body.utf8) {
+            throw .answer("\(what): this port requires TLS: \(ClusterClient.tlsRemedy)")
+        }
         throw .answer("\(what): status \(answer.status) \(excerpt(answer.body))")
     }
 

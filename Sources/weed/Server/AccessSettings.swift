@@ -152,8 +152,8 @@ final class AccessSettings: Sendable {
                 ? [] : ["https.client.enabled is not true: requests to other servers use plaintext"]
         }
         var lines = plain.map {
-            "https.client.enabled is set, but https.\($0).cert is not: commands and servers cannot "
-                + "reach a \($0) HTTP port without HTTPS"
+            "https.client.enabled is set, but https.\($0).cert is not: requests to a \($0) HTTP "
+                + "port will fail unless that server's own settings have it"
         }
         for name in ["https.master.ca", "https.volume.ca"]
         where security[name] != nil && security["https.client.cert"] == nil {

@@ -13,8 +13,21 @@ struct CertificateCheck: Sendable {
         let peers: String
         let peer: TLSOptions
         var host: String?
-        /// Whether a flaw certainly breaks the cluster; some peers may not exist, or ask for less.
-        var isFatal: @Sendable (ChainFlaw) -> Bool = { _ in true }
+        var severity: @Sendable (ChainFlaw) -> Severity = { _ in .fatal }
+
+        /// Returns what these peers would object to in a chain at this moment.
+        func flaws(of chain: PEMFile) -> [ChainFlaw] {
+            // A file that this process uses and cannot parse has already failed to load.
+            (try? ChainVerifier.flaws(of: chain, seenBy: peer, host: host)) ?? []
+        }
+    }
+
+    /// How likely a flaw is to break the cluster; some peers may not exist, or may ask for less.
+    fileprivate enum Severity {
+        /// The flaw is normal in some layouts, and matters only if a renewal introduces it.
+        case usual
+        case warning
+        case fatal
     }
 
     /// A flaw of one certificate in one use.
@@ -22,7 +35,7 @@ struct CertificateCheck: Sendable {
         fileprivate let use: Use
         fileprivate let flaw: ChainFlaw
 
-        var isFatal: Bool { flaw.concernsDates || use.isFatal(flaw) }
+        var isFatal: Bool { flaw.concernsDates || use.severity(flaw) == .fatal }
 
         var description: String {
             "\(use.peers) \(isFatal ? "will" : "may") reject \(use.chain): \(flaw.text)"
@@ -58,8 +71,16 @@ struct CertificateCheck: Sendable {
         let host = peer.verifiesHost ? configuration.host : nil
         uses.append(
             Use(chain: chain, peers: "clients of https.\(role)", peer: peer, host: host?.name) {
-                $0.isHostMismatch ? host?.isGiven == true : peer.verifiesHost
+                ($0.isHostMismatch ? host?.isGiven == true : peer.verifiesHost) ? .fatal : .warning
             })
+        if role == "volume", let host = configuration.publicHost {
+            // A proxy with a certificate of its own may serve that name.
+            let reader = TLSOptions(side: .client, identity: nil, trust: .unverified)
+            uses.append(
+                Use(chain: chain, peers: "clients of -publicUrl", peer: reader, host: host) { _ in
+                    .usual
+                })
+        }
     }
 
     private mutating func addGRPCClient(
@@ -70,10 +91,11 @@ struct CertificateCheck: Sendable {
         for server in Self.servers {
             let peer = configuration.withNames(
                 of: server.role, TLSOptions(side: .server, identity: nil, trust: own.trust))
-            // The only server of its role never calls another one, so it need not allow its own name.
+            let mayBeAlone = server.role == role && !(role == "master" && configuration.hasPeers)
             uses.append(
                 Use(chain: chain, peers: "\(server.name) called with grpc.\(role)", peer: peer) {
-                    !$0.isExcludedName || server.role != role
+                    // The only server of its role never calls another one.
+                    $0.isExcludedName && mayBeAlone ? .warning : .fatal
                 })
         }
     }
@@ -88,26 +110,23 @@ struct CertificateCheck: Sendable {
             let trust = file.map { TLSOptions.Trust.authorities($0) } ?? .unverified
             let peer = configuration.withNames(
                 of: server.role, TLSOptions(side: .server, identity: nil, trust: trust))
-            let isAlone = configuration.roles == [server.role]
+            let mayBeAlone = configuration.roles == [server.role] && !configuration.hasPeers
             uses.append(
                 Use(chain: chain, peers: "\(server.name) called with https.client", peer: peer) {
-                    isRequired && !($0.isExcludedName && isAlone)
+                    guard isRequired else { return .usual }
+                    return $0.isExcludedName && mayBeAlone ? .warning : .fatal
                 })
         }
     }
 
     /// The flaws at this moment, in all uses.
     private var all: [Finding] {
-        uses.flatMap { use in
-            // A file that this process uses and cannot parse has already failed to load.
-            let flaws = try? ChainVerifier.flaws(of: use.chain, seenBy: use.peer, host: use.host)
-            return (flaws ?? []).map { Finding(use: use, flaw: $0) }
-        }
+        uses.flatMap { use in use.flaws(of: use.chain).map { Finding(use: use, flaw: $0) } }
     }
 
     /// Each flaw of each certificate once, the fatal ones first.
     var findings: [Finding] {
-        let all = all
+        let all = all.filter { $0.isFatal || $0.use.severity($0.flaw) != .usual }
         return (all.filter(\.isFatal) + all.filter { !$0.isFatal }).reduce(into: []) { kept, next in
             let isKnown = kept.contains {
                 $0.flaw == next.flaw && $0.use.chain.hasContents(of: next.use.chain)
@@ -116,21 +135,36 @@ struct CertificateCheck: Sendable {
         }
     }
 
-    /// Returns a flaw that forbids a reload from `current` to this configuration.
+    /// Returns why a server must not reload from `current` to this configuration, if it must not.
     ///
-    /// A flaw that the server already runs with blocks nothing. A renewed certificate must pass every
-    /// check that the old one passed, because a peer may depend on it.
-    func regression(from current: CertificateCheck) -> Finding? {
+    /// A flaw that the server already runs with blocks nothing. A check that passes today must keep
+    /// passing even if its flaw is not fatal, because a peer may depend on it.
+    func regression(from current: CertificateCheck) -> String? {
         let known = current.all
-        return all.first { new in
-            let peers = new.use.peers
-            let isRenewed = current.uses.contains {
-                $0.peers == peers && !$0.chain.hasContents(of: new.use.chain)
-            }
-            let isKnown = known.contains {
-                $0.use.peers == peers && $0.flaw == new.flaw && ($0.isFatal || !new.isFatal)
-            }
-            return !isKnown && (new.isFatal || isRenewed)
+        let added = all.first { new in
+            guard let old = current.use(for: new.use.peers) else { return new.isFatal }
+            let before = known.filter { $0.use.peers == old.peers }
+            if new.isFatal { return !before.contains { $0.isFatal && $0.flaw == new.flaw } }
+            return !before.contains { $0.flaw.code == new.flaw.code }
+                && (new.use.severity(new.flaw) != .usual
+                    || !old.chain.hasContents(of: new.use.chain))
         }
+        return added?.description ?? abruptRotation(from: current)
     }
+
+    /// Detects a certificate and CA that were replaced together, which cuts off all unchanged peers.
+    private func abruptRotation(from current: CertificateCheck) -> String? {
+        for new in uses {
+            guard let old = current.use(for: new.peers), old.flaws(of: old.chain).isEmpty,
+                old.flaws(of: new.chain).contains(where: \.isUntrusted),
+                new.flaws(of: old.chain).contains(where: \.isUntrusted)
+            else { continue }
+            return
+                "\(new.chain) and its CA were replaced together, so peers that still have the old "
+                + "CA would be cut off: keep both in the CA file until all hosts have changed, or restart"
+        }
+        return nil
+    }
+
+    private func use(for peers: String) -> Use? { uses.first { $0.peers == peers } }
 }

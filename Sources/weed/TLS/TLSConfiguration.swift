@@ -1,3 +1,4 @@
+internal import Model
 internal import Platform
 internal import RaftNode
 internal import Security
@@ -14,6 +15,10 @@ struct TLSConfiguration {
     var isVolume = false
     /// The host that this server advertises, and whether `-ip` names it; `nil` for a command.
     var host: (name: String, isGiven: Bool)?
+    /// The host in `-publicUrl`.
+    var publicHost: String?
+    /// Whether `-peers` lists several masters.
+    var hasPeers = false
 
     /// The servers of this process, as the settings name them.
     var roles: [String] { (isMaster ? ["master"] : []) + (isVolume ? ["volume"] : []) }
@@ -238,5 +243,12 @@ extension TLSConfiguration {
         self.init(
             settings: settings, isMaster: !(command is VolumeCommand),
             isVolume: !(command is MasterCommand), host: address.map { ($0.host, flags.ip != nil) })
+        let server = command as? ServerCommand
+        hasPeers =
+            (server?.master ?? (command as? MasterCommand)?.master)?.peers.contains(",") == true
+        let url = (server?.volume ?? (command as? VolumeCommand)?.volume)?.publicURL
+        if let authority = url?.split(separator: "://").last?.prefix(while: { $0 != "/" }) {
+            publicHost = HostPort(authority)?.host ?? AdvertisedAddress.bare(String(authority))
+        }
     }
 }

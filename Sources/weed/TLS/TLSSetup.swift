@@ -64,7 +64,7 @@ enum TLSSetup {
         let policies = try plan(configuration, replacing: \.policy)
         let check = try CertificateCheck(configuration)
         if let current = installed.withLock({ $0 }), let flaw = check.regression(from: current) {
-            throw SecurityError("\(flaw)")
+            throw SecurityError(flaw)
         }
         return {
             for (endpoint, policy) in policies { endpoint.apply(policy) }
@@ -79,7 +79,9 @@ enum TLSSetup {
         _ = try plan(configuration) { _ in .plaintext }
         let findings = try CertificateCheck(configuration).findings
         if let first = findings.first, first.isFatal { throw SecurityError("\(first)") }
-        return findings.map(\.description)
+        // Commands on this host read the same settings.
+        let commands = try? CertificateCheck(TLSConfiguration(settings: configuration.settings))
+        return (findings + (commands?.findings ?? [])).map(\.description)
     }
 
     /// The policy of every endpoint; throws if any is unusable, or may not replace the `current` one.
