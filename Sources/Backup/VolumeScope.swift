@@ -1,10 +1,10 @@
 package import ClusterClient
 package import Model
 
-/// The volumes that a backup or a restore is about: one, those of a collection, or all.
+/// A selection of volumes: a single volume, a collection, or all volumes.
 package struct VolumeScope: Sendable, Codable, Equatable, CustomStringConvertible {
     package let volume: VolumeID?
-    /// Empty for the volumes without one.
+    /// The collection; an empty name selects the default collection, and `nil` selects any.
     package let collection: String?
 
     package init(volume: VolumeID? = nil, collection: String? = nil) {
@@ -30,5 +30,5 @@ package struct VolumeScope: Sendable, Codable, Equatable, CustomStringConvertibl
     }
 }
 
-/// Is told what became of a volume, as soon as that is known.
+/// A callback that receives each volume's result as soon as it is known.
 package typealias VolumeReport = @Sendable (VolumeID, Result<String, ClientFailure>) -> Void

@@ -1,24 +1,24 @@
 package import Model
 
-/// What a backup is asked to do.
+/// The options of a backup run.
 package struct BackupOptions: Sendable {
-    /// Generations of each volume that are kept unless the directory remembers another number.
+    /// The number of generations that each volume keeps, unless the directory records another.
     package static let usualGenerations = 7
 
     package var scope = VolumeScope()
     package var generations: Int?
-    /// 0 is no limit.
+    /// The transfer rate limit, or 0 for none.
     package var bytesPerSecond = 0
-    /// Whether nothing is taken over from earlier generations.
+    /// Whether to copy all data again instead of sharing it with earlier generations.
     package var isFull = false
-    /// Whether the directory is continued even if it seems to belong to another cluster.
+    /// Whether to use the directory even if it seems to belong to another cluster.
     package var rebinds = false
     /// Settings for a server that opens the backup directory; a restore does not use them.
     package var replication: ReplicaPlacement?
     package var ttl: TimeToLive?
     /// The pause before a volume is tried again.
     var retryPause = Duration.milliseconds(500)
-    /// How much of a transfer an interruption can cost.
+    /// The interval between syncs of a transfer, which bounds the work lost to an interruption.
     var syncInterval = Duration.seconds(1)
 
     package init() {}

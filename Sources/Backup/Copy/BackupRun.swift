@@ -3,7 +3,9 @@ internal import Model
 internal import Needles
 internal import Platform
 
-/// Makes one generation, volume by volume; each is committed and pruned on its own.
+/// One run of `weed backup`, which creates a generation: a numbered backup of a set of volumes.
+///
+/// Each volume is committed and pruned independently of the others.
 package struct BackupRun {
     private let source: any BackupSource
     private let directory: BackupDirectory
@@ -15,7 +17,7 @@ package struct BackupRun {
     private var planned: [VolumeID: (name: VolumeName, size: UInt64)] = [:]
     private var encoded: Set<VolumeID> = []
 
-    /// Makes a generation, or goes on with an interrupted one.
+    /// Creates a generation, or resumes an interrupted one.
     ///
     /// A volume that fails is reported, and the others are backed up. If the directory cannot be written at
     /// all, this throws and the generation stays unfinished.
@@ -45,7 +47,8 @@ package struct BackupRun {
         let (last, newest) = (
             try directory.newestGeneration(), try directory.generations().last ?? 0
         )
-        // An interrupted run keeps its number, or repeated failures would push out the good generations.
+        // Reuse the number of an interrupted run. Otherwise repeated failures would cause the good
+        // generations to be pruned.
         let resumed = last.flatMap { last in
             last.finished == nil && last.number == newest
                 && last.names.allSatisfy(options.scope.contains)
@@ -56,13 +59,14 @@ package struct BackupRun {
             keeps: last?.keeps ?? BackupOptions.usualGenerations, ids: last?.ids ?? IssuedIDs(),
             volumes: [], scope: options.scope)
         pruner = try Pruner(directory, newest: last)
-        // First, because it waits for a new leader to hear from its servers.
+        // List the volumes before any other check, because listing waits until a new leader has
+        // heard from its servers.
         let volumes = try await source.volumes(in: options.scope)
         if let last, last.cluster != id { try await rebind(from: last.cluster) }
         try await plan(volumes, unfinished: resumed?.names ?? [])
     }
 
-    /// Throws unless the directory may go on with a cluster of another id.
+    /// Throws unless the directory may be reused for a cluster with a different topology id.
     private func rebind(from earlier: String) async throws {
         let facts =
             "\(directory.path) has backups of cluster \"\(earlier)\", and \(source.name) leads "
@@ -100,8 +104,8 @@ package struct BackupRun {
 
     private mutating func run() async throws {
         let volumes = planned.values.sorted { $0.name.id < $1.name.id }
-        // First, so that a lower number of generations makes room on a full disk. A volume whose folder is
-        // at fault is reported when its turn comes.
+        // Prune before copying, so that lowering `-generations` frees space on a full disk. Errors
+        // are reported later, when the volume is backed up.
         for (name, _) in volumes { try? pruner.prune(name, upTo: generation.number - 1) }
         try pruner.save()
         try directory.save(generation)
@@ -130,7 +134,9 @@ package struct BackupRun {
         try pruner.finish(generation, volumes: deleted, scope: options.scope)
     }
 
-    /// Throws only if the disk is full; any other error costs this volume alone.
+    /// Backs up and prunes one volume.
+    ///
+    /// Throws only on a full disk or cancellation. Other errors are returned as the result.
     private mutating func backUp(
         _ name: VolumeName, with saver: inout VolumeSaver
     ) async throws -> Result<VolumeSaver.Outcome, ClientFailure> {
@@ -156,7 +162,9 @@ package struct BackupRun {
         }
     }
 
-    /// Frees what unfinished transfers hold, and says how to go on.
+    /// Returns the final error of a run, with advice.
+    ///
+    /// If the disk is full, also deletes the unfinished transfers to free space.
     private func abort(after error: any Error) -> ClientFailure {
         var advice = LocalFault.accessAdvice(directory)
         if LocalFault(error) == .diskFull {

@@ -3,31 +3,31 @@ package import Log
 package import Model
 package import Needles
 
-/// A cluster as a backup reads it.
+/// The cluster operations that a backup needs.
 package protocol BackupSource: Sendable {
-    /// The address of its leader, for messages.
+    /// The leader's address, for messages.
     var name: String { get }
-    /// Its topology id; empty if its leader tells none.
+    /// Returns the cluster's topology id, or an empty string if the leader reports none.
     func topologyID() async throws -> String
-    /// Its volumes in a scope, also those that cannot be reached; throws if it cannot tell which there are.
+    /// Returns the volumes in `scope`, including unreachable ones, or throws if they are unknown.
     func volumes(in scope: VolumeScope) async throws -> SourceVolumes
-    /// The largest ids that it may have issued; zeros if its leader does not tell.
+    /// Returns the largest ids that may have been issued, or zeros if the leader reports none.
     func issuedIDs() async throws -> IssuedIDs
-    /// The members of a volume; `nil` if the leader does not know it.
+    /// Returns the in-sync replicas of a volume, or `nil` if the leader does not know the volume.
     func members(of id: VolumeID) async throws -> VolumeMembers?
     func status(of id: VolumeID, on node: PeerAddress) async throws -> VolumeTransfer.FileStatus
-    /// A short range of a data file; `nil` from SeaweedFS, which sends only whole files.
+    /// Reads a short range of a data file; returns `nil` for SeaweedFS, which sends whole files.
     func bytes(
         _ range: Range<UInt64>, of status: VolumeTransfer.FileStatus, on node: PeerAddress
     ) async throws -> [UInt8]?
-    /// Prepares to fetch a volume as it is now; `onProgress` is given the size of each piece.
+    /// Creates a transfer of a volume's current content; `onProgress` receives each piece's size.
     func transfer(
         from node: PeerAddress, to target: any TransferTarget, bytesPerSecond: Int,
         onProgress: @escaping @Sendable (Int) -> Void
     ) -> any ReplicaTransfer
 }
 
-/// The steps of a `VolumeTransfer` that a backup takes.
+/// The operations of `VolumeTransfer` that a backup uses.
 package protocol ReplicaTransfer: Sendable {
     func fetchData(
         _ first: VolumeTransfer.FileStatus, from start: UInt64
@@ -44,21 +44,21 @@ extension VolumeTransfer: ReplicaTransfer {}
 
 /// The volumes that a backup has to save.
 package struct SourceVolumes: Sendable {
-    /// Their sizes in bytes.
+    /// The size of each volume in bytes.
     var sizes: [VolumeName: UInt64]
     /// SeaweedFS's erasure-coded volumes, which a backup cannot read.
     var encoded: [VolumeName] = []
-    /// Says that the cluster has volumes or files beside these, which its leader cannot name.
+    /// A message if the cluster has further volumes or files that the leader cannot list.
     var gap: String?
 }
 
-/// A volume as the leader knows it now.
+/// A volume's settings and its members (in-sync replicas), according to the leader.
 package struct VolumeMembers: Sendable {
     var info: VolumeInfo
     /// The servers whose replicas have every acknowledged change.
     var nodes: [PeerAddress]
     var epoch: UInt64?
-    /// Whether they are known to have different files.
+    /// Whether the replicas are known to have diverged.
     var differ = false
     var isDeleted = false
 }

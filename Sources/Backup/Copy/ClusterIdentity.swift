@@ -3,18 +3,23 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Decides whether a cluster with another topology id has the volumes that a directory has backups of.
+/// Checks whether a cluster with a new topology id is the cluster that was backed up before.
 ///
-/// The id changes when empty masters take over, and at the migration from SeaweedFS.
+/// The id changes when masters with empty state take over, and on migration from SeaweedFS. The
+/// check therefore compares the cluster's data files with their latest backups.
 struct ClusterIdentity {
     private enum Evidence { case continues, differs, unknown }
 
     let source: any BackupSource
     let directory: BackupDirectory
-    /// Servers of the earlier backups that do not answer; each attempt may cost a timeout.
+    /// Servers of earlier backups that did not respond.
+    ///
+    /// A retry could cost another timeout.
     var silent: Set<PeerAddress> = []
 
-    /// Why the cluster cannot be taken for the same; `nil` if some volume proves it and none contradicts.
+    /// Returns why the cluster cannot be accepted as the same one.
+    ///
+    /// Returns `nil` if at least one volume continues its backup and no volume contradicts it.
     mutating func doubt() async throws -> String? {
         var isProven = false
         for id in try directory.volumes() {
@@ -34,7 +39,8 @@ struct ClusterIdentity {
             let members = try await source.members(of: backup.volume), !members.isDeleted
         else { return .unknown }
         guard members.info.collection.isExactly(backup.collection) else { return .differs }
-        // A cluster that was restored for a drill has the same bytes as the original, which still runs.
+        // A cluster restored for a drill has the same bytes as the backed-up cluster. It is
+        // recognized by the fact that the old server still has the volume.
         if let earlier = end.address,
             !members.nodes.contains(where: { $0.http == end.node }),
             !silent.contains(earlier)
@@ -55,7 +61,8 @@ struct ClusterIdentity {
             }
             let replica = SourceReplica(node: node, epoch: nil, status: status, cluster: source)
             if try await replica.continues(end) { return .continues }
-            // SeaweedFS sends no anchor, and reports no gaps either.
+            // SeaweedFS, recognized by its lack of `gapBytes`, cannot send the anchor, so a data
+            // file that has grown there cannot be checked.
             let hasGrownUnseen =
                 !status.hasGapBytes && node.http == end.node && status.datFileSize > end.length
             let wasVacuumed = status.compactionRevision > end.revision

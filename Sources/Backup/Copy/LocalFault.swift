@@ -7,7 +7,7 @@ internal import Platform
 enum LocalFault {
     case diskFull, other
 
-    /// `nil` for an error of the cluster.
+    /// Classifies `error`, or returns `nil` if it did not come from the local disk.
     init?(_ error: any Error) {
         switch error {
         case let error as DiskError: self = error.isNoSpace ? .diskFull : .other
@@ -17,7 +17,7 @@ enum LocalFault {
         }
     }
 
-    /// What to do about an error that is not for lack of space.
+    /// Returns advice for any disk error other than a full disk.
     static func accessAdvice(_ directory: BackupDirectory) -> String {
         "check the disk, and that all of \(directory.path) belongs to user \(geteuid()) (`chown -R`)"
     }

@@ -4,13 +4,13 @@ internal import Needles
 internal import Platform
 internal import Synchronization
 
-/// A transfer into a backup that the next run can continue.
+/// The target of a transfer into a backup, which saves its progress so that a later run can resume.
 final class PartialCopy: TransferTarget {
-    /// How far it has come.
+    /// The saved progress of a transfer.
     struct State: Codable, Sendable {
-        /// The source when the transfer began or was last continued.
+        /// The end of the source's data file when the transfer began or was last resumed.
         var source: SourcePosition
-        /// The offsets in the source's data file between which the bytes here are durable.
+        /// The range of the source's data file that has been copied and synced.
         var start, synced: UInt64
     }
 
@@ -22,12 +22,12 @@ final class PartialCopy: TransferTarget {
     private let syncInterval: Duration
     private let state: Mutex<(saved: State, at: ContinuousClock.Instant)>
 
-    /// What an earlier run has left; `nil` if nothing usable.
+    /// Returns the progress that an earlier run saved, or `nil` if it is missing or unreadable.
     static func state(in history: VolumeHistory) -> State? {
         try? RecordFile.read(State.self, at: "\(history.incoming)/\(stateName)", on: history.disk)
     }
 
-    /// Keeps the bytes that `state` vouches for.
+    /// Opens the copy, keeping the bytes that `state` records as synced.
     init(_ state: State, of name: VolumeName, in history: VolumeHistory, syncInterval: Duration)
         throws
     {
@@ -46,7 +46,7 @@ final class PartialCopy: TransferTarget {
         try copy.write(bytes, at: offset)
         var (next, at) = state.withLock { $0 }
         guard ContinuousClock.now - at >= syncInterval else { return }
-        // the anchor says nothing about what lies behind it
+        // A resumed run can validate the source only up to `source.length`, where the anchor is.
         next.synced = min(offset + UInt64(bytes.count), next.source.length)
         try copy.sync()
         do {

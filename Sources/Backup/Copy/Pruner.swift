@@ -4,10 +4,10 @@ internal import Model
 /// Removes old generations during one backup run, except while the directory is being read.
 struct Pruner {
     private let directory: BackupDirectory
-    /// The numbers before and after this run's `-generations`.
+    /// The retention settings before and after this run's `-generations`.
     private let earlier: Retention
     private var retention: Retention
-    /// Whether a restore or a verification has kept anything from being pruned.
+    /// Whether pruning was skipped because a restore or a verification held the lock.
     private(set) var wasHeldUp = false
 
     init(_ directory: BackupDirectory, newest: Generation?) throws {
@@ -22,7 +22,7 @@ struct Pruner {
         retention.set(number, for: scope, with: ids)
     }
 
-    /// Stores the numbers for later runs.
+    /// Saves the retention settings for later runs.
     func save() throws { try retention.save(in: directory) }
 
     /// Prunes a volume's generations up to `number`.
@@ -40,7 +40,7 @@ struct Pruner {
     mutating func finish(_ generation: Generation, volumes: [VolumeID], scope: VolumeScope) throws {
         _ = try exclusively { [directory] in
             for id in volumes { try directory.history(of: id).removeIfDeleted() }
-            // The last complete run tells how old the backup is.
+            // Keep the record of the last complete run, from which the backup's age is reported.
             let complete = try directory.lastCompleteGeneration(of: scope)
             try directory.pruneGenerations(except: [generation.number, complete?.number ?? 0])
         }

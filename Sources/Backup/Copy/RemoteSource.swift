@@ -45,7 +45,8 @@ package struct RemoteSource: BackupSource {
                 nodes: copies.sorted { $0.info.files > $1.info.files }.map(\.node))
         }
         guard let volume = try await cluster.client.catalogVolume(id) else { return nil }
-        // A member that has just restarted may have an older disk, until it is reconciled.
+        // Prefer witnesses: a member that has just restarted may be running on an older disk, and
+        // is not trusted until it is reconciled.
         let witnesses = volume.members.filter { $0.witness == true }
         return VolumeMembers(
             info: volume.info,
@@ -81,7 +82,7 @@ package struct RemoteSource: BackupSource {
         onProgress: @escaping @Sendable (Int) -> Void
     ) -> any ReplicaTransfer {
         var transfer = VolumeTransfer(from: node, cluster.channels, to: target) { try $0() }
-        // What is written from now on belongs to the next generation.
+        // Do not catch up with concurrent writes. They belong to the next generation.
         transfer.allowedLag = .max
         transfer.bytesPerSecond = bytesPerSecond
         transfer.onProgress = onProgress

@@ -3,7 +3,7 @@ internal import FoundationEssentials
 internal import Model
 internal import WireMessages
 
-/// A member of a volume from which a backup can be taken.
+/// An in-sync replica from which a volume can be backed up.
 struct SourceReplica: Sendable {
     let node: PeerAddress
     /// See ``SourcePosition/epoch``.
@@ -11,7 +11,7 @@ struct SourceReplica: Sendable {
     let status: VolumeTransfer.FileStatus
     let cluster: any BackupSource
 
-    /// Where its data file ends, given the bytes before that.
+    /// Returns a position in this replica's data file; `anchor` holds the bytes before `length`.
     func position(length: UInt64, anchor: [UInt8]) -> SourcePosition {
         SourcePosition(
             node: node.http, grpcPort: node.grpcPort, epoch: epoch,
@@ -19,29 +19,30 @@ struct SourceReplica: Sendable {
             anchor: Data(anchor))
     }
 
-    /// Where its data file ends now.
+    /// Returns the current end of the data file.
     func end() async throws -> SourcePosition {
         position(
             length: status.datFileSize, anchor: try await anchor(at: status.datFileSize) ?? [])
     }
 
-    /// Whether its data file is the one that ended at a position, or a copy of it, and what follows can be fetched.
+    /// Returns whether a copy that ended at `position` can be continued from this replica.
     func continues(_ position: SourcePosition) async throws -> Bool {
         let isUnchanged = node.http == position.node && status.datFileSize == position.length
-        // records of older formats have no append time, which makes the anchor unique
+        // Only version 3 records have an append time. Without it, the anchor is not unique.
         guard status.compactionRevision == position.revision, status.datFileSize >= position.length,
             isUnchanged || status.version == 3
         else { return false }
         return try await anchor(at: position.length)?.elementsEqual(position.anchor) ?? isUnchanged
     }
 
-    /// What shows that its data file has gone back in time since it ended at a position; `nil` if nothing does.
+    /// Describes the evidence that the data file was rolled back since `position`, if there is any.
     func rollback(since position: SourcePosition) async throws -> String? {
         guard node.http == position.node, status.gapBytes == 0 else { return nil }
         if status.compactionRevision == position.revision, status.datFileSize < position.length {
             return "has \(status.datFileSize) bytes and had \(position.length)"
         }
-        // a replica that was moved away and back has the same files in other bytes
+        // In another epoch, the replica may have been moved away and back. It would then have the
+        // same files at different offsets.
         guard epoch == position.epoch, status.compactionRevision <= position.revision else {
             return nil
         }
@@ -52,7 +53,9 @@ struct SourceReplica: Sendable {
         return "no longer has the last record that was backed up"
     }
 
-    /// The bytes before an offset; `nil` without a record, and from SeaweedFS, which sends only whole files.
+    /// Reads the bytes just before `end`.
+    ///
+    /// Returns `nil` for an empty volume, and for SeaweedFS, which sends only whole files.
     private func anchor(at end: UInt64) async throws -> [UInt8]? {
         let count = SourcePosition.anchorBytes
         guard end > count else { return nil }

@@ -6,24 +6,24 @@ internal import Needles
 internal import Platform
 internal import WireMessages
 
-/// One attempt to get the content of a volume into its history.
+/// One attempt to copy a volume's data into the backup directory, incrementally if possible.
 struct VolumeCopier {
-    /// The volume, with the settings that a server is to find in the backup directory.
+    /// The volume's settings, as a server that opens the backup directory should see them.
     let info: VolumeInfo
     let history: VolumeHistory
     let generation: Int
-    /// The members that answered, the preferred one first; not empty.
+    /// The replicas that responded, in order of preference; never empty.
     let sources: [SourceReplica]
     let options: BackupOptions
     let console: any Console
-    /// Is given the bytes that came.
+    /// Called with the size of each piece received.
     let onProgress: @Sendable (Int) -> Void
 
     private var name: VolumeName { VolumeName(collection: info.collection, id: info.id) }
 
-    /// The content, which is durable but no generation yet, and how it was copied.
+    /// Copies the volume, and calls `onSource` with the replica that is read.
     ///
-    /// `onSource` is told from which member it comes.
+    /// - Returns: The content, synced but not yet committed, and the kind of copy that was made.
     func run(
         onSource: (SourceReplica) -> Void
     ) async throws -> (content: VolumeBackup.Content, kind: String) {
@@ -40,7 +40,7 @@ struct VolumeCopier {
         {
             onSource(source)
             guard source.status.datFileSize > base.source.length else {
-                // a server that had opened the directory may have appended to it
+                // A server that opened the backup directory may have appended to the file.
                 let file = try history.disk.open(history.path(of: base.file), .readWrite)
                 if try file.length() > base.length { try file.truncate(to: base.length) }
                 var content = base
@@ -58,7 +58,9 @@ struct VolumeCopier {
         return (content, "full")
     }
 
-    /// Throws if the only replica was rolled back: new generations would push out those with its lost files.
+    /// Throws if the only replica was rolled back.
+    ///
+    /// New generations would otherwise replace the old ones that still have the lost files.
     private func refuseRollback() async throws {
         guard !options.isFull, sources.count == 1, let last = try history.newest()?.content?.source,
             let sign = try await sources[0].rollback(since: last)
@@ -77,12 +79,12 @@ struct VolumeCopier {
         return nil
     }
 
-    /// The content that can be extended, if there is any.
+    /// Returns the newest generation's content if an incremental copy can extend it.
     private func base() throws -> VolumeBackup.Content? {
         guard !options.isFull, let newest = try history.newest(), let content = newest.content,
             newest.name == name, history.hasAll(of: content),
             (try? VolumeImage.ttl(of: history.path(of: content.file))) == info.ttl,
-            // a member that was away last time may have the damaged files
+            // With several replicas, a full copy may recover the files that were damaged.
             content.damaged.isEmpty || sources.count == 1
         else { return nil }
         return content
@@ -100,7 +102,9 @@ struct VolumeCopier {
         return (partial.copy, transfer)
     }
 
-    /// Appends what the source has appended; `nil` if that is damaged, which only its index can sort out.
+    /// Appends the source's new records to `base`.
+    ///
+    /// Returns `nil` if the records are damaged, which requires a full copy with the index.
     private func extend(
         _ base: VolumeBackup.Content, from source: SourceReplica, _ partial: PartialCopy.State?
     ) async throws -> VolumeBackup.Content? {
@@ -151,7 +155,8 @@ struct VolumeCopier {
                 logger: Logger(level: .info) { [console] in console.notice($0) })
             if !damaged.isEmpty { try takeFromBackup(damaged, into: copy) }
         }
-        // never the name of a file in use: an interrupted generation is made again under its number
+        // The random suffix avoids overwriting a file in use, because a resumed generation reuses
+        // its number.
         let file = "\(generation)-\(String(UInt32.random(in: .min ... .max), radix: 16)).dat"
         let path = history.path(of: file)
         let loss = try copy.finish(at: path, replication: info.replication, ttl: info.ttl)

@@ -5,12 +5,12 @@ internal import Platform
 internal import Synchronization
 internal import Wire
 
-/// Adds one generation to the histories of volumes: finds a member to copy, retries, and commits.
+/// Backs up volumes into one generation: chooses a replica, copies it with retries, and commits.
 struct VolumeSaver {
-    /// What was committed.
+    /// The result that was committed for a volume.
     enum Outcome: CustomStringConvertible {
         case whole(kind: String, copied: UInt64)
-        /// A generation that lacks files, and why.
+        /// The backup lacks files, for the given reason.
         case partial(String)
         case deleted
 
@@ -23,9 +23,9 @@ struct VolumeSaver {
         }
     }
 
-    /// How often a volume is tried; a vacuum or a move spoils one attempt.
+    /// The maximum number of attempts per volume; a concurrent vacuum or move fails an attempt.
     private static let attempts = 5
-    /// Failures in a row after which a server is not asked any more: each may have cost a timeout.
+    /// The number of consecutive failures after which a server is skipped, to avoid more timeouts.
     private static let failureLimit = 3
 
     let source: any BackupSource
@@ -35,7 +35,7 @@ struct VolumeSaver {
     let meter: any ProgressMeter
     var failures: [PeerAddress: Int] = [:]
 
-    /// Throws if nothing was committed.
+    /// Backs up one volume, and throws if nothing was committed.
     mutating func save(_ id: VolumeID) async throws -> Outcome {
         let history = directory.history(of: id)
         var tried: [PeerAddress] = []
@@ -65,7 +65,7 @@ struct VolumeSaver {
         throw failure
     }
 
-    /// Throws if a volume cannot be stored under its name, or would push out the generations of another.
+    /// Throws if the volume's name is unusable, or its id has backups from another collection.
     private func checkName(of info: VolumeInfo, _ history: VolumeHistory) throws {
         guard VolumeName.isValid(collection: info.collection) else {
             throw ClientFailure("its collection's name cannot be part of a file name")
@@ -82,7 +82,7 @@ struct VolumeSaver {
                 + "are kept; pass -volumeId=\(info.id) -full to let them age out")
     }
 
-    /// The replicas that answer; throws if none does.
+    /// Returns the replicas that respond to a status request, or throws if none does.
     private mutating func ask(
         _ nodes: [PeerAddress], of volume: VolumeMembers
     ) async throws -> [SourceReplica] {
@@ -129,7 +129,9 @@ struct VolumeSaver {
         return .whole(kind: kind, copied: UInt64(copied.load(ordering: .relaxed)))
     }
 
-    /// Whether a generation has nothing left to lose; a volume with a TTL then goes without a trace.
+    /// Returns whether `backup` records a deletion, or has a TTL and only expired files.
+    ///
+    /// The cluster keeps no record of an expired volume, so its absence is expected.
     private func hasExpired(_ backup: VolumeBackup, in history: VolumeHistory) -> Bool {
         guard let content = backup.content else { return true }
         guard !backup.ttl.isEmpty else { return false }
@@ -138,7 +140,9 @@ struct VolumeSaver {
         return (try? image?.hasFiles()) == false
     }
 
-    /// Records that a volume is gone; unless it is known to be deleted, it is only out of reach.
+    /// Records the deletion of a volume that the cluster no longer has.
+    ///
+    /// Throws unless the volume is known to be deleted or expired, as it may just be unreachable.
     private func noteAbsence(_ history: VolumeHistory, isDeleted: Bool) throws -> Outcome {
         guard let last = try history.newestIntact() else {
             guard isDeleted else { throw ClientFailure("it is on no connected server") }
@@ -150,7 +154,8 @@ struct VolumeSaver {
                 "it is on no connected server, and its generations are kept; if it is gone for "
                     + "good, remove \(history.folder) and \(directory.path)/\(last.name).*")
         }
-        // The interrupted run of this generation may have made the only copy; the next one records the deletion.
+        // An interrupted run of this generation may have saved the only copy. Keep it, and let the
+        // next generation record the deletion.
         if last.generation == generation, let content = last.content {
             return content.loss.map(Outcome.partial)
                 ?? .whole(kind: "saved before its deletion", copied: 0)

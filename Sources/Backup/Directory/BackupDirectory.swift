@@ -4,7 +4,10 @@ internal import Model
 internal import Needles
 package import Platform
 
-/// A directory of backups: the generations in a subfolder, and the newest of each volume where a server finds it.
+/// The layout and the locks of a backup directory.
+///
+/// The subfolder `generations` holds all backups. The newest data file of each volume is also
+/// hard-linked at the top level, so that a volume server can serve the directory.
 package struct BackupDirectory: Sendable {
     /// How long a reader waits while a backup prunes one volume.
     private static let lockTimeout = Duration.seconds(300)
@@ -15,14 +18,14 @@ package struct BackupDirectory: Sendable {
 
     var folder: String { path + "/generations" }
     private var volumesFolder: String { folder + "/volumes" }
-    /// NFS shares the locks of files between hosts, and not those of folders; 0.2 did not create this file.
+    /// A lock file for NFS, which shares only file locks between hosts; absent in release 0.2.
     private var readersFile: String { folder + "/readers.lock" }
 
     package init(_ path: String, console: any Console, disk: any BackupDisk = PosixDisk()) {
         (self.path, self.console, self.disk) = (path, console, disk)
     }
 
-    /// The user whose runs have to be able to continue the directory, and the folder that shows it.
+    /// The user who owns the backups, and the folder from which the owner was read.
     package var owner: (user: FileOwner, of: String)? {
         for path in [folder, path] {
             if let user = FileOwner(of: path) { return (user, path) }
@@ -30,7 +33,7 @@ package struct BackupDirectory: Sendable {
         return nil
     }
 
-    /// Whether some generation belongs to root, as a run of 0.2 as root leaves it.
+    /// Whether root owns any backup file, as happens after release 0.2 has run as root.
     package var hasFilesOfRoot: Bool {
         ((try? volumes()) ?? []).map(history).contains { history in
             let files = ((try? disk.list(history.folder)) ?? []).map(history.path)
@@ -40,7 +43,7 @@ package struct BackupDirectory: Sendable {
 
     /// Creates the directory if necessary, and locks it against other backups and against servers.
     ///
-    /// Refuses one that has volumes of other origin: they would be replaced.
+    /// Throws if the directory holds volumes that are not backups, since a run would replace them.
     func lock() throws -> OfflineDirectory {
         try disk.makeDirectories(path)
         if !disk.exists(folder), try !VolumeContents.volumes(in: path).isEmpty {
@@ -53,7 +56,7 @@ package struct BackupDirectory: Sendable {
         return lock
     }
 
-    /// Keeps backups from pruning for as long as the result lives.
+    /// Takes a shared lock that prevents pruning until the returned value is released.
     func lockForReading() throws -> any Sendable {
         let deadline = ContinuousClock.now + BackupDirectory.lockTimeout
         while true {
@@ -65,7 +68,7 @@ package struct BackupDirectory: Sendable {
                 }
                 usleep(20_000)
             } catch .disk(let error) {
-                // A backup cannot run on a file system without locks either.
+                // Continue without the lock. A backup cannot run on such a file system anyway.
                 console.notice("\(error); do not run a backup in \(path) meanwhile")
                 return ()
             }
@@ -112,7 +115,7 @@ package struct BackupDirectory: Sendable {
         return nil
     }
 
-    /// The newest run that has backed up every volume of a scope whole.
+    /// Returns the newest generation that has a complete backup of every volume in `scope`.
     func lastCompleteGeneration(of scope: VolumeScope) throws -> Generation? {
         try generations().reversed().lazy.compactMap { try? generation($0) }
             .first { $0.isComplete && $0.scope?.covers(scope) == true }
@@ -131,7 +134,7 @@ package struct BackupDirectory: Sendable {
         VolumeHistory(volume: id, folder: "\(volumesFolder)/\(id)", root: path, disk: disk)
     }
 
-    /// Removes the records of the generations that no volume has any more, except some.
+    /// Removes the records of generations that no volume uses, except those in `kept`.
     func pruneGenerations(except kept: [Int]) throws {
         var unused = Set(try generations()).subtracting(kept)
         for id in try volumes() where !unused.isEmpty {

@@ -7,7 +7,7 @@ package protocol BackupDisk: Disk {
     func makeDirectories(_ path: String) throws(DiskError)
     /// Creates a hard link.
     func link(_ path: String, to newPath: String) throws(DiskError)
-    /// Locks an existing file or folder for as long as the result lives.
+    /// Locks an existing file or folder until the returned value is released.
     func lock(_ path: String, isShared: Bool) throws(DirectoryLock.Failure) -> any Sendable
 }
 

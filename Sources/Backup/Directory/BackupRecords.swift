@@ -6,31 +6,31 @@ internal import Platform
 /// One run of `weed backup`; see `docs/reference/format.md` for this and the other records.
 package struct Generation: Codable, Sendable {
     package var number: Int
-    /// Unix seconds; `finished` is `nil` while the run goes on, and if it was interrupted.
+    /// Unix seconds; `finished` is `nil` if the run is in progress or was interrupted.
     package var started: UInt64
     package var finished: UInt64?
-    /// The cluster's topology id; empty if its master tells none.
+    /// The cluster's topology id; empty if the master reported none.
     var cluster: String
-    /// The most generations that any of its volumes keeps; ``Retention`` has the number of each.
+    /// The largest retention count among the volumes; ``Retention`` has the count per volume.
     var keeps: Int
     /// The largest ids that the cluster may have issued.
     var ids: IssuedIDs
     /// The base names of the volumes that were to be backed up.
     var volumes: [String]
-    /// What the run was asked to back up; `nil` from 0.2.
+    /// The requested volumes; `nil` in records of release 0.2.
     package var scope: VolumeScope?
-    /// The volumes that were not backed up whole; `nil` until the run ends, and from 0.2.
+    /// The volumes without a complete backup; `nil` until the run ends, and in release 0.2.
     var failed: [VolumeID]?
-    /// Says that the cluster had more volumes, or more files, than the run could find.
+    /// A message if the cluster had volumes or files that the run could not list.
     package var gap: String?
 
-    /// Whether the run has ended with every volume of its scope backed up whole.
+    /// Whether the run finished with a complete backup of every volume in its scope.
     package var isComplete: Bool { finished != nil && failed == [] && gap == nil }
 
     var names: [VolumeName] { volumes.compactMap { VolumeName(baseName: $0) } }
 }
 
-/// What `/vol/ids` answers.
+/// The largest volume id and file key that a cluster may have issued, as returned by `/vol/ids`.
 package struct IssuedIDs: Codable, Sendable {
     var maxVolumeId: VolumeID = 0
     var maxFileKey: NeedleKey = 0
@@ -43,7 +43,7 @@ package struct IssuedIDs: Codable, Sendable {
 
 /// One generation of one volume.
 struct VolumeBackup: Codable, Sendable {
-    /// A prefix of a data file, which only grows, so that generations share it.
+    /// A prefix of an append-only data file, which several generations may share.
     struct Content: Codable, Sendable {
         var file: String
         var length: UInt64
@@ -52,17 +52,17 @@ struct VolumeBackup: Codable, Sendable {
         var source: SourcePosition
         /// Ids of the files that no replica had intact.
         var damaged: [String] = []
-        /// Bytes of the source's damage whose content is unknown.
+        /// The size of the source's damaged regions, whose content is unknown.
         var gapBytes: UInt64 = 0
 
         var isWhole: Bool { damaged.isEmpty && gapBytes == 0 }
 
-        /// Whether it lacks something that an earlier one has.
+        /// Returns whether this content has damage that `earlier` does not have.
         func hasLost(since earlier: Content) -> Bool {
             gapBytes > earlier.gapBytes || !Set(damaged).isSubset(of: earlier.damaged)
         }
 
-        /// What it lacks; `nil` if nothing.
+        /// A description of the missing data, or `nil` if the content is complete.
         var loss: String? {
             var parts: [String] = []
             if !damaged.isEmpty {
@@ -80,10 +80,12 @@ struct VolumeBackup: Codable, Sendable {
 
     var volume: VolumeID
     var collection, replication, ttl, diskType: String
-    /// `nil` from 0.2, which recorded the values of `weed backup -ttl` and `-replication` as the volume's.
+    /// Whether the settings above are those that the volume had in the cluster.
+    ///
+    /// `nil` in records of release 0.2, which stored `weed backup -ttl` and `-replication` instead.
     var hasOwnSettings: Bool?
     var generation: Int
-    /// The volume's first generation, and the one before this; they show whether one was pruned.
+    /// The volume's first and previous generations, used to detect pruned generations.
     var first: Int
     var previous: Int?
     /// `nil` if the volume had been deleted.
@@ -108,9 +110,9 @@ struct SourcePosition: Codable, Sendable, Equatable {
     static let anchorBytes = 32
 
     var node: String
-    /// `nil` from 0.2.
+    /// `nil` in records of release 0.2.
     var grpcPort: Int?
-    /// The volume's epoch in the catalog; while it stays, no replica was replaced or reconciled.
+    /// The volume's epoch in the catalog, which changes when a replica is replaced or reconciled.
     var epoch: UInt64?
     var revision: UInt32
     var length: UInt64
@@ -124,7 +126,9 @@ struct SourcePosition: Codable, Sendable, Equatable {
     }
 }
 
-/// A JSON file with a format version and a checksum: a wrong length in it would truncate good data.
+/// Reads and writes JSON files with a format version and a checksum.
+///
+/// The checksum matters because a corrupt length in a record would truncate good data.
 enum RecordFile {
     private struct Versioned: Decodable { var format: Int }
 

@@ -1,22 +1,22 @@
 internal import ClusterClient
 internal import Model
 
-/// What a backup directory has of one generation.
+/// The state and size of one generation, for `weed restore -list`.
 package struct GenerationSummary: Sendable {
     /// The raw values are part of the output of `weed restore -list`.
     package enum State: String, Sendable {
-        /// It has every volume of its run, whole.
+        /// Every volume of the run has a complete backup.
         case complete = "complete"
-        /// It was complete, and some of its volumes have since given way to later generations.
+        /// The generation was complete, but some of its volumes have since been pruned.
         case pruned = "pruned"
-        /// Its run missed volumes or files, or files of the backup are gone.
+        /// The run missed volumes or files, or backup files are missing.
         case incomplete = "incomplete"
-        /// Its run is going on, or was interrupted.
+        /// The run is in progress or was interrupted.
         case unfinished = "unfinished"
     }
 
     package let generation: Generation
-    /// The volumes that it has whole, that it has in part or never had, and that were pruned.
+    /// The numbers of volumes whose backup is complete, partial or missing, and pruned.
     package private(set) var whole = 0, incomplete = 0, pruned = 0
     package private(set) var bytes: UInt64 = 0
     private let hasGap: Bool
@@ -28,7 +28,7 @@ package struct GenerationSummary: Sendable {
         return incomplete > 0 || hasGap ? .incomplete : pruned > 0 ? .pruned : .complete
     }
 
-    /// The generations that have volumes of a scope, oldest first: all, or the one that is `wanted`.
+    /// Summarizes the generations that have volumes in `scope`, oldest first, or only `wanted`.
     package static func list(
         _ directory: BackupDirectory, only wanted: Int? = nil, _ scope: VolumeScope = VolumeScope()
     ) throws -> [GenerationSummary] {
@@ -74,10 +74,10 @@ package struct GenerationSummary: Sendable {
         let numbers = try history.generations()
         guard generation.finished != nil, !numbers.contains(generation.number) else { return false }
         guard let later = numbers.first(where: { $0 > generation.number }) else {
-            // The folder of a deleted volume goes with its last generation.
+            // A deleted volume's folder is removed when its last generation is pruned.
             return numbers.isEmpty && generation.failed != nil
         }
-        // A run of 0.2 does not say whether it has saved the volume.
+        // Release 0.2 did not record failures, so rely on the volume's first generation instead.
         return generation.failed != nil
             || (try? history.backup(later)).map { $0.first <= generation.number } ?? false
     }

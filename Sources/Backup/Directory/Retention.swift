@@ -2,7 +2,9 @@ internal import ClusterClient
 internal import Model
 internal import Platform
 
-/// How many generations each volume keeps: the number that was last given for a scope that contains it.
+/// The number of generations to keep for each volume.
+///
+/// The count comes from the most recent `-generations` whose scope contained the volume.
 struct Retention: Codable, Sendable, Equatable {
     struct Collection: Codable, Sendable, Equatable {
         var name: String
@@ -13,12 +15,13 @@ struct Retention: Codable, Sendable, Equatable {
 
     private var keeps = BackupOptions.usualGenerations
     private var collections: [Collection] = []
-    /// By volume id.
+    /// Counts for single volumes, keyed by volume id.
     private var volumes: [String: Int] = [:]
 
-    /// Reads the numbers of a directory.
+    /// Reads the retention settings of a directory.
     ///
-    /// Without an intact file, as in a directory of 0.2, each volume has the number of the last run that saved it.
+    /// If the file is damaged or missing, as in release 0.2, each volume gets the count of the last
+    /// run that saved it.
     init(of directory: BackupDirectory, newest: Generation?) throws {
         let path = "\(directory.folder)/\(Retention.fileName)"
         if directory.disk.exists(path) {
@@ -43,7 +46,7 @@ struct Retention: Codable, Sendable, Equatable {
             ?? keeps
     }
 
-    /// Sets the number of a scope, which has these volumes now.
+    /// Sets the count for `scope`, whose current volumes are `ids`.
     mutating func set(_ number: Int, for scope: VolumeScope, with ids: some Sequence<VolumeID>) {
         if let id = scope.volume {
             volumes["\(id)"] = number

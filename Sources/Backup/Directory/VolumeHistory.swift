@@ -11,12 +11,12 @@ struct VolumeHistory: Sendable {
     let root: String
     let disk: any BackupDisk
 
-    /// Where an unfinished transfer waits.
+    /// The folder that holds an unfinished transfer.
     var incoming: String { folder + "/incoming" }
 
     func path(of file: String) -> String { "\(folder)/\(file)" }
 
-    /// The numbers of its generations, ascending.
+    /// Returns the volume's generation numbers in ascending order.
     func generations() throws -> [Int] { try RecordFile.numbers(in: folder, on: disk) }
 
     func backup(_ generation: Int) throws -> VolumeBackup {
@@ -55,7 +55,7 @@ struct VolumeHistory: Sendable {
 
     /// Makes `content` a generation of the volume; `nil` records that the volume was deleted.
     ///
-    /// `replication` is what a server finds that opens the backup directory.
+    /// `replication` is the setting for a volume server that opens the backup directory.
     func commit(
         _ content: VolumeBackup.Content?, of info: VolumeInfo, generation: Int,
         servedAs replication: ReplicaPlacement? = nil
@@ -72,7 +72,8 @@ struct VolumeHistory: Sendable {
         if let last, last.name != backup.name {
             try DetachedCopy.unlink(last.name, from: root, on: disk)
         }
-        // A record must not survive a power failure that takes the name of its data file.
+        // Sync the data file's directory entry first, so that a power failure cannot leave a record
+        // without its file.
         try disk.syncDirectory(folder)
         try RecordFile.write(backup, to: "\(generation).json", in: folder, on: disk)
         try discardIncoming()
@@ -85,14 +86,14 @@ struct VolumeHistory: Sendable {
 
     func discardIncoming() throws {
         guard disk.exists(incoming) else { return }
-        // it may have folders with indexes
+        // The entries may be index folders, so remove each one separately.
         for name in try disk.list(incoming) { try disk.remove("\(incoming)/\(name)") }
         try disk.remove(incoming)
     }
 
     /// Keeps the newest `count` generations up to `number` and all later ones, and removes the rest.
     ///
-    /// While the newest one lacks files, the last generation before each loss stays too.
+    /// If the newest generation lacks files, the last generation before each loss is also kept.
     /// - Returns: the numbers of the generations that were removed.
     func prune(keeping count: Int, upTo number: Int) throws -> [Int] {
         let numbers = try generations()
@@ -117,7 +118,7 @@ struct VolumeHistory: Sendable {
         let unused = try disk.listIfPresent(folder).filter {
             $0.hasSuffix(".dat") && !files.contains($0)
         }
-        // No record may come back after a crash and name a file that is gone.
+        // Sync the removal of the records first, or a crash could restore one without its file.
         if !unused.isEmpty { try disk.syncDirectory(folder) }
         for file in unused { try disk.remove(path(of: file)) }
         return removed
@@ -125,14 +126,15 @@ struct VolumeHistory: Sendable {
 
     /// Removes the folder if it records nothing but the volume's deletion.
     func removeIfDeleted() throws {
-        // The runs of 0.2 list deleted volumes too, and would seem to have missed this one.
+        // Keep records of release 0.2. Its runs also list deleted volumes, and without the record
+        // they would appear to have missed this volume.
         let isUnneeded = try generations().allSatisfy { number in
             (try? backup(number)).map { $0.content == nil && $0.hasOwnSettings == true } ?? false
         }
         if isUnneeded, !disk.exists(incoming) { try disk.remove(folder) }
     }
 
-    /// Whether the data file still has all of a generation.
+    /// Returns whether the data file exists and is long enough to hold `content`.
     func hasAll(of content: VolumeBackup.Content) -> Bool {
         (try? disk.open(path(of: content.file), .read).length()) ?? 0 >= content.length
     }

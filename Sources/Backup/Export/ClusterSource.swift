@@ -6,7 +6,7 @@ internal import RPC
 internal import Wire
 internal import WireMessages
 
-/// Volumes of a running cluster, each downloaded to temporary files without names and read like a local one.
+/// Exports from a running cluster by downloading each volume to anonymous temporary files.
 package final class ClusterSource: ExportSource {
     private let masters: MasterList
     private let node: PeerAddress?
@@ -81,7 +81,7 @@ package final class ClusterSource: ExportSource {
 }
 
 extension AdminSession {
-    /// The replica on `node`, or else those that the master gives to readers: others may be stale.
+    /// Returns the replica on `node`, or else the replicas in lookups, which excludes stale ones.
     fileprivate func readableReplicas(
         of id: VolumeID, on node: PeerAddress?
     ) async throws(ClientFailure) -> [(server: PeerAddress, hasGaps: Bool)] {
@@ -89,7 +89,7 @@ extension AdminSession {
         if node == nil { servers = servers.filter(try await lookUp(id).contains) }
         var replicas: [(server: PeerAddress, hasGaps: Bool)] = []
         for server in servers {
-            // A server that does not answer is tried last, and the download reports its error.
+            // A server that does not respond is tried last, and the download reports its error.
             let status = try? await VolumeTransfer.status(of: id, at: server, channels)
             replicas.append((server, status?.gapBytes != 0))
         }

@@ -11,7 +11,7 @@ internal import Platform
 package final class DirectoryTarget: ExportTarget {
     private let path: String
     private let root: CInt
-    /// The paths that this run has used, so that two equal files of one name stay two.
+    /// The paths used by this run, so that identical files with the same name are both exported.
     private let names: NameSet
 
     /// Creates the directory if its parent exists.
@@ -51,7 +51,7 @@ package final class DirectoryTarget: ExportTarget {
                 writing: "\(self.path)/\(PathText.shown(PathText.text(path.bytes)))",
                 code: error.code)
             switch error.code {
-            // exFAT, SMB and others refuse a name with one of these.
+            // File systems such as exFAT and SMB reject invalid names with these codes.
             case EINVAL, EILSEQ, ENAMETOOLONG, ENOENT: return .refused
             case EACCES where !path.directories.isEmpty, EPERM where !path.directories.isEmpty,
                 EMLINK:
@@ -98,7 +98,7 @@ package final class DirectoryTarget: ExportTarget {
         return .saved
     }
 
-    /// Whether a file of the right length has this content.
+    /// Returns whether the existing file `name`, whose length matches, equals `content`.
     private func holds(_ content: ExportContent, _ name: [CChar], in parent: CInt) throws -> Bool {
         let file = unsafe openat(parent, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
         guard file >= 0 else { return false }

@@ -4,15 +4,15 @@ internal import Model
 internal import Needles
 internal import Platform
 
-/// The bytes of an exported file, verified and measured before the first is written.
+/// The bytes of an exported file, verified and measured before any of them is written.
 package struct ExportContent {
     typealias Consumer = (ByteBuffer) throws -> Void
 
-    /// Bytes that are in memory at once.
+    /// The maximum number of bytes to read at a time.
     private static let pieceBytes = 256 << 10
 
     let length: UInt64
-    /// Hands over exactly `length` bytes, piece by piece; it can be called again.
+    /// Passes exactly `length` bytes to the consumer, in pieces; may be called repeatedly.
     let produce: (Consumer) throws -> Void
 
     private init(length: UInt64, produce: @escaping (Consumer) throws -> Void) {
@@ -41,7 +41,7 @@ package struct ExportContent {
         ExportContent(length: min(body.length, limit), read: { try body.read(at: $0, count: $1) })
     }
 
-    /// What gzip data holds.
+    /// Returns the decompressed content of gzip data.
     static func decompressed(_ body: StoredNeedle.Body, limit: UInt64 = .max) throws -> Self {
         switch try Inflater.measure(body, keep: pieceBytes) {
         case .bytes(let bytes): return stored(.bytes(bytes), limit: limit)
@@ -71,7 +71,9 @@ package struct ExportContent {
             })
     }
 
-    /// A large file from its chunks, each of which is read twice: first to verify it.
+    /// Assembles a chunked file.
+    ///
+    /// Each chunk is read twice: here to verify it, and again when the content is produced.
     static func assembled(
         _ manifest: ChunkManifest, read: @escaping (FileID) throws -> StoredNeedle
     ) throws -> ExportContent {

@@ -55,14 +55,17 @@ package struct NameFormat {
 
 /// A relative path that stays inside the target, whatever a client stored as a file's name.
 package struct ExportPath: Equatable {
-    /// Bytes of a component on Linux file systems.
+    /// The maximum length of a path component on Linux file systems, in bytes.
     static let longestComponent = 255
-    /// Bytes of an extension that survives when a name is shortened or made unique.
+    /// The maximum length of an extension that is preserved when a name is shortened or made
+    /// unique.
     private static let longestExtension = 16
-    /// Bytes of a component that leave room for a file id on encrypted file systems, whose limit is 143.
+    /// The maximum length of a portable component.
+    ///
+    /// It leaves room for a file id within the 143-byte limit of encrypted file systems.
     private static let longestPortable = 100
     private static let underscore = UInt8(ascii: "_")
-    /// Numbered names that are tried for one file.
+    /// The maximum number of numbered names to try for one file.
     private static let numberedNames = 1000
     private static let slash = UInt8(ascii: "/"), dot = UInt8(ascii: ".")
 
@@ -74,7 +77,8 @@ package struct ExportPath: Equatable {
 
     /// The paths to try for a file, in order, until one is free.
     ///
-    /// The later ones carry the file id, and lie at the top in case a directory's name is taken.
+    /// Later candidates include the file id, and then drop the directories, whose names may be
+    /// taken.
     static func candidates(
         for wanted: [UInt8], suffix: String, id: FileID
     ) -> some Sequence<ExportPath> {
@@ -91,10 +95,10 @@ package struct ExportPath: Equatable {
         }
     }
 
-    /// A path that every common file system takes.
+    /// Returns a form of `path` that all common file systems accept.
     static func portable(_ path: [UInt8]) -> [UInt8] {
         let components = path.split(separator: slash).map { component in
-            // Of a long name the end is kept, which has the extension.
+            // Keep the end of a long name, because it has the extension.
             var bytes = component.suffix(longestPortable).map { byte in
                 (0x20..<0x7f).contains(byte) && !#""*:<>?\|"#.utf8.contains(byte)
                     ? byte : underscore
@@ -107,7 +111,7 @@ package struct ExportPath: Equatable {
         return Array(components.joined(separator: [slash]))
     }
 
-    /// From the last dot of the last component on; empty without one.
+    /// Returns the extension of the last component with its dot, or nothing if there is none.
     static func fileExtension(of name: [UInt8]) -> [UInt8] {
         guard let last = name.lastIndex(where: { $0 == dot || $0 == slash }), name[last] == dot
         else { return [] }
@@ -121,7 +125,7 @@ package struct ExportPath: Equatable {
         return shortened(name.dropLast(ending.count), to: longestComponent - tail.count) + tail
     }
 
-    /// Cuts between UTF-8 characters.
+    /// Truncates `bytes` to at most `limit` bytes, at a UTF-8 character boundary.
     private static func shortened(_ bytes: [UInt8], to limit: Int) -> [UInt8] {
         guard bytes.count > limit else { return bytes }
         var end = limit

@@ -1,34 +1,36 @@
 package import Model
 package import Needles
 
-/// Where the volumes of an export are.
+/// Provides the volumes of an export, from local directories or from a cluster.
 package protocol ExportSource: AnyObject {
-    /// The chosen volumes, by id.
+    /// The selected volumes, sorted by id.
     var volumes: [VolumeName] { get }
-    /// Says that there are volumes to export beside ``volumes``, which cannot be named.
+    /// A message if there are further volumes to export that cannot be listed.
     var gap: String? { get }
     /// The replicas of the volume at an index of ``volumes``, the best one first.
     func replicas(_ index: Int) throws -> [ExportReplica]
-    /// The content of the large file `id`.
+    /// Assembles the content of the chunked file `id`.
     func assemble(_ manifest: ChunkManifest, of id: FileID) throws -> ExportContent
 }
 
 /// A replica that an export can read.
 package struct ExportReplica {
-    /// Whether its server knows that it has lost records.
+    /// Whether the server reports that the replica has lost records.
     var hasGaps = false
-    /// Takes as long as a download of the volume.
+    /// Opens the replica, which may require downloading the whole volume.
     let open: () throws -> ReadOnlyVolume
 }
 
 /// Volumes in data directories.
 package final class DirectorySource: ExportSource {
-    /// Volumes that stay open for their chunks; each takes two descriptors and a copy of its index.
+    /// The maximum number of volumes kept open for reading chunks.
+    ///
+    /// Each uses two file descriptors and a copy of its index.
     private static let openLimit = 64
 
     private let chosen: [VolumeOnDisk]
     private let locate: (VolumeID) throws -> VolumeOnDisk
-    /// The most recently used last.
+    /// The open volumes, least recently used first.
     private var opened: [ReadOnlyVolume] = []
 
     /// `locate` finds the volume of a chunk, which need not be among the chosen ones.

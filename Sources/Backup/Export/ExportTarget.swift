@@ -2,18 +2,18 @@ internal import ClusterClient
 package import Model
 package import Needles
 
-/// Where exported files go.
+/// The destination of exported files.
 ///
-/// A `ClientFailure` ends the export; any other error costs only the file that is being added.
+/// A thrown `ClientFailure` ends the export. Any other error fails only the file being added.
 package protocol ExportTarget: AnyObject {
     /// Saves a file, or writes nothing if the path cannot be used.
     func add(_ content: ExportContent, at path: ExportPath, modified: UInt64?) throws
         -> ExportAttempt
-    /// Completes the output; returns a remark for the user if it is not where it was asked for.
+    /// Completes the output, and returns a notice if it was not written to the requested path.
     func finish(_ coverage: ExportCoverage) throws -> String?
 }
 
-/// What became of a file under one path.
+/// The result of trying to save a file under one path.
 package enum ExportAttempt {
     case saved
     /// An earlier export has saved the same bytes there.
@@ -26,13 +26,13 @@ package enum ExportAttempt {
 /// How much of the chosen volumes an export has read.
 package enum ExportCoverage {
     case allVolumes, someVolumes
-    /// It has failed without saving a file.
+    /// The export failed without saving any file.
     case nothing
 }
 
-/// Where the files are listed in place of being saved.
+/// Receives the files of an export that lists them instead of saving them.
 package protocol ExportList: AnyObject {
-    /// False once its reader has gone.
+    /// Whether the reader of the output is still connected.
     var isOpen: Bool { get }
     func add(
         _ needle: StoredNeedle, id: FileID, at range: Range<UInt64>, isDeleted: Bool,
@@ -41,7 +41,7 @@ package protocol ExportList: AnyObject {
 }
 
 extension ClientFailure {
-    /// Output could not be written, with this `errno`.
+    /// Creates the failure for a write to `path` that failed with the `errno` value `code`.
     init(writing path: String, code: CInt) {
         self.init("cannot write \(ClusterError.local(path, code: code))")
     }

@@ -7,17 +7,17 @@ internal import Needles
 ///
 /// A file or volume that no replica can deliver is reported and does not stop the others.
 package struct Exporter {
-    /// What becomes of a file.
+    /// Whether files are listed or saved, and where.
     package enum Output {
         case listing(any ExportList)
         case files(any ExportTarget, NameFormat, decompresses: Bool)
     }
 
-    /// Which files are taken.
+    /// Selects the files to export.
     package struct Filter {
-        /// Unix seconds before which a file is too old.
+        /// The earliest modification time to include, in Unix seconds.
         package var newer: UInt64 = 0
-        /// 0 for no limit.
+        /// The maximum number of files, or 0 for no limit.
         package var limit = 0
         package var includesDeleted = false
 
@@ -35,7 +35,7 @@ package struct Exporter {
         (self.source, self.filter, self.output, self.console) = (source, filter, output, console)
     }
 
-    /// Throws at the end if anything is missing from the output.
+    /// Exports all volumes, and then throws if anything is missing from the output.
     package mutating func run() throws {
         for (index, name) in source.volumes.enumerated() where wantsMore {
             var replicas: OpenReplicas
@@ -97,7 +97,7 @@ package struct Exporter {
                 try take(needle, in: volume.id, at: range, isDeleted: true, isTombstone)
             case .unreadable(let key, let cookie, let reason):
                 let id = FileID(volume: volume.id, key: key, cookie: cookie ?? 0)
-                // A listing shows the offsets of one replica.
+                // A listing, which has no meter, shows one replica's offsets and so uses no other.
                 if meter != nil, let needle = replicas.readElsewhere(key) {
                     console.notice("\(id) is damaged, and was taken from another replica")
                     try take(needle, in: volume.id, at: 0..<0)

@@ -9,7 +9,7 @@ final class NameSet {
     private static let slotBytes: UInt64 = 8
 
     private var file: any DiskFile
-    /// A power of two; at most half are in use.
+    /// The number of slots, a power of two; at most half are in use.
     private var slots: UInt64
     private var count: UInt64 = 0
 
@@ -18,7 +18,7 @@ final class NameSet {
         file = try NameSet.attempt { try ScratchDirectory.namelessFile() }
     }
 
-    /// Adds a file's path, unless it is taken or leads through another file.
+    /// Adds a path, or returns `false` if it is taken or one of its directories is a file.
     func claim(_ path: ExportPath) throws(ClientFailure) -> Bool {
         let directories = path.directories.indices.map { Array(path.directories[...$0]) }
         let whole = path.directories + [path.name]
@@ -33,7 +33,7 @@ final class NameSet {
         }
     }
 
-    /// Never 0, which marks a free slot; seeded anew in each process.
+    /// Returns a hash with a per-process seed; never 0, which marks a free slot.
     private static func hash(_ components: [[UInt8]], isFile: Bool) -> UInt64 {
         var hasher = Hasher()
         hasher.combine(components)
@@ -65,7 +65,7 @@ final class NameSet {
         }
     }
 
-    /// The file is sparse: a slot behind its end is free.
+    /// Reads a slot; holes and slots past the end of the sparse file read as free.
     private static func read(_ file: any DiskFile, _ slot: UInt64) throws -> UInt64 {
         var word: UInt64 = 0
         _ = try unsafe withUnsafeMutableBytes(of: &word) { bytes in

@@ -2,10 +2,10 @@ internal import ClusterClient
 internal import Model
 internal import Needles
 
-/// The replicas of one volume: the one that is exported, and the others, opened when a file is damaged in it.
+/// The replica that is being exported, and others that are opened on demand to read damaged files.
 struct OpenReplicas {
     let primary: ReadOnlyVolume
-    /// Whether the primary names every file that its damage has cost, and another replica can be asked for it.
+    /// Whether all damaged files of the primary can be identified, and another replica exists.
     let canHeal: Bool
     private var others: [ReadOnlyVolume] = []
     private var unopened: ArraySlice<ExportReplica>

@@ -6,17 +6,17 @@ internal import Platform
 /// Exports regular files as a tar archive in GNU format, whose names are bytes of any length.
 package final class TarTarget: ExportTarget {
     private static let block = 512
-    /// Bytes that are gathered before they are written.
+    /// The size of the write buffer in bytes.
     private static let capacity = 256 << 10
 
     private let path: String
     private let descriptor: CInt
-    /// Where the archive grows until it is complete, and its place; `nil` for a pipe or device.
+    /// The temporary file of the archive and its final location; `nil` for a pipe or device.
     private let pending: (file: PendingFile, directory: String, name: String)?
     private let names: NameSet
     private var buffer: [UInt8] = []
 
-    /// `-` is standard output.
+    /// Opens the archive at `path`, or standard output for `-`.
     package init(_ path: String) throws(ClientFailure) {
         names = try NameSet()
         self.path = path == "-" ? "to standard output" : path
@@ -73,7 +73,7 @@ package final class TarTarget: ExportTarget {
                 if buffer.count >= TarTarget.capacity { try flush() }
             }
         } catch {
-            // the header has promised the whole file
+            // The header already states the full length, so the archive cannot be continued.
             throw error as? ClientFailure ?? ClientFailure("the archive is incomplete: \(error)")
         }
         buffer += TarTarget.padding(content.length)
@@ -81,7 +81,7 @@ package final class TarTarget: ExportTarget {
         return .saved
     }
 
-    /// An archive that lacks volumes does not replace an earlier one.
+    /// Completes the archive; if it lacks volumes, it does not replace an existing archive.
     package func finish(_ coverage: ExportCoverage) throws -> String? {
         buffer += [UInt8](repeating: 0, count: 2 * TarTarget.block)
         try flush()
@@ -123,7 +123,7 @@ package final class TarTarget: ExportTarget {
         put(number(UInt64(getgid()), width: 8), at: 116)
         put(number(size, width: 12), at: 124)
         put(number(time, width: 12), at: 136)
-        // the checksum counts its own field as blanks
+        // The checksum is computed with its own field set to spaces.
         put([UInt8](repeating: 0x20, count: 8), at: 148)
         put([UInt8(ascii: type)], at: 156)
         put(Array("ustar  ".utf8), at: 257)
@@ -131,7 +131,7 @@ package final class TarTarget: ExportTarget {
         return header
     }
 
-    /// Octal digits and a zero byte; a number too large for that in base 256.
+    /// Encodes a number as NUL-terminated octal digits, or in base 256 if those do not fit.
     private static func number(_ value: UInt64, width: Int) -> [UInt8] {
         let digits = Array(String(value, radix: 8).utf8)
         guard digits.count >= width else {

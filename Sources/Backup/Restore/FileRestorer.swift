@@ -2,13 +2,13 @@ internal import ClusterClient
 internal import Model
 internal import Needles
 
-/// Compares files of a backup with the members of a volume, and writes those that it may.
+/// Compares backed-up files with a volume's replicas, and restores them as the options allow.
 struct FileRestorer: Sendable {
     enum Outcome: Sendable, Hashable {
         case same, restored
-        /// Left as the cluster has it.
+        /// The file differs from the backup and was not restored.
         case missing, changed
-        /// The backup has nothing to put back.
+        /// The backup has no usable version of the file.
         case expired, damaged
         case failed(String)
     }
@@ -16,13 +16,13 @@ struct FileRestorer: Sendable {
     /// How many files had each outcome.
     struct Tally {
         var counts: [Outcome: Int] = [:]
-        /// The first few files that are not as in the backup.
+        /// The first few file ids for each outcome other than `same`.
         var examples: [Outcome: [String]] = [:]
 
         subscript(outcome: Outcome) -> Int { counts[outcome] ?? 0 }
     }
 
-    /// Files that are worked on at a time, and that are listed at a time.
+    /// The number of files processed concurrently, and the number of keys per page.
     private static let parallel = 32
     private static let page = 4096
     private static let examples = 10
@@ -35,7 +35,7 @@ struct FileRestorer: Sendable {
     let options: RestoreOptions
     let console: any Console
 
-    /// Goes through all files; throws at the first page in which a server fails.
+    /// Processes all files page by page, and throws after the first page with a failure.
     func restoreAll() async throws -> Tally {
         let image = volume.image
         let bar = console.meter(
@@ -85,12 +85,12 @@ struct FileRestorer: Sendable {
             guard let node = differing.first?.node else { return .same }
             guard !file.isExpired else { return .expired }
             let isMissing = differing.allSatisfy { $0.found == .missing }
-            // what the cluster has may be the very version that the backup has lost
+            // The cluster may have a newer version that the damaged backup has lost.
             guard isMissing || !volume.mayBeOutdated(file) else { return .damaged }
             guard isMissing ? options.addsMissing : options.overwrites else {
                 return isMissing ? .missing : .changed
             }
-            // the key has been given to another file, which no flag gives up
+            // A different cookie means that the key belongs to another file. Never overwrite it.
             for case .there(let cookie, _, _) in differing.map(\.found)
             where cookie != needle.cookie {
                 return .changed
@@ -104,7 +104,7 @@ struct FileRestorer: Sendable {
         }
     }
 
-    /// The members that do not have a file as it is here; each reads and verifies all of its data.
+    /// Returns the replicas whose file differs from `needle`; each server verifies the file's data.
     private func differences(
         from needle: StoredNeedle
     ) async throws -> [(node: PeerAddress, found: FoundFile)] {
@@ -114,7 +114,7 @@ struct FileRestorer: Sendable {
             if case .unreachable(let text) = status.file { throw ClientFailure(text) }
             statuses.append((node, status))
         }
-        // Replicas count as equal whatever their modification times, and the backup has those of one.
+        // Equal replicas may have different modification times, so a match on any one is enough.
         let modified = needle.length == 0 ? 0 : needle.lastModified ?? 0
         let isSameAge = modified == 0 || statuses.contains { $0.status.modified == modified }
         return statuses.filter { !isSameAge || !matches(needle, $0.status) }
@@ -131,11 +131,12 @@ struct FileRestorer: Sendable {
         let ttls = needle.ttl.isNone ? [.none, volumeTTL] : [needle.ttl]
         guard ttls.contains(where: { $0.seconds == status.ttl.seconds }) else { return false }
         if let digest = status.metadataDigest { return digest == needle.metadataDigest }
-        // Of an older server only the size tells, unless the server has added a field.
+        // Older servers send no digest. Compare record sizes instead, unless the server may have
+        // added a modification time or a TTL.
         return size == needle.recordSize || needle.lastModified == nil || needle.ttl != status.ttl
     }
 
-    /// `false` if a client has written the file in the meantime.
+    /// Writes the file, or returns `false` if a client has written it in the meantime.
     private func send(_ file: VolumeImage.File, to node: PeerAddress) async throws -> Bool {
         try await target.write(
             { [image = volume.image] in try await image.send([file.range], $0) },

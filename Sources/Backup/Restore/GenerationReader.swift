@@ -2,9 +2,9 @@ package import ClusterClient
 package import Model
 internal import Needles
 
-/// The volumes as of one generation: of each, the newest backup up to then.
+/// Reads a backup directory as of one generation, using each volume's newest backup up to then.
 ///
-/// While it exists, backups prune nothing in its directory.
+/// The reader holds a shared lock on the directory, which prevents pruning.
 package struct GenerationReader: Sendable {
     let directory: BackupDirectory
     let number: Int
@@ -12,7 +12,7 @@ package struct GenerationReader: Sendable {
     let newest: Generation
     private let lock: any Sendable
 
-    /// The number of a generation that exists; the newest unless one is wanted.
+    /// Returns `wanted`, or by default the newest generation number; throws if it does not exist.
     static func number(_ wanted: Int?, in directory: BackupDirectory) throws -> Int {
         let all = try directory.generations()
         guard let last = all.last else {
@@ -102,7 +102,7 @@ package struct GenerationReader: Sendable {
             "generation \(number) may lack volumes or files; its backup said: \(gap)")
     }
 
-    /// The backup of one volume.
+    /// Returns the backup of one volume, or throws if the generation does not have it.
     func backup(of id: VolumeID) throws -> VolumeBackup {
         let history = directory.history(of: id)
         guard let backup = try history.backup(asOf: number), backup.content != nil else {
@@ -118,7 +118,7 @@ package struct GenerationReader: Sendable {
                 + (last.map { ": try -generation=\($0)" } ?? ""))
     }
 
-    /// Reads all of a volume.
+    /// Reads and verifies a volume's whole data file.
     func open(_ backup: VolumeBackup) throws -> VerifiedVolume {
         let history = directory.history(of: backup.volume)
         guard let content = backup.content else { throw absence(of: history) }

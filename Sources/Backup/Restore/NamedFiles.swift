@@ -2,13 +2,13 @@ internal import ClusterClient
 internal import Model
 internal import Needles
 
-/// Restores single files.
+/// Restores individual files by id.
 ///
-/// The chunks of a manifest come first, so that no reader finds it without them.
+/// Chunks are restored before their manifest, so that readers never find it without them.
 struct NamedFiles {
-    /// Manifests within manifests that are followed.
+    /// The maximum nesting depth of chunk manifests.
     private static let depthLimit = 8
-    /// Volumes that are kept open.
+    /// The maximum number of volumes kept open.
     private static let openLimit = 64
 
     private let run: RestoreRun
@@ -16,7 +16,7 @@ struct NamedFiles {
 
     init(run: RestoreRun) { self.run = run }
 
-    /// Returns whether anything had to be written.
+    /// Restores a file with its chunks, and returns whether anything had to be written.
     mutating func restore(_ id: FileID, depth: Int = 0) async throws -> Bool {
         let installer = try await open(id.volume)
         let volume = installer.volume
@@ -37,7 +37,8 @@ struct NamedFiles {
         }
         let before = try await installer.inspect()
         if before?.hasMembers != true {
-            // The file is in it from the start: the leader deletes an empty replica of a deleted volume.
+            // Create the volume with the file already in it, because the leader removes an empty
+            // replica of a deleted volume.
             try await installer.install(.file(file))
             hasWritten = true
         } else if let before, before.awaitsReplicas, before.members[0].files == 1,

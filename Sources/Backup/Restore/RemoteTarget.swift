@@ -10,7 +10,7 @@ package struct RemoteTarget: RestoreTarget {
 
     private let cluster: AdminSession
 
-    /// Throws if the masters cannot restore.
+    /// Throws if the leader does not support jobs, which a restore needs.
     package init(_ cluster: AdminSession) async throws(ClientFailure) {
         try await cluster.requireJobs()
         self.cluster = cluster
@@ -64,7 +64,7 @@ package struct RemoteTarget: RestoreTarget {
         guard answer.bytesWritten == info.size else {
             throw ClientFailure("\(node.http) wrote \(answer.bytesWritten) of \(info.size) bytes")
         }
-        // A server of 0.2 does not mount it by itself.
+        // Servers of release 0.2 ignore `mounts`, so mount the volume explicitly.
         _ = try await cluster.ask(
             node, Pb.volumeMount, .with { $0.volumeID = info.id }, within: nil)
     }
@@ -80,7 +80,8 @@ package struct RemoteTarget: RestoreTarget {
             throw ClientFailure("its replication was not set: \(error.text)")
         }
         _ = try await cluster.awaitPlacement(of: id)
-        // A long copy may seem to stand still while it is verified.
+        // `awaitPlacement` gives up on a copy that shows no progress, as during a long
+        // verification. Keep waiting while the job exists.
         while let now = try await volume(id), now.absence != nil, now.job != nil {
             try await Task.sleep(for: ClusterClient.pause)
         }

@@ -2,12 +2,12 @@ package import ClusterClient
 package import Model
 internal import Needles
 
-/// What a restore may do.
+/// The options of a restore.
 package struct RestoreOptions: Sendable {
     package var addsMissing = false
     package var overwrites = false
     package var replacesLost = false
-    /// For the volumes that it creates, in place of their own.
+    /// Overrides for the settings of volumes that the restore creates.
     package var replication: ReplicaPlacement?
     package var ttl: TimeToLive?
     package var diskType: String?
@@ -17,9 +17,9 @@ package struct RestoreOptions: Sendable {
 
 /// Restores volumes of a generation.
 package struct RestoreRun {
-    /// Ids that are skipped in another cluster: the old one went on issuing after its last backup.
+    /// The ids to skip in a different cluster, since the old one issued more after its last backup.
     private static let margin = IssuedIDs(maxVolumeId: 1 << 10, maxFileKey: 1 << 32)
-    /// Masters issue no key from here on.
+    /// The exclusive upper bound of the keys that masters issue.
     private static let keyLimit: NeedleKey = 1 << 63
 
     let target: any RestoreTarget
@@ -64,7 +64,9 @@ package struct RestoreRun {
         }
     }
 
-    /// Comes before anything else, or the cluster could give a new volume the id of one that is still to come.
+    /// Makes the masters skip all ids that the backup may contain.
+    ///
+    /// This must run first, or a new volume could get the id of one that is not yet restored.
     private func reserveIDs() async throws {
         var ids = reader.newest.ids
         if try await target.topologyID() != reader.newest.cluster {
@@ -75,7 +77,7 @@ package struct RestoreRun {
         try await target.raise(ids)
     }
 
-    /// Makes sure that no key of a volume is issued any more, and returns what creates it.
+    /// Makes the masters skip the volume's id and keys, and returns the volume's installer.
     func prepare(_ volume: VerifiedVolume) async throws -> VolumeInstaller {
         try await target.raise(
             IssuedIDs(
@@ -85,7 +87,7 @@ package struct RestoreRun {
             target: target, volume: volume, options: options, console: reader.directory.console)
     }
 
-    /// Works on the files of a volume on the members that it has now.
+    /// Returns a restorer for the volume's current members.
     func restorer(
         of volume: VerifiedVolume, _ row: CatalogVolume, _ options: RestoreOptions
     ) throws -> FileRestorer {
@@ -100,7 +102,7 @@ package struct RestoreRun {
         let before = try await installer.inspect()
         let isNew = before?.hasMembers != true
         if isNew {
-            // The leader would delete these at once.
+            // The leader would immediately remove an empty volume that has a TTL or was deleted.
             if !volume.backup.ttl.isEmpty || before?.isDeleted == true, try !volume.image.hasFiles()
             {
                 if let problem = volume.problem { throw ClientFailure(problem) }
@@ -109,7 +111,7 @@ package struct RestoreRun {
             try await installer.install(.allFiles)
         }
         var row = try await target.requireVolume(volume.backup.volume)
-        // What differs in a new volume was changed by a client just now.
+        // Only verify a newly created volume: any difference is a concurrent client write.
         var tally = try await restorer(of: volume, row, isNew ? RestoreOptions() : options)
             .restoreAll()
         if !isNew, row.awaitsReplicas, tally[.restored] + tally[.missing] + tally[.changed] == 0 {

@@ -5,9 +5,9 @@ internal import Needles
 struct VerifiedVolume: Sendable {
     let backup: VolumeBackup
     let image: VolumeImage
-    /// Whether its only damage is what was corrected when it was backed up.
+    /// Whether all damaged regions of the data file were repaired during the backup.
     let hasHarmlessGaps: Bool
-    /// What it lacks; `nil` if nothing.
+    /// A description of missing or damaged data, or `nil` if the volume is intact.
     let problem: String?
 
     /// Whether a later version of a file, or its delete, may have been lost to damage.
@@ -16,10 +16,10 @@ struct VerifiedVolume: Sendable {
         return !hasHarmlessGaps && (precedesGap || image.length != backup.content?.length)
     }
 
-    /// The TTL that the volume had in the cluster.
+    /// Returns the TTL that the volume had in the cluster.
     ///
-    /// A record of 0.2 may have the value of `weed backup -ttl` instead. The files show that: a volume gives
-    /// its TTL to every file that has none.
+    /// Release 0.2 may have recorded the value of `weed backup -ttl` instead. The TTL is then
+    /// inferred from the files, which inherit the volume's TTL unless they have their own.
     func ownTTL() throws -> TimeToLive {
         let recorded = backup.info.ttl
         guard backup.hasOwnSettings == nil, !recorded.isNone else { return recorded }

@@ -4,7 +4,7 @@ internal import Needles
 extension VolumeImage {
     private static let pieceBytes = 1 << 20
 
-    /// Whether it has a file that has not expired.
+    /// Returns whether the volume has an unexpired file.
     func hasFiles() throws -> Bool { try contains { !$0.isExpired } }
 
     /// Reads the files until `isWanted` returns true for one.

@@ -3,19 +3,19 @@ internal import Model
 internal import Needles
 internal import ReplicaControl
 
-/// Makes a volume of a backup a volume of the cluster: sends it to one server, and has the leader replicate it.
+/// Creates a volume from its backup: sends it to one server, and has the leader replicate it.
 ///
-/// Every step can be interrupted. The next run finds out from the catalog how far the last one came.
+/// Any step may be interrupted. The next run determines from the catalog where to resume.
 struct VolumeInstaller {
-    /// What the new volume is to hold.
+    /// The files to put in the new volume.
     enum Content {
         case allFiles
         case file(VolumeImage.File)
     }
 
-    /// Servers that are tried for one volume.
+    /// The maximum number of attempts for a step, such as the servers to try for one volume.
     private static let attempts = 8
-    /// How long a restore waits for a server that is indexing what an interrupted one has sent.
+    /// How long to wait for a server that is still indexing the data of an interrupted restore.
     private static let mountTimeout = Duration.seconds(900)
 
     let target: any RestoreTarget
@@ -25,7 +25,7 @@ struct VolumeInstaller {
 
     private var id: VolumeID { volume.backup.volume }
 
-    /// What the catalog has under the volume's id; throws if that is in the way.
+    /// Returns the catalog entry for the volume's id, or throws if it conflicts with the restore.
     func inspect() async throws -> CatalogVolume? {
         guard let row = try await target.volume(id) else { return nil }
         guard row.collection.isExactly(volume.backup.collection) else {
@@ -41,7 +41,7 @@ struct VolumeInstaller {
         return row
     }
 
-    /// Creates the volume, which has no member.
+    /// Creates the volume, which must have no connected member.
     func install(_ content: Content) async throws {
         var info = volume.backup.info
         info.replication = options.replication ?? info.replication
@@ -55,7 +55,7 @@ struct VolumeInstaller {
             var unfinished: PeerAddress?
             if let row = try await inspect() {
                 if row.hasMembers { return try await complete(row, as: info.replication) }
-                // The catalog keeps a volume's TTL, and would take the new replica for a faulty one.
+                // The catalog keeps the volume's TTL, and treats a replica with another as faulty.
                 guard row.info.ttl.seconds == info.ttl.seconds else {
                     let flag = "-ttl=\(row.ttl.isEmpty ? "0" : row.ttl)"
                     throw ClientFailure(
@@ -67,7 +67,8 @@ struct VolumeInstaller {
                 }
                 unfinished = row.replicas.first { $0.state == .opening }?.address
             }
-            // A server takes the files again if it has never mounted them, and refuses while it is mounting.
+            // A server accepts the data again if it never mounted it, but refuses while it is
+            // mounting. After a refusal, wait for the mount.
             if let unfinished, failed.contains(where: { $0.node == unfinished }) {
                 guard ContinuousClock.now - began < VolumeInstaller.mountTimeout else {
                     throw ClientFailure(
@@ -91,20 +92,20 @@ struct VolumeInstaller {
         }
     }
 
-    /// Makes the replica on `node` a member if there is none, and waits until the leader has made the others.
+    /// Accepts the replica on `node` if necessary, and waits for the leader to create the others.
     func complete(
         _ row: CatalogVolume, from node: PeerAddress? = nil, as replication: ReplicaPlacement
     ) async throws {
         let meter = console.meter("replicating volume \(id)")
         defer { meter.finish() }
         var (row, attempts) = (row, VolumeInstaller.attempts)
-        // Without this the leader would wait for the other replicas to come back.
+        // Without `accept`, the leader would wait for the missing replicas to return.
         while !row.hasMembers || row.stage == .adopting && row.members.count < row.wanted {
             do {
                 try await target.accept(id, on: node)
                 break
             } catch {
-                // The leader may have changed the row at the same moment, as it does when it adopts.
+                // Retry: the leader may have changed the entry concurrently, to adopt the volume.
                 attempts -= 1
                 guard attempts > 0 else { throw error }
             }
@@ -118,7 +119,7 @@ struct VolumeInstaller {
     private func ranges(of content: Content) -> [Range<UInt64>] {
         if case .file(let file) = content { return [volume.image.superBlock, file.range] }
         var (ranges, start) = ([Range<UInt64>](), UInt64(0))
-        // A server would take damage that was corrected for lost files.
+        // Skip repaired regions, which the server would mistake for lost files.
         for gap in volume.hasHarmlessGaps ? volume.image.gaps : [] {
             ranges.append(start..<gap.lowerBound)
             start = gap.upperBound
@@ -126,7 +127,9 @@ struct VolumeInstaller {
         return ranges + [start..<volume.image.length]
     }
 
-    /// The server with the replica that an interrupted restore has mounted; throws if there is only another one.
+    /// Returns the server on which an interrupted restore mounted a replica, if any.
+    ///
+    /// Throws if there are open replicas and none of them matches the backup.
     private func leftover(in row: CatalogVolume, with content: Content) async throws -> PeerAddress?
     {
         let replicas = row.replicas.filter(\.isOpen)
@@ -151,12 +154,12 @@ struct VolumeInstaller {
         )
     }
 
-    /// A server from which the leader can place the other replicas.
+    /// Chooses a server for the first replica, such that the leader can place the others.
     private func chooseServer(
         for info: VolumeInfo, after failed: [(node: PeerAddress, error: String)]
     ) async throws -> PeerAddress {
         var errors = failed.map(\.error)
-        // A leader of 0.2 excludes no server, and chooses at random.
+        // Ask repeatedly: a leader of release 0.2 ignores the exclusions and chooses at random.
         for _ in 0..<VolumeInstaller.attempts where failed.count < VolumeInstaller.attempts {
             do {
                 let nodes = try await target.placement(of: info, excluding: failed.map(\.node))
@@ -174,7 +177,7 @@ struct VolumeInstaller {
             errors.isEmpty ? "the leader named no server" : errors.joined(separator: "; "))
     }
 
-    /// Returns the volume once the leader has heard of the new replica.
+    /// Sends the data file, and returns the catalog entry once it lists the new replica.
     private func send(
         _ ranges: [Range<UInt64>], as info: VolumeInfo, to node: PeerAddress
     ) async throws -> CatalogVolume {
@@ -206,9 +209,9 @@ struct VolumeInstaller {
 }
 
 extension CatalogVolume {
-    /// Whether it exists, and can be read.
+    /// Whether the volume is not deleted and has a connected member.
     var hasMembers: Bool { !isDeleted && !members.isEmpty }
-    /// Whether it lacks replicas that no absent server has, as an interrupted restore leaves it.
+    /// Whether replicas are still to be created, as after an interrupted restore.
     var awaitsReplicas: Bool { absence != nil && missing.isEmpty }
 }
 
