@@ -2,22 +2,22 @@ package import Needles
 
 /// Why an operation on a cluster or on local files did not succeed.
 package struct ClientFailure: Error, CustomStringConvertible {
-    /// What, where, and what to do next.
+    /// A message that says what failed, where, and what to do next.
     package let description: String
     /// Whether a setting or the state on disk has to change before another attempt can succeed.
     package private(set) var isPermanent = false
 
-    /// A failure at run time.
+    /// Creates a failure that may be temporary.
     package init(_ description: String) { self.description = description }
 
-    /// A failure that another attempt will not cure.
+    /// Returns a permanent failure, which a retry cannot fix.
     package static func state(_ description: String) -> ClientFailure {
         var failure = ClientFailure(description)
         failure.isPermanent = true
         return failure
     }
 
-    /// A failure of the storage engine.
+    /// Converts an error of the storage engine.
     package init(_ error: NeedleError) {
         switch error {
         case .inUse, .damaged, .invalid: self = .state(error.description)
@@ -25,7 +25,7 @@ package struct ClientFailure: Error, CustomStringConvertible {
         }
     }
 
-    /// Any error.
+    /// Converts any error.
     package init(thrown error: any Error) {
         switch error {
         case let error as ClientFailure: self = error

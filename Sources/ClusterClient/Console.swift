@@ -1,4 +1,4 @@
-/// Where a long operation tells its user what it is doing.
+/// Shows the notices and the progress of a long operation to the user.
 ///
 /// Any thread may call it.
 package protocol Console: Sendable {
@@ -18,7 +18,7 @@ extension Console {
 /// What a ``ProgressMeter`` counts.
 package enum ProgressUnit: Sendable, Equatable {
     case bytes
-    /// Things, by their plural: `files`.
+    /// Countable items, named by a plural noun such as `files`.
     case items(String)
     /// A fraction without a meaningful amount: only the percentage and the time left are shown.
     case share
@@ -34,7 +34,7 @@ package protocol ProgressMeter: AnyObject, Sendable {
     func addToTotal(_ amount: UInt64)
     /// Sets the amount done and the total, for work that is polled.
     func update(done: UInt64, total: UInt64?)
-    /// Says what is being worked on.
+    /// Shows the current activity next to the progress.
     func note(_ text: String)
     /// Stops showing the step.
     func finish()

@@ -1,8 +1,8 @@
 /// Concurrent work whose results are used in order.
 package enum OrderedWork {
-    /// Works on items several at a time and delivers the results in the order of the items.
+    /// Processes items concurrently, and delivers the results in the order of the items.
     ///
-    /// At most `parallel` are under way, and at most four times as many wait to be delivered.
+    /// At most `parallel` items run at once, and at most four times as many await delivery.
     package static func run<Items: Sequence, Result: Sendable>(
         _ items: Items, parallel: Int, work: @escaping @Sendable (Items.Element) async -> Result,
         deliver: (Result) -> Void

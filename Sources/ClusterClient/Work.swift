@@ -1,15 +1,15 @@
 internal import Dispatch
 internal import Synchronization
 
-/// Asynchronous work of a command.
+/// Runs asynchronous code from a synchronous command.
 package enum Work {
-    /// Runs `body` and waits for its end; for the thread a command runs on.
+    /// Runs `body`, and blocks the command's thread until it finishes.
     package static func run<Value: Sendable>(
         _ body: @escaping @Sendable () async throws(ClientFailure) -> Value
     ) throws(ClientFailure) -> Value {
         let done = DispatchSemaphore(value: 0)
         let outcome = Mutex<Result<Value, ClientFailure>?>(nil)
-        // a plain task could wait for this very thread
+        // A task that is not detached might need the thread that is blocked here.
         Task.detached {
             let result: Result<Value, ClientFailure>
             do throws(ClientFailure) {

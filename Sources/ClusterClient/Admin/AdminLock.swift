@@ -4,14 +4,14 @@ internal import Wire
 internal import WireMessages
 
 extension AdminSession {
-    /// The lock that the original's shell takes.
+    /// The name of the admin lock, which SeaweedFS's shell also takes.
     private static let lock = "shell"
-    /// Masters forget a lock that was not renewed for 10 s.
+    /// The renewal interval; masters drop a lock that is not renewed for 10 s.
     private static let renewal = Duration.seconds(3)
 
-    /// Runs `body` while nobody else changes the cluster by hand; refused with the name of whoever does.
+    /// Runs `body` while holding the cluster's admin lock, or throws an error that names its owner.
     ///
-    /// Nothing stays locked: what ends without giving the lock back loses it within seconds.
+    /// The lock is a lease, so it expires within seconds if this process dies.
     package func exclusively<Value: Sendable>(
         _ purpose: String, _ body: () async throws(ClientFailure) -> Value
     ) async throws(ClientFailure) -> Value {
@@ -24,7 +24,7 @@ extension AdminSession {
         let renewal = Task {
             var last = first
             while (try? await Task.sleep(for: AdminSession.renewal)) != nil {
-                // a new leader knows of no locks and gives it anew
+                // A new leader has no lock state, and grants the lease again.
                 if let next = try? await lease(after: last, purpose) { last = next }
             }
             return last
@@ -61,8 +61,9 @@ extension AdminSession {
             })
     }
 
-    /// Throws when somebody changes the cluster by hand; for work that takes long, and that masters do by
-    /// themselves too.
+    /// Throws if another client holds the admin lock, without taking the lock.
+    ///
+    /// This suits long operations that the masters also run automatically.
     package func checkUnlocked() async throws(ClientFailure) {
         let status = try await ask(
             MasterPb_Seaweed.getAdminLockStatus, .with { $0.lockName = AdminSession.lock })
@@ -72,10 +73,10 @@ extension AdminSession {
         }
     }
 
-    /// A refusal, and what to do if it is that of a lock.
+    /// Converts an error message to a failure, adding advice if the lock is held.
     private static func isLocked(_ refusal: String) -> ClientFailure {
         guard refusal.contains("already locked by") else { return ClientFailure(refusal) }
-        // a shell says nothing of what it does
+        // SeaweedFS's shell gives no purpose, which leaves a trailing colon.
         let text = refusal.hasSuffix(": ") ? String(refusal.dropLast(2)) : refusal
         return ClientFailure(
             "\(text); try again when the admin lock is released: a shell releases it on unlock or exit"

@@ -5,22 +5,22 @@ internal import Sockets
 internal import Wire
 package import WireMessages
 
-/// The cluster as its leading master knows it, and the servers in it; masters and servers may be of either kind.
+/// An admin command's connection to the leader and the volume servers, of weed or of SeaweedFS.
 package struct AdminSession: Sendable {
-    /// Who leads.
+    /// The leader at the start of the session.
     package let leader: PeerAddress
     package let channels: PeerChannels
     package let client: ClusterClient
 
-    /// How long masters may have no leader: one that ends hands over in far less.
+    /// How long to wait for a leader; a graceful handover takes much less.
     private static let election = Duration.seconds(10)
-    /// How long a question may take, and a change that does not depend on how much is stored.
+    /// The timeout for requests whose duration does not depend on the amount of stored data.
     package static let timeout = Duration.seconds(60)
 
-    /// Bytes of the longest answer: a page of volumes, or all jobs.
+    /// The maximum response size in bytes, enough for a page of volumes or all jobs.
     private static let answerLimit = 64 << 20
 
-    /// Runs `body` with the cluster that one of these masters belongs to.
+    /// Finds the leader through `masters`, and runs `body` with a session.
     package static func with<Value: Sendable>(
         _ masters: MasterList,
         _ body: @escaping @Sendable (AdminSession) async throws(ClientFailure) -> Value
@@ -54,7 +54,7 @@ package struct AdminSession: Sendable {
         }
     }
 
-    /// Who leads; `nil` when masters answer and nobody does.
+    /// Returns the leader's address, or `nil` if masters respond but there is no leader.
     package static func findLeader(
         _ masters: MasterList, _ client: ClusterClient
     ) async throws(ClientFailure) -> PeerAddress? {
@@ -79,7 +79,7 @@ package struct AdminSession: Sendable {
             }
             guard let leader = status.leader.flatMap({ PeerAddress($0) }) else { continue }
             guard status.isLeader == true else { return leader }
-            // where it was asked it is reached from here
+            // Prefer the address that was just reached to the one that the leader advertises.
             let isUsual = master.grpcPort == master.port + PeerAddress.grpcOffset
             return PeerAddress(
                 host: master.host, port: master.port,
@@ -93,7 +93,7 @@ package struct AdminSession: Sendable {
 }
 
 extension AdminSession {
-    /// Asks the leading master.
+    /// Calls a gRPC method on the leader.
     package func ask<Request, Response>(
         _ method: UnaryMethod<Request, Response>, _ request: Request,
         within timeout: Duration? = AdminSession.timeout
@@ -101,7 +101,7 @@ extension AdminSession {
         try await ask(leader, method, request, within: timeout)
     }
 
-    /// Asks a server.
+    /// Calls a gRPC method on `server`.
     package func ask<Request, Response>(
         _ server: PeerAddress, _ method: UnaryMethod<Request, Response>, _ request: Request,
         within timeout: Duration? = AdminSession.timeout

@@ -2,16 +2,16 @@ package import Cluster
 package import Model
 package import ReplicaControl
 
-/// A volume as the leader's catalog has it, with or without a connected replica.
+/// A volume's entry in the leader's catalog, which exists even if no replica is connected.
 package struct CatalogVolume: Sendable, Decodable {
     package struct Replica: Sendable, Decodable {
         package var node: String
         package var role: Reported<RoleName>
         package var state: Reported<ReplicaStateName>
         package var grpcPort: Int?
-        /// `nil` unless it is open.
+        /// `nil` unless the replica is open.
         package var size, files: UInt64?
-        /// Whether its disk is known not to have been swapped for an older one.
+        /// Whether the replica's disk is known not to have been swapped for an older one.
         package var witness: Bool?
         var issues: [String]
 
@@ -37,30 +37,30 @@ package struct CatalogVolume: Sendable, Decodable {
     package var mode: Reported<ModeName>
     package var epoch: UInt64?
     var issues: [String]
-    /// Why what it needs cannot start.
+    /// The reason why a job that the volume needs cannot start.
     var obstacle: String?
-    /// The job that is working on it.
+    /// The id of the job that is working on the volume.
     package var job: Int?
     package var replicas: [Replica]
 
     package var isDeleted: Bool { stage == .deleted }
-    /// No current replica is connected.
+    /// Whether no current replica is connected.
     package var isUnavailable: Bool { has(.lost) || has(.onlyStale) }
     package var wanted: Int { (try? ReplicaPlacement(parsing: replication))?.copies ?? 1 }
     /// The members that are open, and those that are not.
     package var members: [Replica] { replicas.filter { $0.role == .member && $0.isOpen } }
     package var missing: [Replica] { replicas.filter { $0.role == .member && !$0.isOpen } }
-    /// Whether the protocol keeps its members equal, so that nobody needs to compare them.
+    /// Whether the replication protocol keeps the members equal, so that they need no comparison.
     package var isInSync: Bool { mode != .compatibility && !has(.unreplicatedChanges) }
 
-    /// Says that a replica is absent; `nil` when none is.
+    /// A message about missing replicas, or `nil` if none is missing.
     package var absence: String? {
         guard members.count < wanted || !missing.isEmpty else { return nil }
         let all = max(wanted, members.count + missing.count)
         return "only \(members.count) of \(all) replicas are connected and current"
     }
 
-    /// Its settings, without content.
+    /// The volume's settings, without sizes or file counts.
     package var info: VolumeInfo {
         VolumeInfo(
             id: volume, collection: collection,
@@ -104,7 +104,7 @@ extension ClusterClient {
         try await catalog([("volumeId", "\(id)")]).first
     }
 
-    /// The same; throws when there is none.
+    /// Returns the catalog entry of a volume, or throws if there is none.
     package func requireVolume(_ id: VolumeID) async throws(ClientFailure) -> CatalogVolume {
         guard let volume = try await catalogVolume(id) else {
             throw ClientFailure("not on any connected server; see `weed volume list`")

@@ -13,28 +13,28 @@ package struct ListedJob: Sendable, Decodable {
     package var state: Reported<JobState>
     package var bytes, copied, asked: UInt64
     package var step, source, target, error, remark: String?
-    /// The kind of its error.
+    /// The category of `error`.
     var cause: Reported<CauseName>?
-    /// `nil` from masters of 0.2.
+    /// `nil` if the leader runs release 0.2.
     var queued: Bool?
 
     package var isRefused: Bool { cause.map { $0 == .refused } ?? false }
 
-    /// A new leader numbers its jobs anew.
+    /// Returns whether both are the same job; ids alone do not tell, as a new leader reuses them.
     package func isSame(as other: ListedJob) -> Bool {
         (id, volume, asked) == (other.id, other.volume, other.asked)
     }
 
-    /// Whether it only waits for its turn.
+    /// Whether the job is only waiting for its turn, rather than being blocked.
     var isQueued: Bool {
         queued ?? error.map(LegacyError.isQueuedJob) ?? true
     }
 }
 
-/// Why a job was not done.
+/// The error of a job that was refused, failed or was stopped.
 package struct JobFailure: Error {
     package let text: String
-    /// The master would not do it, as opposed to a fault on the way.
+    /// Whether the master refused the job, as opposed to failing while running it.
     package var isRefusal = false
 
     package init(_ text: String, isRefusal: Bool = false) {
@@ -44,7 +44,7 @@ package struct JobFailure: Error {
 }
 
 extension AdminSession {
-    /// Volumes that a command works on at a time.
+    /// The maximum number of volumes that a command processes concurrently.
     package static let jobsAtOnce = 16
 
     package func requireJobs() async throws(ClientFailure) {
@@ -53,10 +53,10 @@ extension AdminSession {
             "\(leader.http) does not offer this: it runs SeaweedFS or an earlier release")
     }
 
-    /// Submits a job and follows it to its end, also across a change of leader.
+    /// Submits a job and waits for it to end, resubmitting it if the leader changes.
     ///
-    /// - Parameter isDone: Tells from the volume whether a job that the new leader does not know had its effect.
-    /// - Returns: The job, unless it ended under another leader.
+    /// - Parameter isDone: After a leader change, checks whether the job already took effect.
+    /// - Returns: The finished job, or `nil` if it finished under a previous leader.
     @discardableResult
     package func perform(
         _ kind: String, _ id: VolumeID, _ parameters: [(String, String)] = [],
@@ -95,7 +95,7 @@ extension AdminSession {
         return job
     }
 
-    /// The job when it has ended; `nil` when the leader does not know it.
+    /// Polls a job until it ends, or returns `nil` if the leader no longer knows it.
     private func follow(_ submitted: ListedJob) async throws(ClientFailure) -> ListedJob? {
         var (pause, movedAt) = (Duration.milliseconds(20), ContinuousClock.now)
         while true {
@@ -106,7 +106,7 @@ extension AdminSession {
             guard job.state == .waiting || job.state == .running else { return job }
             if job.state == .running || job.isQueued { movedAt = .now }
             guard ContinuousClock.now - movedAt > AdminSession.timeout else { continue }
-            // What cannot start must not start after the command has failed.
+            // Cancel the blocked job, so that it cannot start after the command has failed.
             _ = try await client.ask(
                 ListedJob.One.self, "POST", "/vol/job/stop", [("id", "\(job.id)")])
             throw ClientFailure("\(job.error ?? "it did not start"): try again later")

@@ -4,9 +4,10 @@ extension ClusterClient {
     /// How long an election and the new leader's wait for heartbeats may take.
     private static let leaderTime = Duration.seconds(45)
 
-    /// Asks the leader by way of any master, and again while there is none.
+    /// Sends a request to the leader through any master, and retries while there is no leader.
     ///
-    /// A command that `isFollowing` work which it began also waits for masters to restart.
+    /// With `isFollowing`, also retries while no master responds, so that a command that is
+    /// monitoring its work survives a restart of the masters.
     package func send(
         _ method: String, _ path: String, _ parameters: [(String, String)],
         isFollowing: Bool = false
@@ -28,7 +29,7 @@ extension ClusterClient {
         }
     }
 
-    /// The same, with the answer decoded.
+    /// Sends a request to the leader like `send`, and decodes the JSON response.
     package func ask<Found: Decodable & Sendable>(
         _ type: Found.Type, _ method: String, _ path: String, _ parameters: [(String, String)] = [],
         isFollowing: Bool = false
@@ -47,12 +48,12 @@ extension ClusterClient {
                     + "shell has volume.move and volumeServer.evacuate")
     }
 
-    /// Reads a route that older masters lack; `nil` only for status 404.
+    /// Fetches a route that older masters lack, or returns `nil` if the leader lacks it.
     package func find<Found: Decodable & Sendable>(
         _ type: Found.Type, at path: String, _ parameters: [(String, String)] = []
     ) async throws(ClientFailure) -> Found? {
         let (answer, master) = try await send("GET", path, parameters)
-        // Older releases of SeaweedFS answer every unknown path with their status page.
+        // Older releases of SeaweedFS serve their status page for every unknown path.
         let isPage = answer.head.header("content-type")?.hasPrefix("text/html") == true
         if answer.status == 404 || answer.status == 200 && isPage { return nil }
         return try answer.require(type, from: master, at: path)

@@ -4,9 +4,9 @@ internal import RPC
 internal import Wire
 package import WireMessages
 
-/// A volume with its copies, as the leading master lists them.
+/// A volume and its connected replicas, as listed by the leader.
 package struct ListedVolume: Sendable {
-    /// What one server has of it.
+    /// The volume's replica on one server.
     package struct Copy: Sendable {
         package var node: PeerAddress
         package var dataCenter, rack: String
@@ -15,28 +15,27 @@ package struct ListedVolume: Sendable {
 
     package let id: VolumeID
     package var copies: [Copy]
-    /// Why it takes no files; `nil` when it does.
+    /// The reason why the volume is not writable, or `nil` if it is.
     package internal(set) var reason: String?
     let limit: UInt64
-    /// What the catalog says of it, if it lacks a replica.
+    /// The catalog entry, set only if the volume lacks a replica.
     package internal(set) var entry: CatalogVolume?
 
-    /// What the largest copy has.
+    /// The settings and counters of the largest replica.
     package var info: VolumeInfo {
         copies.map(\.info).max { $0.size < $1.size } ?? entry?.info ?? VolumeInfo(id: id)
     }
-    /// Files that can be read.
+    /// The number of live files.
     package var files: UInt64 { info.files }
-    /// Whether it has as many bytes as a volume may have.
+    /// Whether the volume has reached the size limit.
     package var isFull: Bool { info.size >= limit }
-    /// Whether it has fewer copies than it should.
     package var lacksCopies: Bool { entry != nil || copies.count < info.replication.copies }
-    /// Says that a replica is absent; `nil` when none is, or the leader has no catalog.
+    /// A message about missing replicas; `nil` if none is missing or the leader has no catalog.
     package internal(set) var absence: String?
-    /// Whether a copy takes no files.
+    /// Whether any replica is read-only.
     package var isReadOnly: Bool { copies.contains { $0.info.isReadOnly } }
 
-    /// Its copies, or the one on a server; throws when that has none.
+    /// Returns the replica on `node`, or all replicas for `nil`; throws if there is none.
     package func copies(on node: PeerAddress?) throws(ClientFailure) -> [Copy] {
         let chosen = node.map { node in copies.filter { $0.node == node } } ?? copies
         guard !chosen.isEmpty else {
@@ -47,7 +46,7 @@ package struct ListedVolume: Sendable {
         return chosen
     }
 
-    /// Why it takes no files, from what is listed; masters of this kind say it themselves.
+    /// The reason why the volume is not writable, inferred for masters that do not report one.
     fileprivate var guess: String? {
         if let copy = copies.first(where: { $0.info.isReadOnly }) {
             return "read-only on \(copy.node.http)"
@@ -58,14 +57,16 @@ package struct ListedVolume: Sendable {
 }
 
 extension AdminSession {
-    /// The connected volumes by id: all, those of a collection (empty for files without one), or some.
+    /// Returns the connected volumes sorted by id, optionally filtered by collection and ids.
+    ///
+    /// An empty collection name selects the default collection.
     package func volumes(
         collection: String? = nil, _ ids: [VolumeID] = []
     ) async throws(ClientFailure) -> [ListedVolume] {
         try await connectedVolumes(collection: collection, ids).volumes
     }
 
-    /// The same, with the erasure-coded volumes that have no ordinary replica.
+    /// Lists the connected volumes, and the erasure-coded volumes without an ordinary replica.
     func connectedVolumes(
         collection: String?, _ ids: [VolumeID]
     ) async throws(ClientFailure) -> VolumeInventory {
@@ -100,7 +101,7 @@ extension AdminSession {
                 }
             }
         }
-        // an older master of the original does not know how to leave others out
+        // Older SeaweedFS masters ignore the filters in the request.
         let wanted = Set(ids)
         func isWanted(_ id: VolumeID, _ name: String) -> Bool {
             (wanted.isEmpty || wanted.contains(id)) && collection?.isExactly(name) ?? true
@@ -117,7 +118,7 @@ extension AdminSession {
             volumes: volumes.sorted { $0.id < $1.id }, encoded: names.sorted { $0.id < $1.id })
     }
 
-    /// Some volumes; throws when there is none of a number.
+    /// Returns the volumes with these ids, or throws if any is not found.
     package func volumes(named ids: [VolumeID], includingLost: Bool = false)
         async throws(ClientFailure)
         -> [ListedVolume]
@@ -133,13 +134,13 @@ extension AdminSession {
         return found
     }
 
-    /// Volumes with what their servers have at this moment; masters hear of it some seconds later.
+    /// Refreshes sizes and file counts from the volume servers, as the leader's lag by seconds.
     package func counted(_ volumes: [ListedVolume]) async -> [ListedVolume] {
         var counted: [ListedVolume] = []
         await OrderedWork.run(volumes, parallel: AdminSession.parallel) { volume in
             var volume = volume
             for place in volume.copies.indices {
-                // who does not answer has what was listed
+                // Keep the leader's figures if the server does not respond.
                 guard let status = try? await status(of: volume.id, on: volume.copies[place].node)
                 else { continue }
                 volume.copies[place].info.fileCount = status.fileCount
@@ -153,10 +154,10 @@ extension AdminSession {
         return counted
     }
 
-    /// Questions under way at once.
+    /// The maximum number of concurrent status requests.
     private static let parallel = 32
 
-    /// What a server has of a volume.
+    /// Fetches the status of a volume's replica on `node`.
     package func status(
         of id: VolumeID, on node: PeerAddress
     ) async throws(ClientFailure) -> VolumeServerPb_VolumeStatusResponse {

@@ -1,19 +1,19 @@
 internal import FoundationEssentials
 internal import Model
 
-/// What a running master says of itself at `/cluster/status`, as far as commands need it.
+/// The fields of a master's `/cluster/status` response that commands use.
 package struct MasterStatus: Sendable, Decodable {
-    /// Its node id.
+    /// The master's node id.
     package let node: String?
-    /// Its cluster; `nil` while it has none.
+    /// The cluster's id, or `nil` until the master belongs to a cluster.
     package let topologyID: String?
-    /// Counts forced recoveries of the cluster; `nil` without any.
+    /// The number of forced recoveries of the cluster, or `nil` if there were none.
     package let topologyEpoch: UInt64?
-    /// Whether it leads; `nil` when it does not.
+    /// `true` on the leader, and `nil` on other masters.
     package let isLeader: Bool?
-    /// Who leads; `nil` while nobody does.
+    /// The leader's address, or `nil` if there is no leader.
     package let leader: String?
-    /// What it waits for, a line each.
+    /// The conditions that the master is waiting for, one message each.
     package let waiting: [String]?
 
     private enum CodingKeys: String, CodingKey {
@@ -25,14 +25,15 @@ package struct MasterStatus: Sendable, Decodable {
         case waiting = "Waiting"
     }
 
-    /// Time for an answer: a master that is taken for dead may be replaced by another cluster.
+    /// The timeout of a status request.
     ///
-    /// One whose process is gone refuses at once.
+    /// It is generous, because a slow master that is presumed dead might be replaced by a new
+    /// cluster. A stopped master causes no delay, since its port refuses the connection.
     package static let timeout = Duration.seconds(15)
 
-    /// The first of these addresses at which a master answers that is as wanted.
+    /// Returns the first master among `addresses` whose status satisfies `isWanted`.
     ///
-    /// Throws if there is none and one refuses or fails, because that one may be running.
+    /// Throws if none matches and a master responded with an error, since that one might match.
     package static func first(
         of addresses: [String], where isWanted: (MasterStatus) -> Bool
     ) throws(ClientFailure) -> (address: String, status: MasterStatus)? {
@@ -53,7 +54,7 @@ package struct MasterStatus: Sendable, Decodable {
         throw .state("cannot tell whether a master of this cluster is running: \(refusal)")
     }
 
-    /// Asks masters, all at once; those that do not tell their status in time are left out.
+    /// Queries all masters concurrently, and omits those that return no status in time.
     package static func ask(
         _ masters: MasterList, within timeout: Duration = Self.timeout
     ) throws(ClientFailure) -> [String: MasterStatus] {

@@ -3,11 +3,11 @@ package import Model
 internal import ReplicaControl
 
 extension AdminSession {
-    /// How long an obstacle has to last, and a copy to stand still, before the command stops waiting.
+    /// How long placement may be blocked, and a copy stalled, before `awaitPlacement` gives up.
     private static let obstacleTime = Duration.seconds(4)
     private static let stallTime = Duration.seconds(8)
 
-    /// Has a volume go on without its missing members; with the replica on `node` if none is connected.
+    /// Drops a volume's missing members; if no member is connected, promotes the replica on `node`.
     @discardableResult
     package func accept(_ id: VolumeID, on node: PeerAddress? = nil) async throws(ClientFailure)
         -> ListedJob?
@@ -21,7 +21,9 @@ extension AdminSession {
         }
     }
 
-    /// Waits while the leader adds and moves replicas; it goes on with a copy that stands still.
+    /// Waits while the leader adds and moves replicas.
+    ///
+    /// Returns early if a copy stalls, although the leader keeps working on it.
     package func awaitPlacement(
         of id: VolumeID
     ) async throws(ClientFailure) -> CatalogVolume {
@@ -32,7 +34,7 @@ extension AdminSession {
             var job: ListedJob?
             if let number = volume.job { job = try await jobs([("id", "\(number)")]).first }
             let isShort = volume.absence != nil || volume.has(.misplaced)
-            // A missing member is waited for until the repair delay ends.
+            // Do not wait for a missing member: the leader replaces it only after the repair delay.
             guard isShort && volume.missing.isEmpty || job.map({ $0.kind == .placement }) == true
             else {
                 return volume

@@ -1,11 +1,10 @@
 package import Model
 package import ReplicaControl
 
-/// What the leading master says of volumes that move, by the names it gives.
+/// The leader's JSON responses about moves, drains and balancing.
 package enum MoveReports {
-    /// A volume on its way from one server to another.
+    /// The move of a replica from one server to another.
     package struct Move: Sendable, Decodable {
-        /// How far it is.
         package enum State: String, Decodable {
             case waiting, copying, switching, done, failed, stopped
 
@@ -23,7 +22,7 @@ package enum MoveReports {
         package var error: String?
     }
 
-    /// A server, or one of its directories, from which everything moves.
+    /// The move of all volumes off a server or one of its directories.
     package struct Drain: Sendable, Decodable {
         /// A volume that cannot be moved now, and why.
         package struct Obstacle: Sendable, Decodable {
@@ -41,14 +40,14 @@ package enum MoveReports {
         package var bytesLeft: UInt64
         package var secondsLeft: Int64?
         package var stuck: [Obstacle]?
-        /// What an operator should know, such as that replicas leave their data center.
+        /// Notices for the operator, for example that replicas are leaving their data center.
         package var remarks: [String]?
         package var error: String?
 
-        /// The server, and the directory if it is one alone.
+        /// The server's address, followed by the directory if only that is drained.
         package var name: String { directory.isEmpty ? node : "\(node):\(directory)" }
 
-        /// How far it is, in a line.
+        /// A one-line summary of the progress.
         package var progress: String {
             if safeToRemove { return "empty, safe to remove" }
             let time = secondsLeft.map { ", \(Quantity.time($0)) left" } ?? ""
@@ -59,7 +58,7 @@ package enum MoveReports {
 
     /// How evenly volume servers are filled.
     package struct Balance: Sendable, Decodable {
-        /// What a server has on disks of one type, and what it would have if all were even.
+        /// A server's actual and target usage for one disk type.
         package struct Server: Sendable, Decodable {
             package var node: String
             package var diskType: String
@@ -68,22 +67,22 @@ package enum MoveReports {
         }
 
         package var state: String
-        /// The largest difference, as a share of what a server should have.
+        /// The largest deviation from a server's target usage, as a fraction of the target.
         package var spread: Double
         package var servers: [Server]
     }
 
-    /// The answer to what asks for the balance.
+    /// The response of `/vol/balance`.
     package struct OneBalance: Sendable, Decodable { package var balance: Balance }
-    /// The answer to what begins or stops a move.
+    /// The response of `/vol/move` and `/vol/move/stop`.
     package struct One: Sendable, Decodable { package var move: Move }
-    /// Moves that were asked for.
+    /// The response of `/vol/moves`.
     package struct Moves: Sendable, Decodable { package var moves: [Move] }
-    /// The answer to what begins or stops a drain.
+    /// The response of `/vol/drain` and `/vol/drain/stop`.
     package struct OneDrain: Sendable, Decodable { package var drain: Drain }
-    /// Drains that hold.
+    /// The response of `/vol/drains`.
     package struct Drains: Sendable, Decodable { package var drains: [Drain] }
 
-    /// The pause between two looks.
+    /// The polling interval.
     package static let pause = Duration.milliseconds(500)
 }

@@ -3,12 +3,12 @@ internal import RPC
 internal import Wire
 package import WireMessages
 
-/// The replicas of a volume as they are now, for the commands that delete some of them.
+/// The state of a volume's replicas, fetched from their servers before a command deletes any.
 package struct ProbedReplicas: Sendable {
-    /// A replica whose server answers.
+    /// A replica whose server responded.
     package struct Replica: Sendable {
         package var copy: ListedVolume.Copy
-        /// The master leaves it out of lookups.
+        /// Whether the master omits the replica from lookups.
         package var isStale: Bool
         package var status: VolumeServerPb_ReadVolumeFileStatusResponse
 
@@ -20,13 +20,13 @@ package struct ProbedReplicas: Sendable {
 
     package let id: VolumeID
     package private(set) var replicas: [Replica] = []
-    /// The errors of listed servers that do not answer.
+    /// The errors of listed servers that did not respond.
     package private(set) var errors: [String] = []
 
-    /// The replicas that lookups name.
+    /// The replicas that are not stale.
     package var current: [Replica] { replicas.filter { !$0.isStale } }
 
-    /// Says that a replica is absent; `nil` when none is.
+    /// A message about missing replicas, or `nil` if none is missing.
     package var absence: String? {
         let wanted = current.map(\.copy.info.replication.copies).max() ?? 1
         guard current.count < wanted else { return nil }
@@ -34,10 +34,10 @@ package struct ProbedReplicas: Sendable {
         return "only \(current.count) of \(wanted) replicas are connected and current\(why)"
     }
 
-    /// Asks the master and the servers.
+    /// Queries the master, and then each replica's server.
     ///
-    /// - Parameter node: A server to ask even if the master does not list its replica, as it hides stale
-    ///   replicas that it found redundant. It must have one.
+    /// - Parameter node: A server that must have a replica. It is queried even if the master does
+    ///   not list it, because the master hides redundant stale replicas.
     package init(
         of id: VolumeID, including node: PeerAddress? = nil, _ cluster: AdminSession
     ) async throws(ClientFailure) {
@@ -59,7 +59,8 @@ package struct ProbedReplicas: Sendable {
                 let status = try await cluster.ask(
                     copy.node, VolumeServerPb_VolumeServer.readVolumeFileStatus,
                     .with { $0.volumeID = id })
-                // the master lists a surplus with a replication that keeps tools from deleting it
+                // Read the replication from the server. For a volume with surplus replicas, the
+                // master lists a different value, to keep tools from deleting them.
                 let own = try await cluster.ask(
                     copy.node, VolumeServerPb_VolumeServer.volumeSyncStatus,
                     .with { $0.volumeID = id })
@@ -73,7 +74,7 @@ package struct ProbedReplicas: Sendable {
         }
     }
 
-    /// Has the servers of some of these replicas verify them, and fetches their indexes.
+    /// Verifies `replicas` on their servers, and fetches their indexes.
     package func audit(_ replicas: [Replica], _ cluster: AdminSession) async -> ReplicaAudit {
         await ReplicaAudit(
             of: replicas.first?.name ?? VolumeName(collection: "", id: id),
@@ -81,9 +82,9 @@ package struct ProbedReplicas: Sendable {
             scrubbing: replicas.map(\.node), channels: cluster.channels)
     }
 
-    /// Throws if the replicas changed while they were read, which can take hours.
+    /// Throws if the replicas have changed since they were probed; an audit can take hours.
     package func checkUnchanged(_ cluster: AdminSession) async throws(ClientFailure) {
-        // Replicas of a volume with replication 000 do not pass their writes on.
+        // With replication 000, writes are not forwarded, so a change of size counts too.
         func state(_ set: ProbedReplicas) -> [PeerAddress: UInt64] {
             set.current.reduce(into: [:]) { state, replica in
                 let isAlone = replica.copy.info.replication.copies == 1 && set.current.count > 1
@@ -97,14 +98,14 @@ package struct ProbedReplicas: Sendable {
 }
 
 extension AdminSession {
-    /// The servers that lookups of a volume name.
+    /// Returns the servers that the leader lists in a lookup of the volume.
     package func lookUp(_ id: VolumeID) async throws(ClientFailure) -> Set<PeerAddress> {
         let answer = try await ask(
             MasterPb_Seaweed.lookupVolume, .with { $0.volumeOrFileIds = ["\(id)"] })
         return Set(answer.volumeIDLocations.flatMap(\.locations).compactMap { PeerAddress($0.url) })
     }
 
-    /// Whether a server has a volume; throws if it does not tell.
+    /// Returns whether a server has a volume, or throws if the server is unreachable or refuses.
     fileprivate func has(_ id: VolumeID, on server: PeerAddress) async throws(ClientFailure) -> Bool
     {
         do throws(PeerError) {

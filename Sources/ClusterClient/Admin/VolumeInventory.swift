@@ -3,27 +3,27 @@ package import Model
 
 /// The volumes of a cluster, connected or not, as far as its leader knows them.
 package struct VolumeInventory: Sendable {
-    /// By id.
+    /// The volumes, sorted by id.
     package var volumes: [ListedVolume]
     /// SeaweedFS's erasure-coded volumes, which are not among ``volumes``.
     package var encoded: [VolumeName]
-    /// Says that the leader misses volumes that it cannot name; `nil` if it reports none.
+    /// A message if the leader reports unavailable volumes but cannot list them.
     package var gap: String?
-    /// Says that the replicas of some volumes differ, if the leader cannot name those.
+    /// A message if the leader reports diverged replicas but cannot list their volumes.
     package var divergence: String?
 }
 
 extension AdminSession {
-    /// All volumes, those of a collection (empty for files without one), or some.
+    /// Lists the volumes, optionally filtered by collection (empty for the default one) and ids.
     ///
-    /// - Parameter isExhaustive: For commands whose success vouches for every volume. It waits for a new
-    ///   leader's warm-up and reads the whole catalog, so a volume that moves or reconnects is not missed.
+    /// - Parameter isExhaustive: Whether to wait for a new leader's warm-up and read the whole
+    ///   catalog, so that a volume that is moving or reconnecting is not missed.
     package func inventory(
         collection: String? = nil, _ ids: [VolumeID] = [], isExhaustive: Bool = false
     ) async throws(ClientFailure) -> VolumeInventory {
         let access = try await catalogAccess()
         if access == .available, isExhaustive { try await awaitWarmUp() }
-        // Asked before and after the listing, so that a server that comes or goes meanwhile is noticed.
+        // Read the health report before and after listing, to notice servers that come or go.
         let asksReport = access == .disabled || access == .absent && isExhaustive
         let earlier = asksReport ? try await healthSummary() : nil
         var inventory = try await connectedVolumes(collection: collection, ids)
@@ -80,7 +80,7 @@ extension AdminSession {
 }
 
 extension VolumeInventory {
-    /// Takes from health reports what a catalog would have told.
+    /// Derives missing and diverged volumes from health reports, when no catalog is available.
     fileprivate mutating func addGaps(from reports: [HealthSummary], namesVolumes: Bool) {
         let advice = "see `weed cluster status`"
         let unavailable = reports.compactMap(\.volumesUnavailable).max()
@@ -93,7 +93,7 @@ extension VolumeInventory {
         {
             gap = "the leader reports volumes that cannot be read: \(advice)"
         }
-        // A named volume that is missing is noticed without the report.
+        // A caller that asked for specific ids can see for itself which are missing.
         if namesVolumes { gap = nil }
         if reports.contains(where: { $0.volumesDiverged ?? 0 > 0 }) {
             divergence = "the replicas of some volumes differ: \(advice)"

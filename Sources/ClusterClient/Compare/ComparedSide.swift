@@ -3,15 +3,15 @@ internal import Needles
 
 /// One side of a comparison: a volume server, or the directories of one.
 package protocol ComparedSide: Sendable {
-    /// As it is called in what is printed.
+    /// The name of this side in messages.
     var name: String { get }
-    /// Its volumes, and how many bytes each has.
+    /// Returns the volumes with their sizes in bytes.
     func volumes() throws(ClientFailure) -> [VolumeName: UInt64]
-    /// Writes down what it has of a volume.
+    /// Appends a volume's writes and deletes to `listing`.
     func list(
         _ volume: VolumeName, in listing: FileListing, _ progress: ComparisonProgress
     ) throws(ClientFailure)
-    /// A file as it is, for what the listings do not settle.
+    /// Returns the state of a file whose listings do not prove that both sides are equal.
     func look(
         _ key: NeedleKey, in volume: VolumeName, listed: FileListing.Entry?,
         _ progress: ComparisonProgress
@@ -21,7 +21,7 @@ package protocol ComparedSide: Sendable {
 /// The directories of one volume server, whether it runs or not.
 package struct DirectorySide: ComparedSide {
     package let directories: [String]
-    /// Where indexes are, if not beside the data.
+    /// The directory of the indexes, if they are not stored with the data.
     package let indexDirectory: String?
 
     package init(directories: [String], indexDirectory: String?) {

@@ -1,6 +1,6 @@
 package import Model
 
-/// Compares volumes of two sides, one after the other.
+/// Compares the files of two volume servers or sets of directories, one volume at a time.
 package struct Comparison {
     let left: any ComparedSide
     let right: any ComparedSide
@@ -12,7 +12,8 @@ package struct Comparison {
 
     /// Compares the files of a volume that both sides have.
     ///
-    /// What the lists do not settle is looked at, so a file that changed meanwhile is no difference.
+    /// Files that the listings do not prove equal are checked individually, so a file that changed
+    /// between the two listings is not reported.
     package func compare(_ volume: VolumeName) throws(ClientFailure) {
         let (one, other) = (try FileListing(), try FileListing())
         try left.list(volume, in: one, progress)

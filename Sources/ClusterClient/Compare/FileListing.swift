@@ -3,8 +3,10 @@ package import Model
 internal import Platform
 internal import Synchronization
 
-/// What one side has of a volume, in the order in which it changed: 24 bytes for a change, in a nameless file, so
-/// that memory does not grow with the volume.
+/// The writes and deletes of one replica, in order.
+///
+/// Entries take 24 bytes each in an anonymous temporary file, so memory use does not grow with the
+/// volume.
 package final class FileListing: Sendable {
     /// A file that was stored or deleted.
     package struct Entry: Sendable, Equatable {
@@ -17,9 +19,9 @@ package final class FileListing: Sendable {
 
         package enum State: UInt32, Sendable {
             case deleted
-            /// With its checksum.
+            /// The file exists, and the entry has its cookie and checksum.
             case known
-            /// Only the server can tell its checksum.
+            /// The file exists, but its cookie and checksum must be fetched from the server.
             case listed
         }
 
@@ -33,17 +35,17 @@ package final class FileListing: Sendable {
             )
         }
 
-        /// The file; `nil` if it was deleted.
+        /// This entry, or `nil` if it is a delete.
         package var live: Entry? { state == .deleted ? nil : self }
     }
 
     private let file: any DiskFile
     private let progress = Mutex((buffer: ByteBuffer(), written: UInt64(0)))
 
-    /// Bytes that are written and read at once: whole entries.
+    /// The size of each read and write in bytes, a multiple of the entry size.
     private static let piece = Entry.bytes << 15
 
-    /// An empty list.
+    /// Creates an empty listing.
     package init() throws(ClientFailure) {
         let directory = PosixDisk.temporaryDirectory
         do {
@@ -55,7 +57,7 @@ package final class FileListing: Sendable {
         }
     }
 
-    /// Entries so far.
+    /// The number of entries.
     package var count: Int {
         progress.withLock { Int($0.written) + $0.buffer.readableBytes } / Entry.bytes
     }
@@ -82,7 +84,7 @@ package final class FileListing: Sendable {
         return nil
     }
 
-    /// The last change of each key, deletes included, of one of `parts` parts of all keys.
+    /// Returns the last entry, which may be a delete, for each key in one of `parts` partitions.
     fileprivate func lastChanges(part: Int, of parts: Int) throws(ClientFailure) -> [NeedleKey:
         Entry]
     {
@@ -117,7 +119,7 @@ package final class FileListing: Sendable {
         return found
     }
 
-    /// Which part a key is in; keys in a row are in different ones.
+    /// Returns a key's partition; consecutive keys fall into different partitions.
     private static func part(of key: NeedleKey, _ parts: Int) -> Int {
         Int(key % UInt64(parts))
     }
@@ -125,7 +127,7 @@ package final class FileListing: Sendable {
 
 /// Pairs the last changes of two listings by key, in parts that fit into memory.
 package struct ListingPairs {
-    /// A key as the two listings have it, deletes included.
+    /// The last entry for a key in each listing, which may be a delete.
     package struct Pair: Sendable {
         package let key: NeedleKey
         package let left, right: FileListing.Entry?
@@ -141,7 +143,7 @@ package struct ListingPairs {
         parts = max(left.count, right.count) / keys + 1
     }
 
-    /// The pairs of the next part that are `wanted`, in key order; `nil` behind the last part.
+    /// Returns the next partition's `wanted` pairs in key order, or `nil` after the last one.
     package mutating func next(where wanted: (Pair) -> Bool) throws(ClientFailure) -> [Pair]? {
         guard part < parts else { return nil }
         let one = try left.lastChanges(part: part, of: parts)

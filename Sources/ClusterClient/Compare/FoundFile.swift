@@ -1,18 +1,20 @@
 package import Model
 internal import Needles
 
-/// What one side says of a file.
+/// The state of a file on one side of a comparison.
 package enum FoundFile: Sendable, Equatable {
-    /// It is not there, or deleted.
+    /// The file does not exist or was deleted.
     case missing
-    /// It is there; a size of 0 is an empty file, of which nothing else counts.
+    /// The file exists.
+    ///
+    /// Empty files are equal regardless of their cookies.
     case there(cookie: UInt32, checksum: UInt32, size: UInt32)
-    /// It cannot be read, and why.
+    /// The file cannot be read, for the given reason.
     case unreadable(String)
-    /// The side does not answer any more.
+    /// The server or its volume is no longer available.
     case unreachable(String)
 
-    /// What a list says.
+    /// Converts a listing entry, where `nil` means a missing file.
     package init(_ entry: FileListing.Entry?) {
         self =
             entry.map {
@@ -20,7 +22,7 @@ package enum FoundFile: Sendable, Equatable {
             } ?? .missing
     }
 
-    /// Whether both are the same file, or none.
+    /// Returns whether both files are equal or both are missing; errors are never equal.
     package static func == (one: FoundFile, other: FoundFile) -> Bool {
         switch (one, other) {
         case (.missing, .missing): true
@@ -37,7 +39,7 @@ package enum FoundFile: Sendable, Equatable {
         }
     }
 
-    /// What to say of a file that is not the same on both sides.
+    /// Describes how a file differs between the two sides.
     package static func difference(
         _ volume: VolumeName, _ key: NeedleKey, _ left: (name: String, file: FoundFile),
         _ right: (name: String, file: FoundFile)

@@ -1,14 +1,15 @@
 package import Model
 package import RPC
 
-/// Reads replicas that have no fingerprints, to find out whether one can be deleted without losing a change.
+/// Checks file by file whether a replica can be deleted without losing a write or a delete.
 ///
-/// The leader and the commands both use it, so a deletion is equally safe whoever asks for it.
+/// The audit is for replicas that have no fingerprints to compare. The leader and the admin
+/// commands share it, so both apply the same safety rules.
 package struct ReplicaAudit {
     /// A replica to read.
     package struct Replica: Sendable {
         package let address: PeerAddress
-        /// Lookups leave it out, so it is expected to have older versions.
+        /// Whether lookups omit the replica, in which case older versions are expected.
         package let isStale: Bool
 
         package init(address: PeerAddress, isStale: Bool) {
@@ -17,30 +18,32 @@ package struct ReplicaAudit {
         }
     }
 
-    /// What reading a replica found.
+    /// The index and the scrub result of one replica.
     private struct Reading: Sendable {
         let replica: Replica
         let reader: ReplicaReader
-        /// Its index, or why there is none.
+        /// The replica's index, or the error from fetching it.
         let listing: Result<FileListing, ClientFailure>
-        /// Why not every file is known to match its checksum.
+        /// The damage that the scrub found, or the error that prevented the scrub.
         var problem: String?
         var isDamaged = false
 
         var name: String { replica.address.http }
     }
 
-    /// Left is the replica that is to be deleted.
+    /// In each pair, `left` belongs to the replica that is to be deleted.
     private typealias Pair = ListingPairs.Pair
 
-    /// Files that are asked for at once.
+    /// The maximum number of concurrent requests.
     package static let parallel = 32
-    /// A file of a member that differs is read this often: a write may be on its way to one replica.
+    /// How often a differing file is read, since a write may not have reached both replicas yet.
     private static let attempts = 3
     private static let retryPause = Duration.milliseconds(300)
-    /// Files compared before a difference ends the comparison.
+    /// The number of files per batch; the comparison stops after the first batch with a loss.
     private static let batch = 1024
-    /// Files of equal size that an estimate reads, and files of different sizes; further ones of those count as lost.
+    /// The maximum numbers of files that an estimate reads, with equal and with different sizes.
+    ///
+    /// Files of different sizes beyond the limit count as lost.
     private static let samples = 16
     private static let versionLimit = 10_000
 
@@ -64,7 +67,7 @@ package struct ReplicaAudit {
     /// Whether every file of a replica matched its checksum.
     package func isIntact(_ replica: PeerAddress) -> Bool { readings[replica]?.problem == nil }
 
-    /// Why each of `kept` cannot stand in for `deleted`; empty when they can.
+    /// Returns the reasons why the `kept` replicas cannot replace the `deleted` ones, if any.
     package mutating func objections(toKeeping kept: [PeerAddress], deleting deleted: [PeerAddress])
         async -> [String]
     {
@@ -104,9 +107,10 @@ package struct ReplicaAudit {
         return losses
     }
 
-    /// Estimates the same from the indexes, where versions of one size count as equal.
+    /// Estimates from the indexes how many changes would be lost if only `other` remained.
     ///
-    /// Two volumes may have one id and equal keys, so a few such files are read: their cookies would differ.
+    /// Files of equal size count as equal. A sample of them is still read, because unrelated
+    /// volumes can have the same id and keys, and differ only in their cookies.
     package func estimateLosses(of own: PeerAddress, beside other: PeerAddress)
         async throws(ClientFailure) -> Int
     {
@@ -205,14 +209,14 @@ package struct ReplicaAudit {
         let isSafe =
             switch (mine.file, theirs.file) {
             case (.there(let cookie, _, _), .there(let otherCookie, _, _)):
-                // Within one second either version may be the newer one.
+                // Modification times are in seconds, so equal times do not show which is newer.
                 mine.file == theirs.file
                     || isStale && cookie == otherCookie && mine.modified < theirs.modified
             case (.there, .missing): isStale && pair.right?.state == .deleted
             // Keeping only the other replica would undo a delete.
             case (.missing, .there): pair.left?.state != .deleted
             case (.missing, .missing): true
-            // The index is all that tells which version a damaged file was.
+            // Only the size in the index identifies the version of a damaged file.
             case (.unreadable, .there(_, _, let size)):
                 own.isDamaged && (isStale || size == pair.left?.size)
             case (.unreadable, .missing): own.isDamaged && isStale && pair.right?.state == .deleted

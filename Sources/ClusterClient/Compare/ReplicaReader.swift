@@ -3,7 +3,7 @@ package import RPC
 internal import Wire
 internal import WireMessages
 
-/// What a server tells of a file after it has read and verified all of it.
+/// A file's status, as reported by a server that has read and verified the whole file.
 package struct FileStatus: Sendable {
     package let file: FoundFile
     /// Unix seconds; 0 if the file has no modification time.
@@ -47,7 +47,7 @@ package struct ReplicaReader: Sendable {
         }
     }
 
-    /// A file as the server has it now.
+    /// Has the server read and verify a file, and returns the file's status.
     package func stat(_ key: NeedleKey, in volume: VolumeName) async -> FileStatus {
         do throws(PeerError) {
             let found = try await channels.call(
@@ -64,7 +64,7 @@ package struct ReplicaReader: Sendable {
             return status
         } catch {
             let text = error.description
-            // A volume that is gone says nothing about the file.
+            // A missing volume does not prove that the file is missing.
             if error.kind == .unreachable || LegacyError.isMissingVolume(text) {
                 return FileStatus(.unreachable(text))
             }

@@ -1,14 +1,14 @@
 package import Model
 package import RPC
 
-/// A volume server of either kind, asked over HTTP and gRPC.
+/// A running weed or SeaweedFS volume server as one side of a comparison.
 package struct ServerSide: ComparedSide {
     package let address: PeerAddress
     package let channels: PeerChannels
 
-    /// Bytes of the longest list of volumes.
+    /// The maximum size of a `/status` response in bytes.
     private static let statusLimit = 256 << 20
-    /// Bytes of a record beside its size field.
+    /// The bytes of a record that its size field does not count, for the progress bar.
     private static let recordBytes: UInt64 = 32
 
     package init(address: PeerAddress, channels: PeerChannels) {
@@ -43,7 +43,7 @@ package struct ServerSide: ComparedSide {
         return Dictionary(volumes) { first, _ in first }
     }
 
-    // names as the original writes them
+    // The property names match SeaweedFS's JSON.
     private struct Status: Decodable {
         var Volumes: [Volume]?
         var OpeningVolumes: [Opening]?

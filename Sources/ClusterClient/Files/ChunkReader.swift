@@ -2,13 +2,13 @@ internal import Bytes
 internal import Glibc
 internal import Platform
 
-/// Cuts what is uploaded into chunks: a regular file into ranges, a pipe into buffers.
+/// Splits an upload into chunks: a regular file into ranges, a pipe into buffers.
 package struct ChunkReader {
     /// The argument that names standard input.
     package static let standardInput = "-"
-    /// Largest chunk of a pipe, which is held in memory.
+    /// The maximum size of a chunk from a pipe, since it is held in memory.
     static let pipeLimit = 256 << 20
-    /// Bytes of a pipe's chunks that are sent at once, unless one chunk is larger.
+    /// The maximum total size of a pipe's chunks in flight, unless a single chunk is larger.
     static let pipeBytesInFlight = 64 << 20
 
     private enum Source {
@@ -16,18 +16,20 @@ package struct ChunkReader {
         case pipe(SourcePipe)
     }
 
-    /// What messages call it.
+    /// The path to show in messages.
     package let path: String
     /// The name to store.
     package var name: String
-    /// Seconds since 1970 of its last change.
+    /// The modification time in Unix seconds.
     let modified: Int
-    /// Bytes handed out so far.
+    /// The number of bytes returned so far.
     package private(set) var offset: UInt64 = 0
     private let source: Source
     private let chunkBytes: UInt64?
 
-    /// Opens a file or, if `takesPipes`, anything else that can be read; `chunkBytes` `nil` never splits.
+    /// Opens a regular file or, with `takesPipes`, a pipe or device.
+    ///
+    /// If `chunkBytes` is `nil`, the input is not split.
     package init(_ path: String, chunkBytes: UInt64?, takesPipes: Bool) async throws(ClusterError) {
         self.chunkBytes = chunkBytes
         name = ChunkReader.name(of: path)
@@ -55,7 +57,7 @@ package struct ChunkReader {
         return status.st_mode & S_IFMT == S_IFREG ? UInt64(max(0, status.st_size)) : nil
     }
 
-    /// Whether reading may take any time.
+    /// Whether the input is a pipe or device, whose reads may block indefinitely.
     var isPipe: Bool { if case .pipe = source { true } else { false } }
 
     /// How many chunks may be sent at once, at most `limit`.

@@ -1,13 +1,13 @@
 internal import HTTPClient
 internal import Synchronization
 
-/// Where a file is to be stored.
+/// The placement options of an assign request.
 package struct StorageWish: Sendable, Equatable {
     /// The collection; empty for the default one.
     package var collection = ""
-    /// Copies as `xyz`; empty for the master's default.
+    /// The replication as `xyz`; empty for the master's default.
     package var replication = ""
-    /// Time to live; empty for ever.
+    /// The time to live; empty for no expiry.
     package var ttl = ""
     /// The data center; empty for any.
     package var dataCenter = ""
@@ -22,7 +22,7 @@ package struct StorageWish: Sendable, Equatable {
         (self.dataCenter, self.disk) = (dataCenter, disk)
     }
 
-    /// As it stands in a query.
+    /// Returns the query string that assigns `count` file ids.
     func query(count: Int) -> String {
         var text = "count=\(count)"
         let fields = [
@@ -36,38 +36,38 @@ package struct StorageWish: Sendable, Equatable {
     }
 }
 
-/// File ids to write to.
+/// One or more consecutive file ids that the master has assigned, and their volume server.
 package struct Assignment: Sendable, Equatable {
-    /// The first of them.
+    /// The first file id.
     package let fid: String
     /// `host:port` of the volume server as other servers reach it.
     package let url: String
     /// `host:port` of the volume server as clients reach it.
     package let publicURL: String
-    /// The token that a write has to show, `Bearer …`; `nil` for none.
+    /// The `Authorization` header for the write, if one is required.
     package let token: String?
 
-    /// The id with the number `index`, from 0.
+    /// Returns the file id at the zero-based `index`.
     package func fid(_ index: Int) -> String { index == 0 ? fid : "\(fid)_\(index)" }
 
-    /// The assignment of the id with the number `index`.
+    /// Returns an assignment of only the file id at `index`.
     package func at(_ index: Int) -> Assignment {
         Assignment(fid: fid(index), url: url, publicURL: publicURL, token: token)
     }
 }
 
-/// Who holds a file.
+/// The volume servers that store a file.
 package struct Locations: Sendable, Equatable {
-    /// `host:port` of each holder.
+    /// `host:port` of each replica.
     package let urls: [String]
-    /// The token that a request has to show; `nil` for none.
+    /// The `Authorization` header for requests, if one is required.
     package let token: String?
 }
 
 extension ClusterClient {
-    /// Takes `count` file ids of one volume.
+    /// Requests `count` file ids in one volume.
     ///
-    /// Waits while the master makes volumes, at most ``timeoutSeconds``.
+    /// Retries for up to ``timeoutSeconds`` while the master creates volumes.
     package func assign(_ wish: StorageWish, count: Int = 1) async throws(ClusterError)
         -> Assignment
     {
@@ -86,7 +86,7 @@ extension ClusterClient {
                 (answer, master) = try await askMaster(
                     what, "/dir/assign?\(wish.query(count: count))")
             } catch {
-                // of several masters a majority may be between two elections
+                // With several masters, the outage may end with the next election.
                 guard masters.count > 1, case .noMaster = error,
                     .now + ClusterClient.pause < deadline
                 else { throw error }
@@ -118,7 +118,7 @@ extension ClusterClient {
     private static let quietSeconds: Int64 = 3
     private static let hasReportedWait = Atomic(false)
 
-    /// Says once why no file id has been assigned yet.
+    /// Prints, once per process, why no file id has been assigned yet.
     private func reportWait(_ reason: String, until deadline: ContinuousClock.Instant) {
         guard deadline - .now < .seconds(Self.timeoutSeconds - Self.quietSeconds),
             !Self.hasReportedWait.exchange(true, ordering: .relaxed)
@@ -126,7 +126,7 @@ extension ClusterClient {
         console?.notice("waiting up to \(Self.timeoutSeconds) s for a file id: \(reason)")
     }
 
-    /// Who holds a file.
+    /// Looks up the volume servers that store a file.
     package func locate(_ fid: String, forReading: Bool) async throws(ClusterError) -> Locations {
         struct Reply: Decodable {
             struct Place: Decodable {
@@ -141,7 +141,7 @@ extension ClusterClient {
         let path = "/dir/lookup?fileId=\(fid.queryEscaped)\(read)"
         let deadline = ContinuousClock.now + .seconds(ClusterClient.timeoutSeconds)
         var (answer, master) = try await askMaster(what, path)
-        // a leader that was just elected hears from its volume servers first
+        // A new leader responds with 503 until it has heard from its volume servers.
         while answer.status == 503, .now + ClusterClient.pause < deadline {
             try? await Task.sleep(for: ClusterClient.pause)
             (answer, master) = try await askMaster(what, path)
@@ -157,7 +157,7 @@ extension ClusterClient {
         return Locations(urls: urls, token: answer.head.header("authorization"))
     }
 
-    /// Deletes a file, the chunks of a chunked one included; returns the size the server tells.
+    /// Deletes a file with its chunks, and returns the size that the server reports.
     package func delete(_ fid: String) async throws(ClusterError) -> Int {
         struct Reply: Decodable { var size: Int? }
         let what = "deleting \(fid)"

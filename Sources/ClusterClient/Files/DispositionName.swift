@@ -2,7 +2,7 @@ internal import Platform
 
 /// The file name in a `Content-Disposition` header.
 enum DispositionName {
-    /// Most bytes of a name.
+    /// The maximum length of a name in bytes.
     static let limit = 255
 
     /// The name, safe to use in a directory; `nil` when there is none.
@@ -21,7 +21,7 @@ enum DispositionName {
         return plain.flatMap(safe)
     }
 
-    /// A quoted text or a token, from the front of `rest`.
+    /// Removes a quoted string or a token from the front of `rest`, and returns its value.
     private static func takeValue(_ rest: inout Substring.UnicodeScalarView) -> String {
         guard rest.first == "\"" else {
             let value = rest.prefix { $0 != ";" }
@@ -40,7 +40,7 @@ enum DispositionName {
         return value
     }
 
-    /// `utf-8''%C3%A9.txt`, decoded.
+    /// Decodes an extended parameter value such as `utf-8''%C3%A9.txt`.
     private static func extended(_ text: String) -> String? {
         let parts = text.split(separator: "'", maxSplits: 2, omittingEmptySubsequences: false)
         guard parts.count == 3, parts[0].lowercased() == "utf-8" else { return nil }

@@ -5,7 +5,7 @@ internal import Synchronization
 
 /// Fetches files into a directory.
 package final class Downloader: Sendable {
-    /// Bytes of the longest file name.
+    /// The maximum length of a file name in bytes.
     private static let nameLimit = 255
 
     private let cluster: ClusterClient
@@ -13,7 +13,7 @@ package final class Downloader: Sendable {
     private let progress: (any ProgressMeter)?
     /// Whether a server keeps its data in the directory.
     private let isOfServer: Bool
-    /// Names given in this run.
+    /// The file names that this run has used.
     private let names = Mutex<Set<String>>([])
 
     /// Files go to `directory`; `progress` counts their bytes.
@@ -39,7 +39,7 @@ package final class Downloader: Sendable {
         }
     }
 
-    /// Fetches one file without giving it a name.
+    /// Fetches one file into an anonymous temporary file.
     package func open(_ id: FileID) async throws(ClusterError) -> any DiskFile {
         try await download("\(id)").file.reader()
     }
@@ -69,7 +69,7 @@ package final class Downloader: Sendable {
         throw failure
     }
 
-    /// A name that no other file of this run has, and no file of a server.
+    /// Reserves a name that conflicts neither with another download nor with a server's files.
     private func claim(_ name: String, _ fid: String) -> String {
         let isUnusable =
             PathText.bytes(name).count > Downloader.nameLimit
@@ -83,7 +83,7 @@ package final class Downloader: Sendable {
         }
     }
 
-    /// A name with a file id behind it, shortened to fit.
+    /// Appends a file id to a name, shortening the name to fit the length limit.
     package static func name(_ name: String, with fid: String) -> String {
         var stem = name
         while !stem.isEmpty, PathText.bytes(stem).count + 1 + fid.utf8.count > nameLimit {

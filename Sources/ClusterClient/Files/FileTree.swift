@@ -3,10 +3,9 @@ internal import Platform
 
 /// The files below a directory, in the order of their names, as SeaweedFS walks them.
 ///
-/// Symbolic links are followed, except to a directory that contains the link or the root. Held in memory are
-/// the names of the directories on the way, not of all files.
+/// Symbolic links are followed, except to a directory that contains the link or the root. Only the
+/// listings of the directories on the current path are held in memory.
 package struct FileTree: Sequence, IteratorProtocol, Sendable {
-    /// What was found.
     package enum Entry: Sendable, Equatable {
         /// Anything but a directory.
         case file(String)
@@ -18,7 +17,7 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
         let device: dev_t
         let inode: ino_t
 
-        /// Of a directory; `nil` for anything else.
+        /// Identifies the directory at `path`, or returns `nil` if it is not a directory.
         init?(_ path: String) {
             var status = stat()
             guard unsafe stat(PathText.path(path), &status) == 0,
@@ -31,7 +30,7 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
     /// How deep directories may be nested.
     package static let depthLimit = 1000
 
-    /// What the paths of entries begin with.
+    /// The common prefix of all entry paths.
     private let prefix: String
     private var stack: [(prefix: String, id: Identity, names: ArraySlice<String>)] = []
     /// The directories above the root.
@@ -39,9 +38,9 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
     private var first: Entry?
     private let pattern: String
 
-    /// The tree below `root`, only names that match `pattern` when it is not empty.
+    /// Opens the tree below `root`; a nonempty glob `pattern` filters the file names.
     ///
-    /// A root that is a file is the whole tree.
+    /// If `root` is a file, it is the only entry.
     package init(_ root: String, pattern: String) throws(ClusterError) {
         self.pattern = pattern
         guard let id = Identity(root) else {

@@ -4,19 +4,18 @@ internal import HTTPServer
 internal import Platform
 internal import Sockets
 
-/// A file of this machine that is being uploaded.
+/// A local file that is being uploaded.
 package struct SourceFile: Sendable {
-    /// Where it is.
     let path: String
-    /// Its name without directories.
+    /// The last component of the path.
     let name: String
-    /// Bytes it had when it was opened.
+    /// The size in bytes when the file was opened.
     let size: UInt64
-    /// Seconds since 1970 of its last change.
+    /// The modification time in Unix seconds.
     let modified: Int
     private let file: any DiskFile
 
-    /// Most bytes of a file that are in memory at once, for each piece that is under way.
+    /// The maximum number of bytes to read at a time.
     static let pieceBytes = 256 << 10
 
     /// Opens a regular file.
@@ -36,7 +35,7 @@ package struct SourceFile: Sendable {
         }
     }
 
-    /// The status of anything but a directory.
+    /// Returns the result of `stat`, or throws if `path` is a directory.
     static func status(_ path: String) throws(ClusterError) -> stat {
         var status = stat()
         guard unsafe stat(PathText.path(path), &status) == 0 else {
@@ -49,7 +48,7 @@ package struct SourceFile: Sendable {
         return status
     }
 
-    /// Reads a piece; may wait for the disk.
+    /// Reads a range of the file; blocks on the disk.
     func read(_ range: Range<UInt64>) throws(ClusterError) -> ByteBuffer {
         var buffer = ByteBuffer()
         let wanted = Int(range.upperBound - range.lowerBound)
@@ -69,11 +68,11 @@ package struct SourceFile: Sendable {
     }
 }
 
-/// Threads of a command that may wait for the disk.
+/// The thread pool for a command's blocking file I/O.
 enum FileThreads {
     static let pool = WorkerPool(name: "files", count: 4)
 
-    /// Runs a job on one of them.
+    /// Runs `job` on the pool and returns its result.
     static func run<Value: Sendable>(
         _ job: @escaping @Sendable () throws(ClusterError) -> Value
     ) async throws(ClusterError) -> Value {
@@ -91,17 +90,17 @@ package struct UploadBody: Sendable {
     fileprivate let content: Content
     /// The value of the `Content-Type` header.
     package let contentType: String
-    /// Whether a server takes it for a whole JPEG; chunks and manifests are sent with a type of their own.
+    /// Whether a server treats the upload as a JPEG; never true for chunks and manifests.
     let isJPEG: Bool
 
-    /// What is uploaded.
+    /// The payload of an upload.
     package enum Content: Sendable {
         /// A range of a file.
         case file(SourceFile, Range<UInt64>)
         /// Bytes in memory.
         case bytes(ByteBuffer)
 
-        /// How many bytes it is.
+        /// The size in bytes.
         package var count: Int {
             switch self {
             case .file(_, let range): Int(range.upperBound - range.lowerBound)
@@ -110,7 +109,7 @@ package struct UploadBody: Sendable {
         }
     }
 
-    /// A body of one part with the name and, when given, the type of its file.
+    /// Creates a single-part body with a file name and an optional content type.
     package init(_ content: Content, name: String, mime: String? = nil) {
         let boundary =
             "weed-\(UInt64.random(in: .min ... .max))-\(UInt64.random(in: .min ... .max))"
@@ -124,10 +123,10 @@ package struct UploadBody: Sendable {
         contentType = "multipart/form-data; boundary=\(boundary)"
     }
 
-    /// Bytes of the whole body.
+    /// The size of the whole body in bytes.
     package var length: Int { head.readableBytes + content.count + tail.readableBytes }
 
-    /// A file name as a parameter of `Content-Disposition`; what a header cannot hold is escaped.
+    /// Formats a file name as a `Content-Disposition` parameter, percent-encoded if necessary.
     static func parameter(_ name: String) -> String {
         let isPlain = name.utf8.allSatisfy {
             (0x20...0x7e).contains($0) && $0 != 0x22 && $0 != 0x5c

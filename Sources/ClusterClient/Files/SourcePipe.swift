@@ -7,7 +7,7 @@ internal import Synchronization
 final class SourcePipe: Sendable {
     private let path: String
     private let descriptor: CInt
-    /// A terminal can be read past its end.
+    /// Set at the end of input, because a terminal would accept further reads.
     private let hasEnded = Atomic(false)
 
     init(_ path: String) throws(ClusterError) {

@@ -5,13 +5,13 @@ internal import Platform
 internal import Sockets
 internal import Synchronization
 
-/// A file of this machine that is being downloaded: invisible under its name until it is whole.
+/// A local file that is being downloaded, which gets its name only when it is complete.
 package final class TargetFile: Sendable {
     private let directory: String
     private let file: PendingFile
     private let progress: (any ProgressMeter)?
 
-    /// Creates a directory with its parents if it is missing, and checks that it takes files.
+    /// Creates a directory and its parents if necessary, and checks that it is writable.
     package static func prepare(_ directory: String) throws(ClusterError) {
         var path = directory.utf8.first == UInt8(ascii: "/") ? "/" : ""
         for component in PathText.components(directory) {
@@ -34,10 +34,10 @@ package final class TargetFile: Sendable {
         }
     }
 
-    /// Announces the length of the file.
+    /// Adds the file's length to the total of the progress meter.
     func expect(_ bytes: UInt64) { progress?.addToTotal(bytes) }
 
-    /// Appends bytes; may wait for the disk.
+    /// Appends bytes; blocks on the disk.
     package func append(_ piece: ByteBuffer) throws(ClusterError) {
         var rest = piece
         while rest.readableBytes > 0 {
@@ -53,7 +53,7 @@ package final class TargetFile: Sendable {
         }
     }
 
-    /// Gives the file its name; replaces what had it before.
+    /// Publishes the file under `name`, replacing any existing file.
     package func finish(as name: String) throws(ClusterError) {
         do {
             try file.publish(as: PathText.bytes(name))
@@ -66,26 +66,26 @@ package final class TargetFile: Sendable {
     func reader() -> any DiskFile { file.reader() }
 }
 
-/// Writes an answer to a file as it comes; no more of it is taken than the disk takes.
+/// Streams a response body to a file, pausing the connection while the disk is busy.
 ///
 /// Confined to its event loop.
 final class FileReceiver: AnswerReceiver {
-    /// The request, as soon as there is one.
+    /// The request in progress, set once it has been sent.
     weak var call: ClientCall?
     private let file: TargetFile
     private let loop: Loop
     private var then: ((Result<ClientAnswer, any Error>) -> Void)?
     private var head: AnswerHead?
-    /// What came of an answer that is no file.
+    /// The start of the body of an error response.
     private var text = ByteBuffer()
     private var waiting: [ByteBuffer] = []
     private var isWriting = false
     private var hasEnded = false
 
-    /// Most bytes that are kept of an answer that is no file.
+    /// The number of bytes after which the rest of an error response is discarded.
     private static let textLimit = 4096
 
-    /// Writes to `file`; `then` gets the answer, without the file's bytes, when they are written.
+    /// Creates a receiver that calls `then` once the body has been written to `file`.
     init(
         _ file: TargetFile, on loop: Loop,
         then: @escaping (Result<ClientAnswer, any Error>) -> Void

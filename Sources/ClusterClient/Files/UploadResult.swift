@@ -1,18 +1,17 @@
 internal import Wire
 
-/// What became of one file; its JSON is that of SeaweedFS, plus `path`.
+/// The result of uploading one file; its JSON is that of SeaweedFS, plus `path`.
 package struct UploadResult: Sendable, Equatable {
     /// The name without directories.
     package var fileName: String
     /// `host:port/fid`.
     package var url = ""
-    /// Where it is stored.
     package var fid = ""
-    /// Its bytes.
+    /// The size in bytes.
     package var size: UInt64 = 0
-    /// Why it is not stored.
+    /// The error message if the upload failed.
     package var error: String?
-    /// Its path below the uploaded directory.
+    /// The path relative to the uploaded directory.
     package var path: String?
 
     package init(

@@ -4,18 +4,17 @@ internal import Wire
 
 /// Stores files: small ones as they are, large ones in chunks with a manifest.
 package struct Uploader: Sendable {
-    /// The cluster.
     package let cluster: ClusterClient
-    /// Where files go.
+    /// The placement options for assigning file ids.
     package let wish: StorageWish
-    /// Bytes of a file from which on it is cut into chunks of as many; `nil` for never.
+    /// The chunk size in bytes, above which a file is split; `nil` disables splitting.
     let chunkBytes: UInt64?
-    /// Whether files are sent to the address for clients.
+    /// Whether to upload to the volume servers' public URLs.
     package let usesPublicURL: Bool
     /// Counts the bytes that are stored.
     package let progress: any ProgressMeter
 
-    /// Chunks of one file under way at once.
+    /// The maximum number of concurrent chunk uploads per file.
     static let parallelChunks = 4
     /// How often a file or chunk is tried, with a new file id each time.
     package static let attempts = 3
@@ -28,7 +27,7 @@ package struct Uploader: Sendable {
         (self.usesPublicURL, self.progress) = (usesPublicURL, progress)
     }
 
-    /// Stores a file or pipe that was named as an argument; first at `place`, after failures at new ids.
+    /// Stores a file or pipe from the command line, under the assigned id if possible.
     package func store(argument path: String, as name: String?, at place: Assignment) async
         -> UploadResult
     {
@@ -73,9 +72,9 @@ package struct Uploader: Sendable {
         usesPublicURL ? place.publicURL : place.url
     }
 
-    // MARK: One piece
+    // MARK: Single uploads
 
-    /// Uploads a body; a server that fails is not the end of it, another id may lie elsewhere.
+    /// Uploads a body, and retries with a new file id, which may be on another server.
     private func store(
         _ body: UploadBody, _ what: String, _ query: String, _ size: UInt64,
         _ first: Assignment?
@@ -110,7 +109,7 @@ package struct Uploader: Sendable {
         switch answer.status {
         case 201, 200:
             let found = answer.decoded(Reply.self)?.size ?? 0
-            // With -images.fix.orientation, a server stores a JPEG that it has encoded anew.
+            // With -images.fix.orientation, the server re-encodes a JPEG, which changes its size.
             guard found == size || found > 0 && body.isJPEG else {
                 throw .malformed(
                     what: what, address: server,
@@ -220,7 +219,7 @@ package struct Uploader: Sendable {
         return json.bytes
     }
 
-    /// Chunks of a file that was not stored are of no use to anybody.
+    /// Deletes the chunks of a failed upload.
     private func discard(_ chunks: [Chunk]) async {
         for chunk in chunks {
             do throws(ClusterError) {

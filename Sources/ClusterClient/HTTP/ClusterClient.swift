@@ -5,31 +5,31 @@ package import HTTPClient
 internal import Model
 internal import Sockets
 
-/// What the command line asks of masters and volume servers, over HTTP alone, so that it works with
-/// any master of either kind.
+/// The HTTP client with which commands reach masters and volume servers of weed or SeaweedFS.
 package struct ClusterClient: Sendable {
     /// `host:port` of the masters, tried in this order.
     package let masters: [String]
-    /// Whether every request is told.
+    /// Whether to log every request to the console.
     let isVerbose: Bool
-    /// Is told of long waits; `nil` for a client that only asks for status.
+    /// Receives notices, for example about long waits; `nil` discards them.
     let console: (any Console)?
     private let http: HTTPClient
     private let loops: Loops
 
     /// Seconds to wait for a connection.
     static let connectSeconds: Int64 = 5
-    /// Seconds without a byte after which an answer is given up.
+    /// The default idle timeout of a request, in seconds.
     static let silenceSeconds: Int64 = 60
-    /// Seconds in which a master may make the volumes it needs.
+    /// How long assigns and lookups are retried, in seconds.
     static let timeoutSeconds: Int64 = 30
-    /// The pause before masters that have no leader are asked again.
+    /// The pause between retries while there is no leader.
     package static let pause = Duration.milliseconds(300)
-    /// Most bytes of an answer that is not a file.
+    /// The default size limit of a buffered response, in bytes.
     package static let answerLimit = 1 << 20
 
-    /// Runs `body` with a client, and closes its connections; `answerLimit` counts bytes of an answer that is no
-    /// file.
+    /// Runs `body` with a client, and then closes its connections.
+    ///
+    /// `answerLimit` limits the size of buffered responses, but not of downloads.
     package static func with<Value: Sendable>(
         masters: MasterList, console: (any Console)? = nil, isVerbose: Bool = false,
         answerLimit: Int = answerLimit,
@@ -47,7 +47,7 @@ package struct ClusterClient: Sendable {
         return try Work.run { () async throws(ClientFailure) in try await body(client) }
     }
 
-    /// A client that asks no other master.
+    /// Returns a client that contacts only `master`.
     func asking(only master: PeerAddress) -> ClusterClient {
         ClusterClient(
             masters: [master.http], isVerbose: isVerbose, console: console, http: http, loops: loops
@@ -63,14 +63,12 @@ package struct ClusterClient: Sendable {
 
     // MARK: One request
 
-    /// A small answer.
+    /// A response whose body is buffered in memory.
     package struct Answer: Sendable {
         /// Status and headers.
         package let head: AnswerHead
-        /// Its body.
         package let body: ByteBuffer
 
-        /// The status code.
         package var status: Int { head.status }
 
         /// The body as JSON.
@@ -78,14 +76,14 @@ package struct ClusterClient: Sendable {
             try? JSONDecoder().decode(type, from: Data(body.readableBytesView))
         }
 
-        /// What it says of a failure: the field `error`, or the text itself.
+        /// The server's error message: the JSON field `error`, the refusal header, or the body.
         package var complaint: String {
             if requiresTLS { return "this port requires TLS: \(ClusterClient.tlsRemedy)" }
             if let text = decoded(Complaint.self)?.error, !text.isEmpty { return text }
             return head.header(AccessControl.refusalHeader) ?? text
         }
 
-        /// Whether the server has refused the caller or has failed, which says nothing of what it has.
+        /// Whether the status is an authorization error or a server error.
         package var isRefusalOrFault: Bool { [401, 403].contains(status) || status >= 500 }
 
         /// Whether the request was sent in plaintext to a port that takes only TLS.
@@ -110,7 +108,7 @@ package struct ClusterClient: Sendable {
         private struct Complaint: Decodable { var error: String? }
     }
 
-    /// Sends a request and takes the whole answer.
+    /// Sends a request and buffers the response; `what` names the operation in errors.
     package func ask(_ what: String, _ request: ClusterRequest) async throws(ClusterError) -> Answer
     {
         let answer = try await send(what, request) { loop, then in
@@ -119,8 +117,9 @@ package struct ClusterClient: Sendable {
         return Answer(head: answer.head, body: answer.body)
     }
 
-    /// Sends a request and writes the answer to `file`, as fast as the disk takes it; what a server says
-    /// that has no such file is in the body.
+    /// Sends a request and streams the response body to `file`.
+    ///
+    /// The body of an error response is returned instead of being written.
     package func save(
         _ what: String, _ request: ClusterRequest, in file: TargetFile
     ) async throws(ClusterError) -> Answer {
@@ -131,7 +130,7 @@ package struct ClusterClient: Sendable {
         return Answer(head: answer.head, body: answer.body)
     }
 
-    /// Sends a request from one of the loops, and tells it when that is wanted.
+    /// Runs a request on an event loop, logs it if verbose, and converts its errors.
     private func send(
         _ what: String, _ request: ClusterRequest,
         _ start:
@@ -163,7 +162,7 @@ package struct ClusterClient: Sendable {
         }
     }
 
-    /// Asks the masters one after the other until one answers that has, or is, a leader.
+    /// Tries the masters in order until one has a leader, and returns its response and address.
     package func askMaster(
         _ what: String, _ path: String, method: String = "GET"
     ) async throws(ClusterError) -> (Answer, String) {
@@ -172,7 +171,7 @@ package struct ClusterClient: Sendable {
         for master in masters {
             do throws(ClusterError) {
                 let answer = try await ask(what, ClusterRequest(master, path, method: method))
-                // a master without a leader says so by 502 or 503; another may have one
+                // A master without a leader responds with 502 or 503. Another may have a leader.
                 guard [502, 503].contains(answer.status) else { return (answer, master) }
                 waiting = (answer, master)
             } catch {

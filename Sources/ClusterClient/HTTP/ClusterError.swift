@@ -1,22 +1,22 @@
 internal import Glibc
 internal import HTTPClient
 
-/// Why something that was asked of the cluster was not done.
+/// The error of an HTTP request to the cluster, or of a local file involved in it.
 package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// No master of the list answered; one reason each.
+    /// No master responded; the payload has one reason per master.
     case noMaster([String])
-    /// A server could not be reached, or went away before it had answered.
+    /// A server could not be reached, or disconnected before responding.
     case unreachable(what: String, address: String, why: String)
-    /// A server answered and did not do it.
+    /// A server responded with an error.
     case refused(what: String, address: String, status: Int, text: String)
-    /// An answer that means nothing.
+    /// A server's response was invalid.
     case malformed(what: String, address: String, why: String)
-    /// A file of this machine could not be read or written.
+    /// A local file could not be read or written.
     case local(path: String, why: String)
-    /// What was given is no file id.
+    /// The text is not a valid file id.
     case badFileID(String)
 
-    /// What, where, why, and what to do next.
+    /// A message that says what failed, where, why, and what to do next.
     package var description: String {
         switch self {
         case .noMaster(let reasons):
@@ -34,13 +34,13 @@ package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// Why a server could not be asked, in a list of such reasons.
+    /// A short form of the message, for a list of errors from several servers.
     var why: String {
         guard case .unreachable(_, let address, let why) = self else { return description }
         return "\(address): \(why)"
     }
 
-    /// Whether another server or a little later may do what this one did not.
+    /// Whether the request may succeed later or on another server.
     var isWorthAnotherTry: Bool {
         switch self {
         case .noMaster, .unreachable: true
@@ -49,12 +49,12 @@ package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// A reason of the operating system.
+    /// Returns the error for a local file from an `errno` value.
     package static func local(_ path: String, code: CInt) -> ClusterError {
         .local(path: path, why: unsafe String(cString: strerror(code)))
     }
 
-    /// What was wrong with a connection, without the layers it failed through.
+    /// Returns the underlying reason of a connection error.
     package static func reason(_ error: any Error) -> String {
         switch error {
         case ClientError.connect(_, let reason), ClientError.body(_, let reason): reason

@@ -9,13 +9,12 @@ package struct ClusterRequest: Sendable {
     /// Path and query.
     package let path: String
     package let method: String
-    /// What is sent with it.
     package var body: UploadBody?
-    /// How long nothing may move.
+    /// The idle timeout: the longest time without any bytes transferred.
     package var timeout = Duration.seconds(ClusterClient.silenceSeconds)
     private var token: String?
 
-    /// How many redirects are followed: servers of the original answer reads of volumes elsewhere so.
+    /// The maximum number of redirects; SeaweedFS redirects reads of volumes on other servers.
     private static let redirects = 5
 
     package init(_ address: String, _ path: String, method: String = "GET") {
@@ -24,10 +23,10 @@ package struct ClusterRequest: Sendable {
         self.method = method
     }
 
-    /// Shows a token, if there is one.
+    /// Sets the `Authorization` header, or omits it for `nil`.
     package mutating func authorize(_ token: String?) { self.token = token }
 
-    /// The request as the client sends it; made on the loop that does.
+    /// Builds the HTTP request; must be called on the event loop that sends it.
     func made(on loop: Loop) -> ClientRequest {
         var headers: [(name: String, value: String)] = []
         if let token { headers.append(("Authorization", token)) }

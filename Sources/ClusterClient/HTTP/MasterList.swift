@@ -3,21 +3,21 @@ internal import Sockets
 
 /// Masters as they are named on a command line: `host:port`, separated by commas.
 ///
-/// The long form of the Go original, `host:port.grpcPort`, is taken too.
+/// SeaweedFS's long form, `host:port.grpcPort`, is also accepted.
 package struct MasterList: Sendable, Equatable {
-    /// Most masters of one list.
+    /// The maximum number of masters in a list.
     package static let limit = 64
 
-    /// Where commands look for a master when nobody says.
+    /// The default list, used when no master is specified.
     package static let standard = MasterList(
         masters: [PeerAddress(host: "localhost", port: 9333)], isGiven: false)
 
     /// The masters, in the order given; never empty.
     package let masters: [PeerAddress]
-    /// Whether somebody said so.
+    /// Whether the list was specified explicitly.
     package let isGiven: Bool
 
-    /// These masters, at least one.
+    /// Creates a list from at least one master.
     package init(masters: [PeerAddress], isGiven: Bool = true) {
         self.masters = masters
         self.isGiven = isGiven
@@ -34,7 +34,7 @@ package struct MasterList: Sendable, Equatable {
         self.init(masters: masters)
     }
 
-    /// `host:port` of each.
+    /// `host:port` of each master.
     package var addresses: [String] { masters.map(\.http) }
 
     /// The list as it is written on a command line.
@@ -42,9 +42,9 @@ package struct MasterList: Sendable, Equatable {
 }
 
 extension PeerAddress {
-    /// Reads an address as people write it: blanks around it, `http://` and a last `/` say nothing.
+    /// Parses a user-supplied address, ignoring surrounding spaces, `http://` and a trailing `/`.
     ///
-    /// `https://` is taken only where it is true.
+    /// `https://` is accepted only if the client is configured for TLS.
     package init?(argument: Substring) {
         var text = argument.drop { $0 == " " }
         if text.lowercased().hasPrefix("http://") { text = text.dropFirst(7) }

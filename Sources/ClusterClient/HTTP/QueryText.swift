@@ -1,7 +1,7 @@
 internal import Platform
 
 extension String {
-    /// The text as it stands in a query: everything that has a meaning there percent-escaped.
+    /// The string percent-encoded for use in a URL query.
     package var queryEscaped: String {
         var result = ""
         for byte in PathText.bytes(self) {

@@ -12,8 +12,9 @@ extension VolumeTransfer {
 
     /// Replaces the damaged files of the copy with intact records of the other replicas.
     ///
-    /// The source is asked last, in case the damage came about on the way.
-    /// - Returns: the files that nobody has intact.
+    /// The source is tried last, in case the data was corrupted in transit.
+    ///
+    /// - Returns: The keys of the files that no replica has intact.
     @discardableResult
     package func heal(
         _ damaged: Set<NeedleKey>, of name: VolumeName, from replicas: [PeerAddress], logger: Logger

@@ -4,13 +4,15 @@ package import RPC
 internal import Wire
 package import WireMessages
 
-/// Where a ``VolumeTransfer`` puts what it fetches; every call blocks.
+/// The destination of a ``VolumeTransfer``; every call blocks.
 package protocol TransferTarget: Sendable {
-    /// The source's data file has `length` bytes now.
+    /// Notifies the target that the source's data file now has `length` bytes.
     func grow(to length: UInt64) throws(NeedleError)
     func write(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError)
     func writeIndex(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError)
-    /// Takes another replica's record of a damaged file; `false` if it is damaged too, or another version.
+    /// Replaces a damaged file with another replica's record.
+    ///
+    /// Returns `false` if that record is also damaged, or is a different version.
     func replace(_ key: NeedleKey, with record: [UInt8]) throws(NeedleError) -> Bool
 }
 
@@ -18,7 +20,7 @@ extension IncomingVolume: TransferTarget {}
 
 /// Fetches the data file and the index of a volume from a server, for a new replica or a backup.
 ///
-/// What fails at the source is thrown as a `PeerError`, and what fails here as it is.
+/// Errors of the source are thrown as `PeerError`. Local errors are rethrown unchanged.
 package struct VolumeTransfer: Sendable {
     package typealias FileStatus = VolumeServerPb_ReadVolumeFileStatusResponse
     typealias Pb = VolumeServerPb_VolumeServer
@@ -26,7 +28,7 @@ package struct VolumeTransfer: Sendable {
     package typealias Blocking =
         @Sendable (@escaping @Sendable () throws -> Void) async throws -> Void
 
-    /// What has come of the source's data file.
+    /// How much of the source's data file has been copied.
     package struct Progress: Sendable {
         package let length: UInt64
         /// The source's status when its data file had that length.
@@ -37,14 +39,14 @@ package struct VolumeTransfer: Sendable {
         }
     }
 
-    /// What went wrong here, on its way through a call that blames everything on the source.
+    /// Wraps a local error, so that the RPC layer does not report it as an error of the source.
     private struct LocalFailure: Error {
         let cause: any Error
     }
 
-    /// How often what a source appended meanwhile is fetched.
+    /// The maximum number of rounds; each round copies the data appended during the previous one.
     package static let rounds = 8
-    /// How long the data of one volume may travel.
+    /// The timeout for streaming one file of a volume.
     package static let timeout = Duration.seconds(24 * 3600)
     /// How long a server may take to report on a volume.
     package static let statusTimeout = Duration.seconds(10)
@@ -53,17 +55,17 @@ package struct VolumeTransfer: Sendable {
     let channels: PeerChannels
     let target: any TransferTarget
     let blocking: Blocking
-    /// 0 is no limit.
+    /// The transfer rate limit, or 0 for none.
     package var bytesPerSecond = 0
-    /// Bytes that the source may have appended during the last round.
+    /// The number of bytes by which the finished copy may lag behind the source.
     package var allowedLag: UInt64 = 0
-    /// Is given the size of each piece.
+    /// Called with the size of each piece received.
     package var onProgress: @Sendable (Int) -> Void = { _ in }
-    /// Whether more than that is allowed after the last round.
+    /// Whether to succeed even if the lag exceeds ``allowedLag`` after the last round.
     package var mayLag = false
-    /// Slows the first round only: a copy that is slower than clients never catches up.
+    /// Throttles only the first round, because throttled later rounds might never catch up.
     package var budget: MaintenanceBudget?
-    /// The server to which the source is to replay the changes that it takes meanwhile.
+    /// The server to which the source should replay the changes made during the transfer.
     package var receiver = ""
 
     package init(
@@ -76,7 +78,7 @@ package struct VolumeTransfer: Sendable {
         self.blocking = blocking
     }
 
-    /// What a server says of the files of a volume.
+    /// Fetches the status of a volume's data and index files from `server`.
     package static func status(
         of id: VolumeID, at server: PeerAddress, _ channels: PeerChannels
     ) async throws -> FileStatus {
@@ -84,7 +86,7 @@ package struct VolumeTransfer: Sendable {
             server, timeout: statusTimeout, Pb.readVolumeFileStatus, .with { $0.volumeID = id })
     }
 
-    /// Copies the data file from `start` on, then what was appended meanwhile, until little enough was.
+    /// Copies the data file from `start`, in rounds, until the lag is within ``allowedLag``.
     package func fetchData(_ first: FileStatus, from start: UInt64) async throws -> Progress {
         var (copied, status) = (start, first)
         for round in 1...VolumeTransfer.rounds {
@@ -107,8 +109,9 @@ package struct VolumeTransfer: Sendable {
                 + "mark it read only on the source and copy it again")
     }
 
-    /// Copies the index, and more of the data file if the index may name it.
-    /// - Returns: how much of the data file has come, and what to verify it by.
+    /// Copies the index, and any newer data that the index may refer to.
+    ///
+    /// - Returns: The copied length of the data file, and the information needed to verify it.
     package func fetchIndex(
         after data: Progress
     ) async throws -> (length: UInt64, origin: CopyOrigin) {
@@ -118,14 +121,15 @@ package struct VolumeTransfer: Sendable {
         let write: @Sendable ([UInt8], UInt64) throws -> Void = { [target] in
             try target.writeIndex($0, at: $1)
         }
-        // SeaweedFS sends its log of rows up to the length that fits the data; we send nothing here
+        // SeaweedFS sends the prefix of its index that matches the copied data. A weed server sends
+        // nothing for this request, and is then asked for its whole index.
         var request = VolumeServerPb_CopyFileRequest(".idx", of: status)
         request.stopOffset = status.idxFileSize
         request.ignoreSourceFileNotFound = true
         if try await fetch(request, write) == 0, status.idxFileSize > 0 {
             origin.indexedLength = length
             try await fetch(.init(".idx", of: status), write)
-            // its rows may name what was appended while they were read
+            // The index may refer to records that were appended while it was being read.
             status = try await self.status(after: status, copied: length)
             if status.datFileSize > length {
                 let more = try await fetchData(status, from: length)
@@ -139,7 +143,7 @@ package struct VolumeTransfer: Sendable {
         return (length, origin)
     }
 
-    /// The source's status now; fails unless the bytes copied so far are still those of its data file.
+    /// Fetches the source's status, and throws if a compaction has invalidated the copied bytes.
     private func status(after earlier: FileStatus, copied: UInt64) async throws -> FileStatus {
         let id = earlier.volumeID
         let now = try await VolumeTransfer.status(of: id, at: source, channels)
@@ -149,8 +153,7 @@ package struct VolumeTransfer: Sendable {
         return now
     }
 
-    /// Writes the pieces that answer a request, as they come.
-    /// - Returns: how many bytes came.
+    /// Streams a file from the source to `write`, and returns the number of bytes received.
     @discardableResult
     private func fetch(
         _ request: VolumeServerPb_CopyFileRequest,
@@ -177,7 +180,7 @@ package struct VolumeTransfer: Sendable {
         var pacer: Pacer?
         for try await piece in pieces where !piece.fileContent.isEmpty {
             let bytes = piece.fileContent
-            // a source that does not know where to begin sends all of it again
+            // A source that does not support `startOffset` sends the file from the beginning.
             let start = written + min(piece.startOffset, .max - written)
             if written == 0 {
                 pacer = Pacer(start == 0 ? budget : nil, bytesPerSecond: bytesPerSecond)
@@ -201,7 +204,7 @@ package struct VolumeTransfer: Sendable {
 }
 
 extension VolumeServerPb_CopyFileRequest {
-    /// Asks for all of a file of a volume, unless that was compacted since `status`.
+    /// Creates a request for a whole file, which fails if the volume was compacted since `status`.
     package init(_ ext: String, of status: VolumeServerPb_ReadVolumeFileStatusResponse) {
         self.init()
         volumeID = status.volumeID
