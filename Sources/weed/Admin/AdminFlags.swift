@@ -3,7 +3,7 @@ internal import Flags
 internal import Glibc
 internal import Model
 
-/// What every command that looks after a cluster is told.
+/// The flags that all admin commands share.
 struct AdminFlags: Sendable {
     let masters: MasterList
     let format: OutputFormat
@@ -16,7 +16,7 @@ struct AdminFlags: Sendable {
     }
 }
 
-/// The address of a server as people write it.
+/// A server address as a flag value.
 private struct GivenAddress: FlagValue {
     let address: PeerAddress
 
@@ -27,26 +27,26 @@ private struct GivenAddress: FlagValue {
 }
 
 extension FlagReader {
-    /// A flag that names a volume server, and may be left out.
+    /// Reads an optional flag that names a volume server.
     func node(_ name: String, _ help: String) -> PeerAddress? {
         optional(name, as: GivenAddress.self, help)?.address
     }
 }
 
-/// Volumes that are named by their numbers: `3`, or `3-7`.
+/// Positional arguments that name volume ids or ranges, such as `3` or `3-7`.
 struct VolumeNumbers: Sendable {
-    /// Most volumes that are named at once.
+    /// The maximum number of volumes in one command.
     static let limit = 100_000
 
     private let words: [String]
 
-    /// The words that are left on the command line; ask for them last.
+    /// Consumes the remaining arguments, so it must be called after all others are read.
     init(_ flags: FlagReader, isRequired: Bool = true) {
         words = flags.arguments(
             "volumes", isRequired: isRequired, "Volume ids or ranges, such as 3 or 3-7.")
     }
 
-    /// The numbers, ascending; throws when a word is none.
+    /// Returns the ids in ascending order, or throws if an argument is invalid.
     func ids() throws(UsageError) -> [VolumeID] {
         var ids: Set<VolumeID> = []
         for word in words {
@@ -64,14 +64,14 @@ struct VolumeNumbers: Sendable {
     }
 }
 
-/// Asks before something is gone for good.
+/// Asks the user to confirm a permanent deletion.
 enum Confirmation {
-    /// The switch that answers beforehand.
+    /// Reads `-yes`, which skips the prompt.
     static func isGiven(_ flags: FlagReader) -> Bool {
         flags.isOn("yes", "Do not ask for confirmation. Required without a terminal.")
     }
 
-    /// Returns when somebody agreed.
+    /// Throws unless `-yes` was given or the user confirms at the prompt.
     static func ask(_ fact: String, isGiven: Bool) throws {
         if isGiven { return }
         guard isatty(STDIN_FILENO) == 1, Terminal.errorIsTerminal else {
@@ -85,7 +85,7 @@ enum Confirmation {
 }
 
 extension MasterList: FlagValue {
-    /// The flag by which commands are told the masters.
+    /// Reads `-master` or its alias `-server`; `more` extends the help text.
     init(_ flags: FlagReader, _ more: String = "") {
         self = flags.value(
             "master", or: "server", default: .standard,
@@ -94,7 +94,7 @@ extension MasterList: FlagValue {
 }
 
 extension MoveReports {
-    /// The flag that says how long nothing may move.
+    /// Reads `-patience`, the timeout in seconds for moves that are blocked.
     static func patience(_ flags: FlagReader) -> Int {
         flags.value(
             "patience", default: 60,

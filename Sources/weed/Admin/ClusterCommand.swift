@@ -26,14 +26,14 @@ enum ClusterCommand {
 
         init(_ flags: FlagReader) { admin = AdminFlags(flags) }
 
-        /// Bytes of the longest answer: some hundred for each volume server.
+        /// The maximum size of the report, which has a few hundred bytes per volume server.
         private static let answerLimit = 64 << 20
 
         func run() throws {
             let masters = admin.masters
             let answer = try ClusterClient.with(masters: masters, answerLimit: Status.answerLimit) {
                 client async throws(CommandFailure) in
-                // without a leader the first one says what is missing
+                // Without a leader, the report of the first reachable master explains why.
                 let leader = try await AdminSession.findLeader(masters, client)?.http
                 return try await Status.ask(leader, client)
             }
@@ -79,14 +79,14 @@ enum ClusterCommand {
     }
 }
 
-/// What a master says of the cluster at `/cluster/report`.
+/// A master's health report, from `/cluster/report`.
 struct ClusterReport: Decodable {
     struct Trouble: Decodable {
         var title: String
         var seconds: Int64?
         var reasons: [String]
         var remedy: String
-        /// What it does to files; a note says what goes on, and needs nobody.
+        /// The effect on files; `note` marks information that requires no action.
         var effect: String?
         var isNote: Bool { effect == "note" }
     }
@@ -103,11 +103,11 @@ struct ClusterReport: Decodable {
         var maxVolumes: Int
         var diskBytes: UInt64
         var freeBytes: UInt64
-        /// When the least recently scrubbed volume was, in unix seconds.
+        /// The time of the oldest scrub among the server's volumes, in Unix seconds.
         var scrubbedAt: Int64?
     }
 
-    /// A server, or disks of one, that the catalog knows and that are not connected.
+    /// A server in the catalog that is disconnected, or has disconnected directories.
     struct AbsentServer: Decodable {
         var address: String
         var directories: [String]
@@ -128,7 +128,7 @@ struct ClusterReport: Decodable {
         return "\(Quantity.time(max(0, Int64(clamping: WallClock.seconds) - max(0, time)))) ago"
     }
 
-    /// The report for people.
+    /// The human-readable report.
     var text: String {
         var parts = troubles.map { trouble in
             let since = trouble.seconds.map { ", for \(Quantity.time($0))" } ?? ""

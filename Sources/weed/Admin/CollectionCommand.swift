@@ -4,7 +4,7 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// `weed collection`: names that group volumes.
+/// `weed collection`: lists and deletes collections, which are named groups of volumes.
 enum CollectionCommand {
     static let command = Command(
         "collection", "List or delete collections.",

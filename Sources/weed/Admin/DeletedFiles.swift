@@ -8,10 +8,10 @@ struct ListedDeletedFile: Decodable {
     var size: UInt64
     var name: String
     var isChunked: Bool
-    /// Unix seconds, if the server knows them.
+    /// The time of deletion in Unix seconds, if the server knows it.
     var deleted: UInt64?
 
-    /// Like that of a live file.
+    /// The text output, with the same columns as for a live file.
     var line: String { "\(Terminal.line(fid))\t\(size)\t\(Terminal.line(name))" }
 
     var json: String {
@@ -28,7 +28,7 @@ struct ListedDeletedFile: Decodable {
 }
 
 extension AdminSession {
-    /// Hands on the files of one replica that were deleted within some seconds, or with 0 at any time.
+    /// Calls `body` for each file of a replica deleted in the last `seconds`, or ever for 0.
     func deletedFiles(
         of id: VolumeID, on node: PeerAddress, within seconds: UInt64,
         _ body: (ListedDeletedFile) -> Void
@@ -41,7 +41,7 @@ extension AdminSession {
         while let first = next {
             var request = ClusterRequest(
                 node.http, "/deleted?volume=\(id)&from=\(first)&withinSeconds=\(seconds)")
-            // The server may have to read the volume for the times.
+            // The server may have to scan the volume to find the deletion times.
             if seconds > 0 { request.timeout = .seconds(86_400) }
             let answer: ClusterClient.Answer
             do throws(ClusterError) {

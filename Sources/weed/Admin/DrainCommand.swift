@@ -9,7 +9,7 @@ struct DrainPlace: Sendable, Equatable {
     let node: String
     let directory: String
 
-    /// Reads one; `nil` when it names no server.
+    /// Parses an argument, or returns `nil` if it has no valid server address.
     init?(_ text: String) {
         if let address = PeerAddress(argument: text[...]) {
             (node, directory) = (address.http, "")
@@ -26,13 +26,13 @@ struct DrainPlace: Sendable, Equatable {
         return nil
     }
 
-    /// As the master is asked for it.
+    /// The query parameters that identify the drain to the master.
     var parameters: [(String, String)] {
         [("node", node)] + (directory.isEmpty ? [] : [("directory", directory)])
     }
 }
 
-/// `weed drain`: moves everything away from a server or a disk.
+/// `weed drain`: moves all volumes off a server or a disk.
 struct DrainCommand: Runnable {
     static let command = Command(
         "drain", "Move all volumes off a volume server or disk, so that it can be removed.",
@@ -98,7 +98,7 @@ struct DrainCommand: Runnable {
         guard isStop || drain.safeToRemove else { throw DrainCommand.failure(drain) }
     }
 
-    /// Begins, and looks on until it is done or cannot go on.
+    /// Starts the drain, and polls until it is complete or has been blocked for `timeout`.
     private static func drain(
         _ place: DrainPlace, _ patience: Duration, _ client: ClusterClient
     ) async throws(CommandFailure) -> MoveReports.Drain {
@@ -107,7 +107,7 @@ struct DrainCommand: Runnable {
         var drain = try await client.ask(
             MoveReports.OneDrain.self, "POST", "/vol/drain", place.parameters
         ).drain
-        // Only a volume that has left restarts the wait; another try of a move that fails does not.
+        // Only a completed move resets the blocked time. Retries of a failing move do not.
         var (blocked, remarks) = (Duration.zero, Set<String>())
         func tellRemarks() {
             for remark in drain.remarks ?? [] where remarks.insert(remark).inserted {
@@ -133,7 +133,7 @@ struct DrainCommand: Runnable {
         return drain
     }
 
-    /// The master counts a volume only once it has left, so the bytes of running copies are added.
+    /// Updates the progress bar, adding running copies because the master counts only whole moves.
     private static func show(
         _ drain: MoveReports.Drain, in bar: ProgressBar, _ client: ClusterClient
     ) async {

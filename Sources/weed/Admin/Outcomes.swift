@@ -3,7 +3,7 @@ internal import Model
 internal import Synchronization
 internal import Wire
 
-/// What a command did to volumes: told line by line, or as JSON at the end.
+/// Collects a command's per-volume results, and prints them as they arrive or as JSON at the end.
 final class Outcomes: Sendable {
     private struct Item {
         var volume: VolumeID
@@ -17,15 +17,14 @@ final class Outcomes: Sendable {
 
     init(_ format: OutputFormat) { self.format = format }
 
-    /// Whether there is nothing to tell.
     var isEmpty: Bool { items.withLock { $0.isEmpty } }
 
-    /// Something was done to a volume, or to its copy on one server.
+    /// Records a success for a volume, or for its replica on `node`.
     func done(_ volume: VolumeID, on node: PeerAddress? = nil, _ text: String) {
         add(Item(volume: volume, node: node?.http, text: text, isDone: true))
     }
 
-    /// Something could not be done.
+    /// Records a failure for a volume, or for its replica on `node`.
     func failed(_ volume: VolumeID, on node: PeerAddress? = nil, _ why: CommandFailure) {
         add(Item(volume: volume, node: node?.http, text: why.description, isDone: false))
     }
@@ -39,7 +38,7 @@ final class Outcomes: Sendable {
         items.withLock { $0.append(item) }
     }
 
-    /// Prints what is not yet said; throws when something could not be done.
+    /// Prints the JSON output if it was requested, and throws if any result is a failure.
     func finish() throws(CommandFailure) {
         let items = items.withLock { $0 }
         if format == .json {
@@ -63,7 +62,7 @@ final class Outcomes: Sendable {
 }
 
 extension Outcomes {
-    /// Works on several volumes at a time, and tells in their order what came of it.
+    /// Runs `body` for several volumes concurrently, and records the results in order.
     func note(
         each ids: [VolumeID], on node: PeerAddress? = nil,
         _ body: @escaping @Sendable (VolumeID) async throws(CommandFailure) -> String

@@ -1,21 +1,20 @@
-/// Rows in aligned columns, for people.
+/// A plain-text table with aligned columns.
 struct TextTable {
     private let titles: [String]
     private var rows: [[String]] = []
 
-    /// Without rows; a column whose title ends with `#` has numbers, which stand at its right side.
+    /// Creates an empty table; a title that ends in `#` marks a right-aligned numeric column.
     init(_ titles: String...) { self.titles = titles }
 
-    /// Adds a row: a text for each column.
+    /// Adds a row with one cell per column.
     mutating func add(_ cells: String...) {
         precondition(cells.count == titles.count, "a row has a text for each column")
         rows.append(cells.map(Terminal.line))
     }
 
-    /// Whether it has no rows.
     var isEmpty: Bool { rows.isEmpty }
 
-    /// The table, without an end of line behind it.
+    /// The rendered table, without a trailing newline.
     var text: String {
         let isNumber = titles.map { $0.hasSuffix("#") }
         let head = zip(titles, isNumber).map { $1 ? String($0.dropLast()) : $0 }

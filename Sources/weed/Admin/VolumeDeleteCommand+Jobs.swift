@@ -4,7 +4,7 @@ internal import ReplicaControl
 
 /// Deleting through the leader's jobs.
 extension VolumeAdmin.Delete {
-    /// Also on servers that are away, when they return.
+    /// Deletes a volume; replicas on disconnected servers are deleted when those reconnect.
     static func submitDeletion(
         of id: VolumeID, _ cluster: AdminSession, _ outcomes: Outcomes
     ) async {
@@ -23,7 +23,7 @@ extension VolumeAdmin.Delete {
         }
     }
 
-    /// Deletes one replica with proof; by force only if the proof is refused and `isConfirmed`.
+    /// Deletes one replica if the leader finds that safe, or else by force if `isConfirmed`.
     static func submitRemoval(
         of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: AdminSession
     ) async throws(CommandFailure) -> String {
@@ -60,7 +60,7 @@ extension VolumeAdmin.Delete {
         return "deleted, although \(objection ?? "")"
     }
 
-    /// Deletes a replica that the leader does not list; there is one only if its server cannot open it.
+    /// Deletes a replica that the leader does not list because its server cannot open it.
     private static func submitDiscard(
         of id: VolumeID, _ volume: CatalogVolume?, on node: PeerAddress, _ isConfirmed: Bool,
         _ cluster: AdminSession

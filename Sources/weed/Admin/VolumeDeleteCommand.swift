@@ -107,7 +107,7 @@ extension VolumeAdmin {
             return "deleted"
         }
 
-        /// Why the other current replicas cannot stand in for one; `nil` when they can.
+        /// Returns why deleting the replica on `node` is unsafe, or `nil` if it is safe.
         private static func objection(
             toDeleting node: PeerAddress, in set: ProbedReplicas, _ cluster: AdminSession
         ) async throws(CommandFailure) -> String? {
@@ -144,7 +144,7 @@ extension VolumeAdmin {
 }
 
 extension AdminSession {
-    /// Deletes a copy of a volume.
+    /// Deletes a replica directly on its server.
     func delete(_ copy: ListedVolume.Copy) async throws(CommandFailure) {
         _ = try await ask(
             copy.node, VolumeServerPb_VolumeServer.volumeDelete,

@@ -37,7 +37,7 @@ extension VolumeAdmin {
 
         func check() throws { _ = (try numbers.ids(), try withinSeconds()) }
 
-        /// 0 without a limit.
+        /// Returns `-within` in seconds, or 0 if it is not given.
         private func withinSeconds() throws -> UInt64 {
             guard let within else { return 0 }
             guard isDeleted else { throw UsageError("-within needs -deleted") }
@@ -96,7 +96,7 @@ extension VolumeAdmin {
 }
 
 extension AdminSession {
-    /// Hands on every file of a volume, without its data.
+    /// Calls `body` with the metadata of every file in a replica.
     fileprivate func files(
         of id: VolumeID, on node: PeerAddress,
         _ body: (VolumeServerPb_ReadAllNeedlesResponse) -> Void

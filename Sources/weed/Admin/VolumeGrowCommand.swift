@@ -41,7 +41,7 @@ extension VolumeAdmin {
                 "node", default: "", "Place one replica on this volume server (host:port).")
         }
 
-        /// Most volumes at once.
+        /// The maximum value of `-count`.
         private static let limit = 10_000
 
         func check() throws {

@@ -3,7 +3,7 @@ internal import Flags
 internal import Model
 internal import Wire
 
-/// Commands for volumes, behind `weed volume`.
+/// The admin subcommands of `weed volume`.
 enum VolumeAdmin {
     static let commands = [
         List.command, Files.command, Verify.command, Mark.command, Replication.command,
@@ -11,7 +11,7 @@ enum VolumeAdmin {
         Merge.command, Accept.command, Forget.command, Jobs.command, Delete.command,
     ]
 
-    /// Volumes that somebody wants to see.
+    /// The values of `weed volume list -state`.
     enum Selection: String, CaseIterable, FlagValue {
         case all, writable, unwritable, readonly, full, missing
 

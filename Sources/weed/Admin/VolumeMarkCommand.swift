@@ -84,7 +84,7 @@ extension VolumeAdmin {
 }
 
 extension Outcomes {
-    /// Does something to a volume and tells what came of it.
+    /// Runs `body`, and records its result for the volume.
     func note(
         _ volume: VolumeID, on node: PeerAddress? = nil,
         _ body: () async throws(CommandFailure) -> String

@@ -59,7 +59,7 @@ extension VolumeAdmin {
             try outcomes.finish()
         }
 
-        /// Looks on until all are over.
+        /// Polls the moves until all have ended, or all remaining ones have waited for `timeout`.
         private static func `await`(
             _ begun: [VolumeID: MoveReports.Move], _ places: [(String, String)],
             _ patience: Duration,
@@ -93,7 +93,10 @@ extension VolumeAdmin {
             }
         }
 
-        /// The move as it is now; one that a new leader does not know is judged by its outcome, or begun again.
+        /// Returns the current state of a move.
+        ///
+        /// If a new leader does not know the move, the catalog shows whether it completed, and it
+        /// is resubmitted if not. Returns `nil` if that leader has no catalog.
         private static func look(
             at move: MoveReports.Move, _ places: [(String, String)], _ client: ClusterClient
         ) async throws(CommandFailure) -> MoveReports.Move? {
@@ -139,7 +142,7 @@ extension VolumeAdmin {
             return "\(done), waiting: \(why)"
         }
 
-        /// What cannot begin is not to begin when nobody looks on any more.
+        /// Cancels waiting moves, so that they cannot start after the command has failed.
         private static func giveUp(
             _ moves: [MoveReports.Move], _ client: ClusterClient, _ outcomes: Outcomes
         ) async {
@@ -158,7 +161,7 @@ extension VolumeAdmin {
 }
 
 extension Outcomes {
-    /// How a move ended; `nil` when the master does not know it any more.
+    /// Records the result of a move, which is `nil` if the leader no longer knows it.
     fileprivate func tell(_ move: MoveReports.Move?, of volume: VolumeID) {
         guard let move else {
             return failed(

@@ -52,10 +52,10 @@ extension VolumeAdmin {
             try outcomes.finish()
         }
 
-        /// Different failures after which a volume is given up.
+        /// The maximum number of distinct errors that are retried for one volume.
         private static let failureLimit = 3
 
-        /// Each job adds one replica.
+        /// Submits repair jobs, each of which adds one replica, until no replica is missing.
         private static func repair(_ id: VolumeID, _ cluster: AdminSession)
             async throws(CommandFailure)
             -> String

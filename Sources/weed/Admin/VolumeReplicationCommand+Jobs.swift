@@ -42,7 +42,10 @@ extension VolumeAdmin.Replication {
         return text(before, try await cluster.awaitPlacement(of: id))
     }
 
-    /// Among replicas that may differ, the leader does not look for the one that has every file.
+    /// Chooses and removes the surplus replicas.
+    ///
+    /// The command does this itself when replicas may differ, because the leader does not search
+    /// for the replica that has every file.
     private static func removeSurplus(
         of id: VolumeID, for replication: ReplicaPlacement, _ isConfirmed: Bool,
         _ cluster: AdminSession

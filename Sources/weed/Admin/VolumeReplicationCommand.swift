@@ -25,7 +25,7 @@ extension VolumeAdmin {
                 file.
                 """, Replication.init)
 
-        /// Most sets of replicas to keep that are considered.
+        /// The maximum number of candidate sets of replicas to consider.
         private static let choiceLimit = 1000
 
         let admin: AdminFlags
@@ -111,7 +111,7 @@ extension VolumeAdmin {
             if kept.count > replication.copies {
                 kept = try await choose(from: set, for: replication, isConfirmed, cluster)
             }
-            // Deleted first: replicas that are told of a lower replication stop passing writes on.
+            // Delete first, because replicas stop forwarding writes once replication is lowered.
             let deleted = set.current.filter { replica in !kept.contains { $0.node == replica.node }
             }
             for replica in deleted { try await cluster.delete(replica.copy) }
@@ -139,7 +139,9 @@ extension VolumeAdmin {
             replicas.map(\.node.http).joined(separator: ", ")
         }
 
-        /// The replicas to keep: intact ones that hold every file of the others or, if confirmed, the best.
+        /// Chooses the replicas to keep, which must be intact and hold every file of the others.
+        ///
+        /// If no set qualifies, returns the best-ranked set if `isConfirmed`, and throws otherwise.
         static func choose(
             from set: ProbedReplicas, for replication: ReplicaPlacement, _ isConfirmed: Bool,
             _ cluster: AdminSession
@@ -150,7 +152,8 @@ extension VolumeAdmin {
                         + "requires; first choose a replication that they satisfy")
             }
             var audit = await set.audit(set.current, cluster)
-            // A replica that has this replication already took the writes while another was absent.
+            // Prefer a replica that already has the new setting: it received the writes while
+            // another replica was absent.
             func rank(_ replica: Replica) -> (Int, Int, UInt64, UInt64) {
                 (
                     audit.isIntact(replica.node) ? 1 : 0,
@@ -180,7 +183,7 @@ extension VolumeAdmin {
             return best.kept
         }
 
-        /// The sets of replicas that complete `chosen` to a placement, those with earlier replicas first.
+        /// Returns the valid placements that extend `chosen` from `rest`, in the order of `rest`.
         private static func choices(
             _ rest: ArraySlice<Replica>, for replication: ReplicaPlacement, chosen: [Replica] = []
         ) -> [[Replica]] {

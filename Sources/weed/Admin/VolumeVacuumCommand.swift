@@ -81,7 +81,7 @@ extension VolumeAdmin {
             _ before: [ListedVolume], _ after: [ListedVolume], _ failed: [ListedJob],
             _ garbage: Double, _ outcomes: Outcomes
         ) {
-            // Neither listing has to show the latest writes and deletes.
+            // Both listings may lag behind the latest writes and deletes.
             let infos = Dictionary(before.map { ($0.id, $0.info) }) { first, _ in first }
             for volume in after {
                 let size = volume.info.size

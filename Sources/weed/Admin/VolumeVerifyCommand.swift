@@ -39,18 +39,18 @@ extension VolumeAdmin {
             }
         }
 
-        /// What was found in one copy.
+        /// The result of verifying one replica.
         private struct Finding: Sendable {
             var volume: VolumeID
             var node: String
             var files: UInt64 = 0
-            /// What is wrong; empty when all is right.
+            /// Empty if the replica is intact.
             var problems: [String] = []
         }
 
-        /// Servers that read at the same time.
+        /// The maximum number of servers that verify concurrently.
         private static let parallel = 32
-        /// The original's number for reading everything.
+        /// SeaweedFS's scrub mode that verifies every checksum.
         private static let whole: UInt32 = 2
 
         func run() throws {
@@ -85,7 +85,7 @@ extension VolumeAdmin {
                 ) {
                     node, volumes in
                     var found: [Finding] = []
-                    // a server reads one volume at a time
+                    // Each server verifies one volume at a time.
                     for (id, bytes) in volumes {
                         let finding = await Verify.verify(id, on: node, cluster)
                         progress.advance(bytes)
@@ -101,7 +101,7 @@ extension VolumeAdmin {
                     findings += $0
                 }
                 progress.end()
-                // Without the catalog, the leader tells only that replicas are missing or differ.
+                // Without the catalog, only a summary of missing or diverged replicas is known.
                 let short = volumes.first { $0.entry == nil && $0.absence != nil }
                 let absence = short.map { "volume \($0.id): \($0.absence ?? "")" }
                 return (
@@ -111,7 +111,7 @@ extension VolumeAdmin {
             try tell(findings, unchecked: unchecked)
         }
 
-        /// What the leader knows and no checksum shows: replicas that are missing, or that differ.
+        /// Returns findings for missing and diverged replicas, which checksums cannot reveal.
         private static func known(_ entries: [CatalogVolume], on node: PeerAddress?) -> [Finding] {
             var findings: [Finding] = []
             for entry in entries {
@@ -122,7 +122,8 @@ extension VolumeAdmin {
                     }
                 }
                 let what = entry.isUnavailable ? "is unavailable" : "was not verified here"
-                // With three replicas, one that is down is excluded as soon as a change waits for it.
+                // With three replicas, one that is down loses its membership as soon as it delays a
+                // write. Report it as missing too.
                 let excluded = entry.replicas.filter { $0.role == .excluded && !$0.isOpen }
                 add(entry.missing + (entry.has(.underReplicated) ? excluded : [])) {
                     "volume \(entry.volume) \(what): \($0)"

@@ -5,7 +5,7 @@ internal import Model
 internal import Platform
 internal import Sockets
 
-/// `weed backup`: a generation of a running cluster's volumes in a directory.
+/// `weed backup`: backs up a running cluster's volumes to a directory, as a new generation.
 struct BackupCommand: Runnable {
     static let command = Command(
         "backup", "Back up a volume, a collection or the cluster to a directory.",
@@ -80,7 +80,7 @@ struct BackupCommand: Runnable {
         SettingFlags.warnOfVariables(for: ["replication", "ttl"])
         let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
         let result = Result {
-            // What root creates would stop the runs of the directory's owner.
+            // Root acts as the directory's owner, whose later runs could not change root's files.
             guard let (user, path) = directory.owner else {
                 return try backUp(to: directory, options)
             }
@@ -90,7 +90,7 @@ struct BackupCommand: Runnable {
                 )
                 return try backUp(to: directory, options)
             }
-            // The owner may be unable to read the keys.
+            // Load the TLS keys first, because the owner may be unable to read them.
             for endpoint in [TLSEndpoint.httpClient, .grpcClient] { _ = endpoint.policy }
             return try user.impersonating(in: path) { try backUp(to: directory, options) }
         }
@@ -128,7 +128,7 @@ struct BackupCommand: Runnable {
         Terminal.out(Terminal.line("generation \(generation.number) is complete\(scope)"))
     }
 
-    /// The collector must never see half of the file.
+    /// Replaces the metrics file atomically, so that the collector never reads a partial file.
     private func write(_ metrics: BackupMetrics) throws(CommandFailure) {
         let parent = metricsFile.lastIndex(of: "/").map { String(metricsFile[...$0]) } ?? "."
         do {

@@ -5,7 +5,7 @@ internal import Model
 
 /// `-volumeId` and `-collection` of `weed backup` and `weed restore`.
 struct ScopeFlags: Sendable {
-    /// As given; SeaweedFS's default is -1.
+    /// The value of `-volumeId`; -1, the default as in SeaweedFS, selects all volumes.
     private let number: Int
     private let collection: String?
 
@@ -26,7 +26,7 @@ struct ScopeFlags: Sendable {
 extension VolumeScope {
     /// The scope that the flags `-volumeId` and `-collection` name.
     init(volume: VolumeID?, givenCollection collection: String?) {
-        // Scripts for SeaweedFS pass an empty collection whatever the volume's is.
+        // Scripts written for SeaweedFS pass an empty collection with any volume id.
         self.init(volume: volume, collection: volume != nil && collection == "" ? nil : collection)
     }
 }
@@ -59,7 +59,7 @@ struct SettingFlags: Sendable {
         }
     }
 
-    /// Says which of these flags are set in the environment.
+    /// Warns about environment variables for these flags, which are ignored.
     static func warnOfVariables(for flags: [String]) {
         for flag in flags where Weed.variable("WEED_\(flag.uppercased())")?.isEmpty == false {
             Terminal.error(
@@ -69,7 +69,7 @@ struct SettingFlags: Sendable {
 }
 
 extension Outcomes {
-    /// Takes the results of a backup or a restore.
+    /// A callback that records the results of a backup or a restore.
     var report: VolumeReport {
         { [self] id, result in
             switch result {

@@ -20,7 +20,7 @@ struct ExportCommand: Runnable {
             listed on standard error, and the exit code is 1.
             """, ExportCommand.init)
 
-    /// What happens to files that are stored compressed.
+    /// How to export files that are stored compressed.
     enum Gzip: String, CaseIterable, FlagValue {
         case keep, unpack
     }

@@ -17,7 +17,6 @@ final class ExportListing: ExportList {
         output.line("key\tname\tsize\tgzip\tmime\tmodified\tttl\tdeleted\tstart\tstop")
     }
 
-    /// False once nobody reads it any more.
     var isOpen: Bool { output.isOpen }
 
     func add(
@@ -65,7 +64,7 @@ enum LocalTime {
         return String(decoding: text[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// Unix seconds, 0 for times before 1970; `nil` if the text is no such time.
+    /// Parses a time to Unix seconds, clamped to 0, or returns `nil` if it is invalid.
     static func parse(_ text: String) -> UInt64? {
         guard let match = text.wholeMatch(of: /(\d{4})-(\d\d)-(\d\d)T(\d\d):([0-5]\d):([0-5]\d)/)
         else { return nil }
@@ -80,7 +79,7 @@ enum LocalTime {
         unsafe fields.tm_sec = parts[5]
         unsafe fields.tm_isdst = -1
         let seconds = unsafe mktime(&fields)
-        // it turns February 30 into a day of March
+        // Reject dates such as February 30, which `mktime` moves to the next month.
         guard unsafe fields.tm_mday == parts[2], unsafe fields.tm_mon == parts[1] - 1 else {
             return nil
         }

@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 internal import Wire
 
-/// What `weed restore -list` prints.
+/// The output of `weed restore -list`.
 struct GenerationList {
     let summaries: [GenerationSummary]
 

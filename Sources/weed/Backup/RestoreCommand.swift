@@ -3,7 +3,7 @@ internal import ClusterClient
 internal import Flags
 internal import Model
 
-/// `weed restore`: what `weed backup` has stored, back into a cluster.
+/// `weed restore`: lists or verifies backups, or restores them into a cluster.
 struct RestoreCommand: Runnable {
     static let command = Command(
         "restore", "Restore volumes or files from a backup, or list or verify it.",

@@ -25,10 +25,10 @@ struct DeleteCommand: Runnable {
         fids = flags.arguments("fids", isRequired: true, "File ids.")
     }
 
-    /// Files under way at once.
+    /// The maximum number of concurrent deletes.
     static let parallelFiles = 4
 
-    /// What became of one file.
+    /// The result of deleting one file.
     private struct Outcome: Sendable {
         let fid: String
         let result: Result<Int, ClusterError>

@@ -30,7 +30,7 @@ struct DownloadCommand: Runnable {
         fids = flags.arguments("fids", isRequired: true, "File ids.")
     }
 
-    /// Files under way at once.
+    /// The maximum number of concurrent downloads.
     static let parallelFiles = 4
 
     private typealias Outcome = (fid: String, result: Result<String, ClusterError>)

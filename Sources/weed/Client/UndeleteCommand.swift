@@ -79,7 +79,7 @@ struct UndeleteCommand: Runnable {
         }
     }
 
-    /// Tries the next server if one is unreachable or runs another release.
+    /// Restores one file, trying the next replica if a server is unavailable or lacks undelete.
     private static func undelete(
         _ fid: String, isDryRun: Bool, _ client: ClusterClient
     ) async -> Result<Reply, ClusterError> {

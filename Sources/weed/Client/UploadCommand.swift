@@ -2,7 +2,7 @@ internal import ClusterClient
 internal import Dispatch
 internal import Flags
 
-/// `weed upload`: stores files and prints where.
+/// `weed upload`: stores files and prints their ids.
 struct UploadCommand: Runnable {
     static let command = Command(
         "upload", "Upload files, a pipe or a directory tree, and print the file ids as JSON.",
@@ -60,11 +60,11 @@ struct UploadCommand: Runnable {
             "files", isRequired: false, "Files or pipes to upload; - is standard input.")
     }
 
-    /// Largest `-maxMB`: a chunk lies in one volume.
+    /// The maximum value of `-maxMB`, since a chunk must fit in one volume.
     static let chunkLimitMB = 30_000
-    /// Files of a directory under way at once.
+    /// The maximum number of files uploaded concurrently.
     static let parallelFiles = 4
-    /// Most file ids taken at once.
+    /// The maximum number of file ids per assign request.
     static let assignLimit = 1000
 
     func check() throws {
@@ -109,7 +109,9 @@ struct UploadCommand: Runnable {
         }
     }
 
-    /// Stores the files given; nothing is stored when one of them cannot be read.
+    /// Uploads the files given as arguments, and returns the number of failures.
+    ///
+    /// Nothing is uploaded if any argument is missing or is a directory.
     private func uploadFiles(_ uploader: Uploader) async throws(CommandFailure) -> Int {
         var results: [UploadResult] = []
         do throws(ClusterError) {
@@ -136,7 +138,7 @@ struct UploadCommand: Runnable {
         return results.count { $0.error != nil }
     }
 
-    /// Stores what is below a directory, and prints one line for each file.
+    /// Uploads a directory tree, prints one line per file, and returns the number of failures.
     private func uploadTree(
         _ directory: String, _ uploader: Uploader
     ) async throws(CommandFailure) -> Int {
@@ -148,7 +150,7 @@ struct UploadCommand: Runnable {
         }
         if Terminal.showsStatus { UploadCommand.measure(tree, for: uploader.progress) }
         var failed = 0
-        // A file whose id cannot be printed could never be read or deleted.
+        // Stop if the output fails: a file whose id is lost could never be read or deleted.
         let entries = tree.lazy.prefix { _ in Terminal.outputFailure == nil }
         await OrderedWork.run(entries, parallel: UploadCommand.parallelFiles) { entry in
             switch entry {
