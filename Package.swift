@@ -87,8 +87,8 @@ let package = Package(
         library(
             "Backup",
             [
-                "Bytes", "Cluster", "ClusterClient", "Log", "Model", "Needles", "Platform", "RPC",
-                "ReplicaControl", "Wire", "WireMessages",
+                "Bytes", "Cluster", "ClusterClient", "Log", "Metrics", "Model", "Needles",
+                "Platform", "RPC", "ReplicaControl", "Wire", "WireMessages",
             ]),
         library("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library("RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
