@@ -20,12 +20,25 @@ struct HealthSummary: Decodable, Sendable {
     var volumesUnavailable, volumesDiverged: Int?
 }
 
+extension ClusterClient {
+    /// Returns whether the leader serves the routes for jobs and the catalog.
+    package func servesJobs() async throws(ClientFailure) -> Bool {
+        try await find(ListedJob.All.self, at: "/vol/jobs", [("id", "0")]) != nil
+    }
+
+    /// Returns whether the master runs with `-disableHttp`, even if it has no catalog.
+    ///
+    /// Such a master serves its health report, but not `/dir/status`.
+    func isHTTPDisabled() async throws(ClientFailure) -> Bool {
+        guard try await send("GET", "/dir/status", []).answer.status == 404 else { return false }
+        return try await send("GET", "/cluster/report", []).answer.status == 200
+    }
+}
+
 extension AdminSession {
     /// Probes the leader for a catalog, and throws if the request is refused or fails.
     package func catalogAccess() async throws(ClientFailure) -> CatalogAccess {
-        if try await client.find(ListedJob.All.self, at: "/vol/jobs", [("id", "0")]) != nil {
-            return .available
-        }
+        if try await client.servesJobs() { return .available }
         return try await healthSummary()?.catalog == nil ? .absent : .disabled
     }
 

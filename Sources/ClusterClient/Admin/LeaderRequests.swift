@@ -36,16 +36,10 @@ extension ClusterClient {
     ) async throws(ClientFailure) -> Found {
         let (answer, master) = try await send(method, path, parameters, isFollowing: isFollowing)
         guard answer.status == 404 else { return try answer.require(type, from: master, at: path) }
-        // With -disableHttp, a master of weed serves its health report and no other route.
-        var isDisabled = try await send("GET", "/dir/status", []).answer.status == 404
-        if isDisabled {
-            isDisabled = try await send("GET", "/cluster/report", []).answer.status == 200
-        }
-        throw isDisabled
-            ? AdminSession.disabledHTTP
-            : ClientFailure(
-                "\(master) does not support moves: it runs another version, or SeaweedFS, whose "
-                    + "shell has volume.move and volumeServer.evacuate")
+        if try await isHTTPDisabled() { throw AdminSession.disabledHTTP }
+        throw ClientFailure(
+            "\(master) does not support moves: it runs another version, or SeaweedFS, whose "
+                + "shell has volume.move and volumeServer.evacuate")
     }
 
     /// Fetches a route that older masters lack, or returns `nil` if the leader lacks it.

@@ -16,12 +16,13 @@ package struct VolumeInventory: Sendable {
 extension AdminSession {
     /// Lists the volumes, optionally filtered by collection (empty for the default one) and ids.
     ///
-    /// - Parameter isExhaustive: Whether to wait for a new leader's warm-up and read the whole
-    ///   catalog, so that a volume that is moving or reconnecting is not missed.
+    /// With `isExhaustive`, waits for a new leader's warm-up and reads the whole catalog, so that a
+    /// volume that is moving or reconnecting is not missed. Pass `access` if it is already known.
     package func inventory(
-        collection: String? = nil, _ ids: [VolumeID] = [], isExhaustive: Bool = false
+        collection: String? = nil, _ ids: [VolumeID] = [], isExhaustive: Bool = false,
+        access known: CatalogAccess? = nil
     ) async throws(ClientFailure) -> VolumeInventory {
-        let access = try await catalogAccess()
+        let access = if let known { known } else { try await catalogAccess() }
         if access == .available, isExhaustive { try await awaitWarmUp() }
         // Read the health report before and after listing, to notice servers that come or go.
         let asksReport = access == .disabled || access == .absent && isExhaustive

@@ -107,8 +107,7 @@ extension VolumeAdmin {
             if let same = found.moves.first(where: { ($0.id, $0.volume, $0.asked) == key }) {
                 return same
             }
-            guard try await client.find(ListedJob.All.self, at: "/vol/jobs", [("id", "0")]) != nil
-            else { return nil }
+            guard try await client.servesJobs() else { return nil }
             var move = move
             do throws(CommandFailure) {
                 let members = try await client.requireVolume(move.volume).replicas

@@ -57,7 +57,8 @@ extension VolumeAdmin {
             let (ids, node, format) = (try numbers.ids(), node, admin.format)
             let (findings, unchecked) = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) -> ([Finding], String?) in
-                let inventory = try await cluster.inventory(ids, isExhaustive: true)
+                let access = try await cluster.catalogAccess()
+                let inventory = try await cluster.inventory(ids, isExhaustive: true, access: access)
                 let volumes =
                     ids.isEmpty
                     ? inventory.volumes
@@ -71,7 +72,7 @@ extension VolumeAdmin {
                 let total = work.values.joined().reduce(0) { $0 + $1.1 }
                 let progress = ComparisonProgress("verify", total: total)
                 var entries = volumes.compactMap(\.entry)
-                if try await cluster.catalogAccess() == .available {
+                if access == .available {
                     let others = Set(volumes.filter { $0.entry == nil }.map(\.id))
                     entries += try await cluster.client.catalog(with: [.diverged])
                         .filter { others.contains($0.volume) }
