@@ -119,11 +119,7 @@ struct SourcePosition: Codable, Sendable, Equatable {
     /// The bytes before `length`.
     var anchor: Data
 
-    var address: PeerAddress? {
-        PeerAddress(node).map {
-            PeerAddress(host: $0.host, port: $0.port, grpcPort: grpcPort ?? $0.grpcPort)
-        }
-    }
+    var address: PeerAddress? { PeerAddress(node, grpcPort: grpcPort) }
 }
 
 /// Reads and writes JSON files with a format version and a checksum.

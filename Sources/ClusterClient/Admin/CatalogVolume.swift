@@ -19,11 +19,7 @@ package struct CatalogVolume: Sendable, Decodable {
 
         package func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains(issue.rawValue) }
 
-        package var address: PeerAddress? {
-            PeerAddress(node).map {
-                PeerAddress(host: $0.host, port: $0.port, grpcPort: grpcPort ?? $0.grpcPort)
-            }
-        }
+        package var address: PeerAddress? { PeerAddress(node, grpcPort: grpcPort) }
     }
 
     fileprivate struct Page: Sendable, Decodable {
