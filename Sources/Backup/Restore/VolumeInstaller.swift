@@ -216,11 +216,9 @@ extension CatalogVolume {
 }
 
 extension RestoreTarget {
-    /// What the catalog has under an id; throws if it has nothing.
+    /// Returns the catalog entry of a volume, or throws if there is none.
     func requireVolume(_ id: VolumeID) async throws -> CatalogVolume {
-        guard let row = try await volume(id) else {
-            throw ClientFailure("not on any connected server; see `weed volume list`")
-        }
+        guard let row = try await volume(id) else { throw ClientFailure.unknownVolume }
         return row
     }
 }

@@ -102,9 +102,13 @@ extension ClusterClient {
 
     /// Returns the catalog entry of a volume, or throws if there is none.
     package func requireVolume(_ id: VolumeID) async throws(ClientFailure) -> CatalogVolume {
-        guard let volume = try await catalogVolume(id) else {
-            throw ClientFailure("not on any connected server; see `weed volume list`")
-        }
+        guard let volume = try await catalogVolume(id) else { throw ClientFailure.unknownVolume }
         return volume
     }
+}
+
+extension ClientFailure {
+    /// The failure for a volume that is not in the catalog.
+    package static let unknownVolume = ClientFailure(
+        "not on any connected server; see `weed volume list`")
 }
