@@ -39,18 +39,10 @@ package final class TargetFile: Sendable {
 
     /// Appends bytes; blocks on the disk.
     package func append(_ piece: ByteBuffer) throws(ClusterError) {
-        var rest = piece
-        while rest.readableBytes > 0 {
-            let written = unsafe rest.withUnsafeReadableBytes { bytes in
-                unsafe write(file.descriptor, bytes.baseAddress, bytes.count)
-            }
-            if written < 0 {
-                if errno == EINTR { continue }
-                throw .local(directory, code: errno)
-            }
-            rest.moveReaderIndex(forwardBy: written)
-            progress?.advance(UInt64(written))
+        if let code = Descriptor.writeAll(Array(piece.readableBytesView), to: file.descriptor) {
+            throw .local(directory, code: code)
         }
+        progress?.advance(UInt64(piece.readableBytes))
     }
 
     /// Publishes the file under `name`, replacing any existing file.
