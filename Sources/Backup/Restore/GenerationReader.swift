@@ -33,36 +33,20 @@ package struct GenerationReader: Sendable {
         newest = try directory.newestGeneration() ?? directory.generation(number)
     }
 
-    /// The backups in a scope; volumes that should have one and do not are reported as failures.
-    func backups(in scope: VolumeScope, _ report: VolumeReport) throws -> [VolumeBackup] {
-        let expected = Set(
-            ((try? directory.generation(number))?.names ?? []).filter(scope.contains).map(\.id))
-        // A narrower run says nothing of the volumes that an earlier one has missed.
-        let runs = try self.runs(of: scope)
-        let missed = runs.flatMap { run in
-            run.names.filter { run.finished == nil || run.failed?.contains($0.id) == true }
-        }
-        let required = expected.union(missed.filter(scope.contains).map(\.id))
+    /// Returns the backups of the expected volumes, and reports missing ones as failures.
+    func backups(of expected: ExpectedVolumes, _ report: VolumeReport) throws -> [VolumeBackup] {
+        let scope = expected.scope
+        let ids =
+            try scope.volume.map { [$0] } ?? expected.required.union(directory.volumes()).sorted()
         var (found, hasFailed) = ([VolumeBackup](), false)
-        for id in try scope.volume.map({ [$0] }) ?? required.union(directory.volumes()).sorted() {
+        for id in ids {
             let history = directory.history(of: id)
             do {
-                let backup = try history.backup(asOf: number)
-                if let backup, backup.content != nil {
-                    guard scope.contains(backup.name) else { continue }
-                    found.append(backup)
-                    guard expected.contains(id), backup.generation != number else { continue }
-                    directory.console.notice(
-                        "generation \(number) lacks volume \(id), which is taken from generation "
-                            + "\(backup.generation)")
-                } else if scope.volume != nil || backup == nil && required.contains(id) {
-                    throw absence(of: history)
-                }
+                if let backup = try select(from: history, expected) { found.append(backup) }
             } catch {
-                let name = try? history.newestIntact()?.name
-                guard expected.contains(id) || name.map(scope.contains) ?? true else { continue }
-                // The record of a deletion may be pruned before the generation that it belongs to.
-                if scope.volume == nil, let name, GenerationReader.rulesOut(name, runs) { continue }
+                if let name = try? history.newestIntact()?.name, expected.excludes(name) {
+                    continue
+                }
                 hasFailed = true
                 report(id, .failure(ClientFailure(thrown: error)))
             }
@@ -74,30 +58,31 @@ package struct GenerationReader: Sendable {
         return found
     }
 
-    /// Whether the newest run that had to look for a volume is complete without it.
-    private static func rulesOut(_ name: VolumeName, _ runs: [Generation]) -> Bool {
-        guard let run = runs.first(where: { $0.scope?.contains(name) ?? true }) else {
-            return false
+    /// Returns a volume's backup, or `nil` if it is out of scope, was deleted or did not exist yet.
+    private func select(
+        from history: VolumeHistory, _ expected: ExpectedVolumes
+    ) throws -> VolumeBackup? {
+        let id = history.volume
+        let record = try history.backup(asOf: number)
+        guard let backup = record, backup.content != nil else {
+            let isMissing = record == nil && expected.required.contains(id)
+            if isMissing || expected.scope.volume != nil { throw absence(of: history) }
+            return nil
         }
-        return run.isComplete && !run.names.contains { $0.id == name.id }
+        guard expected.scope.contains(backup.name) else { return nil }
+        if expected.planned.contains(id), backup.generation != number {
+            directory.console.notice(
+                "generation \(number) lacks volume \(id), which is taken from generation "
+                    + "\(backup.generation)")
+        }
+        return backup
     }
 
-    /// The runs that make up a scope in this generation, newest first, down to one that has covered all of it.
-    private func runs(of scope: VolumeScope) throws -> [Generation] {
-        var runs: [Generation] = []
-        for earlier in try directory.generations().reversed() where earlier <= number {
-            guard let run = try? directory.generation(earlier) else { continue }
-            runs.append(run)
-            if run.scope?.covers(scope) ?? true { break }
-        }
-        return runs
-    }
-
-    /// Throws if the generation lacks volumes of a scope that it cannot name.
-    func checkCoverage(of scope: VolumeScope) throws {
-        guard scope.volume == nil else { return }
+    /// Throws if the generation's list of volumes is unreadable or may be incomplete.
+    func checkCoverage(of expected: ExpectedVolumes) throws {
+        guard expected.scope.volume == nil else { return }
         _ = try directory.generation(number)
-        guard let gap = try runs(of: scope).last?.gap else { return }
+        guard let gap = expected.gap else { return }
         throw ClientFailure(
             "generation \(number) may lack volumes or files; its backup said: \(gap)")
     }
@@ -155,7 +140,8 @@ package struct GenerationReader: Sendable {
     package func verify(
         _ scope: VolumeScope, report: @Sendable (VolumeID, Result<String, ClientFailure>) -> Void
     ) throws {
-        for backup in try backups(in: scope, report) {
+        let expected = try ExpectedVolumes(generation: number, scope: scope, in: directory)
+        for backup in try backups(of: expected, report) {
             do {
                 let volume = try open(backup)
                 if let problem = volume.problem { throw ClientFailure(problem) }
@@ -166,6 +152,6 @@ package struct GenerationReader: Sendable {
                 report(backup.volume, .failure(ClientFailure(thrown: error)))
             }
         }
-        try checkCoverage(of: scope)
+        try checkCoverage(of: expected)
     }
 }

@@ -36,7 +36,9 @@ package struct RestoreRun {
     package func restore(
         _ scope: VolumeScope, report: @Sendable (VolumeID, Result<String, ClientFailure>) -> Void
     ) async throws {
-        let backups = try reader.backups(in: scope, report)
+        let expected = try ExpectedVolumes(
+            generation: reader.number, scope: scope, in: reader.directory)
+        let backups = try reader.backups(of: expected, report)
         if !backups.isEmpty { try await reserveIDs() }
         for backup in backups {
             do {
@@ -45,7 +47,7 @@ package struct RestoreRun {
                 report(backup.volume, .failure(ClientFailure(thrown: error)))
             }
         }
-        try reader.checkCoverage(of: scope)
+        try reader.checkCoverage(of: expected)
     }
 
     /// Restores files by their ids, with their chunks.

@@ -1,0 +1,44 @@
+internal import Model
+
+/// The volumes that a generation should contain, according to the records of its backup runs.
+///
+/// A run may cover only part of the requested scope. The other volumes then come from earlier runs,
+/// back to the newest run that covered the whole scope.
+struct ExpectedVolumes {
+    let scope: VolumeScope
+    /// The volumes that the generation's own run set out to back up.
+    let planned: Set<VolumeID>
+    /// The planned volumes, and those of contributing runs that failed or were interrupted.
+    let required: Set<VolumeID>
+    /// The contributing runs, newest first.
+    private let runs: [Generation]
+
+    init(generation number: Int, scope: VolumeScope, in directory: BackupDirectory) throws {
+        var runs: [Generation] = []
+        var (planned, missed) = (Set<VolumeID>(), Set<VolumeID>())
+        for earlier in try directory.generations().reversed() where earlier <= number {
+            guard let run = try? directory.generation(earlier) else { continue }
+            runs.append(run)
+            let ids = Set(run.names.filter(scope.contains).map(\.id))
+            if earlier == number { planned = ids }
+            missed.formUnion(run.finished == nil ? ids : ids.intersection(run.failed ?? []))
+            if run.scope?.covers(scope) ?? true { break }
+        }
+        (self.scope, self.runs, self.planned) = (scope, runs, planned)
+        required = planned.union(missed)
+    }
+
+    /// A message if the cluster had volumes or files that the oldest contributing run could not list.
+    var gap: String? { runs.last?.gap }
+
+    /// Returns whether a volume is known not to belong to the generation, so it needs no backup.
+    ///
+    /// The volume's own history cannot show this, because the record of a deletion may be pruned.
+    func excludes(_ name: VolumeName) -> Bool {
+        guard planned.contains(name.id) || scope.contains(name) else { return true }
+        // A volume that was requested by id must be reported even if it did not exist.
+        guard scope.volume == nil, let run = runs.first(where: { $0.scope?.contains(name) ?? true })
+        else { return false }
+        return run.isComplete && !run.names.contains { $0.id == name.id }
+    }
+}
