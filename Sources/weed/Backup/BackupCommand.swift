@@ -1,6 +1,7 @@
 internal import Backup
 internal import ClusterClient
 internal import Flags
+internal import Glibc
 internal import Model
 internal import Platform
 internal import Sockets
@@ -81,7 +82,7 @@ struct BackupCommand: Runnable {
         let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
         let result = Result {
             // Root acts as the directory's owner, whose later runs could not change root's files.
-            guard let (user, path) = directory.owner else {
+            guard geteuid() == 0, let (user, path) = directory.owner else {
                 return try backUp(to: directory, options)
             }
             guard user.user == 0 || !directory.hasFilesOfRoot else {
