@@ -74,6 +74,20 @@ import Testing
         #expect(try world.generations(of: 2) == [1, 2])
     }
 
+    @Test func `an erasure-coded volume fails a backup that includes it`() async throws {
+        let world = try await makeWorld("a", "b")
+        world.cluster.change(1) { $0.isErasureCoded = true }
+        let console = RecordingConsole()
+        let generation = try await world.backUp(BackupOptions(), console)
+        #expect(!generation.isComplete)
+        #expect(generation.failed == [1])
+        #expect(console.text.contains("volume 1: not backed up: it is erasure-coded"))
+        #expect(try world.generations(of: 2) == [1])
+        #expect(await failure { try world.verify(1) }.contains("does not have volume 1"))
+        let others = BackupOptions(VolumeScope(collection: "b"), keeping: nil)
+        #expect(try await world.backUp(others).isComplete)
+    }
+
     @Test func `a narrower run does not finish the generation of an interrupted one`() async throws
     {
         var world = try await makeWorld("a", "b")

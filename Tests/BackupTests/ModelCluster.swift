@@ -17,6 +17,7 @@ final class ModelCluster: Sendable {
         var unlisted: PeerAddress?
         var isDeleted = false
         var isDown = false
+        var isErasureCoded = false
     }
 
     struct Catalog {

@@ -43,13 +43,13 @@ extension ModelConnection: BackupSource {
 
     func volumes(in scope: VolumeScope) async throws -> SourceVolumes {
         try await request {
-            let names = cluster.volumes.filter {
-                !$0.isDown || bug != .unavailableVolumesAreLeftOut
+            let rows = cluster.volumes.filter {
+                scope.contains($0.info.name) && (!$0.isDown || bug != .unavailableVolumesAreLeftOut)
             }
-            .map { VolumeName(collection: $0.info.collection, id: $0.info.id) }
+            let names = rows.filter { !$0.isErasureCoded }.map(\.info.name)
             return SourceVolumes(
-                sizes: Dictionary(
-                    uniqueKeysWithValues: names.filter(scope.contains).map { ($0, 0) }))
+                sizes: Dictionary(uniqueKeysWithValues: names.map { ($0, 0) }),
+                encoded: rows.filter(\.isErasureCoded).map(\.info.name))
         }
     }
 
