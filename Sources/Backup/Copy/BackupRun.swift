@@ -72,9 +72,9 @@ package struct BackupRun {
             "\(directory.path) has backups of cluster \"\(earlier)\", and \(source.name) leads "
             + "cluster \"\(generation.cluster)\""
         var identity = ClusterIdentity(source: source, directory: directory)
-        if !options.rebinds, let doubt = try await identity.doubt() {
+        if !options.rebinds, let reason = try await identity.mismatchReason() {
             throw ClientFailure.state(
-                "\(facts); \(doubt): check -master, choose another -dir, or pass -rebind if it "
+                "\(facts); \(reason): check -master, choose another -dir, or pass -rebind if it "
                     + "has the same volumes")
         }
         directory.console.notice("\(facts); the backups continue with that cluster")

@@ -15,12 +15,12 @@ struct ClusterIdentity {
     /// Servers of earlier backups that did not respond.
     ///
     /// A retry could cost another timeout.
-    var silent: Set<PeerAddress> = []
+    var unreachable: Set<PeerAddress> = []
 
     /// Returns why the cluster cannot be accepted as the same one.
     ///
     /// Returns `nil` if at least one volume continues its backup and no volume contradicts it.
-    mutating func doubt() async throws -> String? {
+    mutating func mismatchReason() async throws -> String? {
         var isProven = false
         for id in try directory.volumes() {
             guard let backup = try directory.history(of: id).newest() else { continue }
@@ -43,13 +43,13 @@ struct ClusterIdentity {
         // recognized by the fact that the old server still has the volume.
         if let earlier = end.address,
             !members.nodes.contains(where: { $0.http == end.node }),
-            !silent.contains(earlier)
+            !unreachable.contains(earlier)
         {
             do {
                 _ = try await source.status(of: backup.volume, on: earlier)
                 return .differs
             } catch let error as PeerError where error.kind == .unreachable {
-                silent.insert(earlier)
+                unreachable.insert(earlier)
             } catch is PeerError {
                 // The volume has moved away from that server.
             }
