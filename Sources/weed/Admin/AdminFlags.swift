@@ -95,7 +95,7 @@ extension MasterList: FlagValue {
 
 extension MoveReports {
     /// Reads `-patience`, the timeout in seconds for moves that are blocked.
-    static func patience(_ flags: FlagReader) -> Int {
+    static func timeout(_ flags: FlagReader) -> Int {
         flags.value(
             "patience", default: 60,
             "Timeout in seconds: fail if nothing can be moved for this long.")

@@ -49,13 +49,13 @@ struct DrainCommand: Runnable {
 
     let admin: AdminFlags
     let isStop: Bool
-    let patience: Int
+    let timeout: Int
     private let text: String?
 
     init(_ flags: FlagReader) {
         admin = AdminFlags(flags)
         isStop = flags.isOn("stop", "Cancel the drain. Volumes already moved are not moved back.")
-        patience = MoveReports.patience(flags)
+        timeout = MoveReports.timeout(flags)
         text = flags.optionalArgument(
             "server", "host:port of a volume server, or host:port:/directory.")
     }
@@ -67,11 +67,11 @@ struct DrainCommand: Runnable {
         guard text != nil || !isStop else {
             throw UsageError("-stop requires a server")
         }
-        guard patience >= 0 else { throw UsageError("-patience must not be negative") }
+        guard timeout >= 0 else { throw UsageError("-patience must not be negative") }
     }
 
     func run() throws {
-        let (admin, isStop, patience) = (admin, isStop, Duration.seconds(patience))
+        let (admin, isStop, timeout) = (admin, isStop, Duration.seconds(timeout))
         guard let place = text.flatMap({ DrainPlace($0) }) else {
             let found = try ClusterClient.with(masters: admin.masters) {
                 client async throws(CommandFailure) in
@@ -86,7 +86,7 @@ struct DrainCommand: Runnable {
                     MoveReports.OneDrain.self, "POST", "/vol/drain/stop", place.parameters
                 ).drain
             }
-            return try await DrainCommand.drain(place, patience, client)
+            return try await DrainCommand.drain(place, timeout, client)
         }
         if admin.format == .json {
             DrainCommand.list([drain], .json)
@@ -100,7 +100,7 @@ struct DrainCommand: Runnable {
 
     /// Starts the drain, and polls until it is complete or has been blocked for `timeout`.
     private static func drain(
-        _ place: DrainPlace, _ patience: Duration, _ client: ClusterClient
+        _ place: DrainPlace, _ timeout: Duration, _ client: ClusterClient
     ) async throws(CommandFailure) -> MoveReports.Drain {
         let bar = ProgressBar("drain")
         defer { bar.finish() }
@@ -117,7 +117,7 @@ struct DrainCommand: Runnable {
         defer { tellRemarks() }
         while !drain.safeToRemove {
             tellRemarks()
-            guard drain.state == .running || blocked < patience else { break }
+            guard drain.state == .running || blocked < timeout else { break }
             let start = ContinuousClock.now
             if Terminal.showsStatus { await show(drain, in: bar, client) }
             let found = try await client.ask(

@@ -19,7 +19,7 @@ extension VolumeAdmin {
         let admin: AdminFlags
         let source: PeerAddress?
         let target: PeerAddress?
-        let patience: Int
+        let timeout: Int
         let numbers: VolumeNumbers
 
         init(_ flags: FlagReader) {
@@ -27,18 +27,18 @@ extension VolumeAdmin {
             source = flags.node(
                 "from", "Source server (host:port). Required if a volume has several replicas.")
             target = flags.node("to", "Target server (host:port).")
-            patience = MoveReports.patience(flags)
+            timeout = MoveReports.timeout(flags)
             numbers = VolumeNumbers(flags)
         }
 
         func check() throws {
-            guard patience >= 0 else { throw UsageError("-patience must not be negative") }
+            guard timeout >= 0 else { throw UsageError("-patience must not be negative") }
             _ = try numbers.ids()
         }
 
         func run() throws {
             let (ids, outcomes) = (try numbers.ids(), Outcomes(admin.format))
-            let patience = Duration.seconds(patience)
+            let timeout = Duration.seconds(timeout)
             let places =
                 (source.map { [("source", $0.http)] } ?? [])
                 + (target.map { [("target", $0.http)] } ?? [])
@@ -54,7 +54,7 @@ extension VolumeAdmin {
                         outcomes.failed(id, error)
                     }
                 }
-                try await Move.await(moves, places, patience, client, outcomes)
+                try await Move.await(moves, places, timeout, client, outcomes)
             }
             try outcomes.finish()
         }
@@ -62,7 +62,7 @@ extension VolumeAdmin {
         /// Polls the moves until all have ended, or all remaining ones have waited for `timeout`.
         private static func `await`(
             _ begun: [VolumeID: MoveReports.Move], _ places: [(String, String)],
-            _ patience: Duration,
+            _ timeout: Duration,
             _ client: ClusterClient,
             _ outcomes: Outcomes
         ) async throws(CommandFailure) {
@@ -84,7 +84,7 @@ extension VolumeAdmin {
                 }
                 let waits = open.compactMap { moves[$0]?.state == .waiting ? moves[$0] : nil }
                 if waits.count < open.count { movedAt = .now }
-                if !open.isEmpty, ContinuousClock.now - movedAt > patience {
+                if !open.isEmpty, ContinuousClock.now - movedAt > timeout {
                     return await giveUp(waits, client, outcomes)
                 }
                 bar.update(share: share(moves.values))
