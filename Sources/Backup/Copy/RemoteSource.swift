@@ -40,10 +40,10 @@ package struct RemoteSource: BackupSource {
             guard let volume = try await cluster.volumes([id]).first else { return nil }
             // Lookups leave out the replicas that the leader knows to be stale.
             let current = try await cluster.lookUp(id)
-            let copies = volume.copies.filter { current.contains($0.node) }
+            let replicas = volume.replicas.filter { current.contains($0.node) }
             return VolumeMembers(
                 info: volume.info,
-                nodes: copies.sorted { $0.info.files > $1.info.files }.map(\.node))
+                nodes: replicas.sorted { $0.info.files > $1.info.files }.map(\.node))
         }
         guard let volume = try await cluster.client.catalogVolume(id) else { return nil }
         // Prefer witnesses: a member that has just restarted may be running on an older disk, and

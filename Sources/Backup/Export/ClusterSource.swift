@@ -25,7 +25,7 @@ package final class ClusterSource: ExportSource {
             try await cluster.inventory(scope.volume.map { [$0] } ?? [], isExhaustive: true)
         }
         let listed = found.volumes.filter { volume in
-            scope.volume != nil || node == nil || volume.copies.contains { $0.node == node }
+            scope.volume != nil || node == nil || volume.replicas.contains { $0.node == node }
                 || volume.entry?.missing.contains { $0.node == node?.http } == true
         }
         let names = listed.map { VolumeName(collection: $0.info.collection, id: $0.id) }
@@ -85,7 +85,7 @@ extension AdminSession {
     fileprivate func readableReplicas(
         of id: VolumeID, on node: PeerAddress?
     ) async throws(ClientFailure) -> [(server: PeerAddress, hasGaps: Bool)] {
-        var servers = try await volumes(named: [id])[0].copies(on: node).map(\.node)
+        var servers = try await volumes(named: [id])[0].replicas(on: node).map(\.node)
         if node == nil { servers = servers.filter(try await lookUp(id).contains) }
         var replicas: [(server: PeerAddress, hasGaps: Bool)] = []
         for server in servers {

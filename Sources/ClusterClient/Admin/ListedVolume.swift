@@ -7,14 +7,14 @@ package import WireMessages
 /// A volume and its connected replicas, as listed by the leader.
 package struct ListedVolume: Sendable {
     /// The volume's replica on one server.
-    package struct Copy: Sendable {
+    package struct Replica: Sendable {
         package var node: PeerAddress
         package var dataCenter, rack: String
         package var info: VolumeInfo
     }
 
     package let id: VolumeID
-    package var copies: [Copy]
+    package var replicas: [Replica]
     /// The reason why the volume is not writable, or `nil` if it is.
     package internal(set) var reason: String?
     let limit: UInt64
@@ -23,35 +23,37 @@ package struct ListedVolume: Sendable {
 
     /// The settings and counters of the largest replica.
     package var info: VolumeInfo {
-        copies.map(\.info).max { $0.size < $1.size } ?? entry?.info ?? VolumeInfo(id: id)
+        replicas.map(\.info).max { $0.size < $1.size } ?? entry?.info ?? VolumeInfo(id: id)
     }
     /// The number of live files.
     package var files: UInt64 { info.files }
     /// Whether the volume has reached the size limit.
     package var isFull: Bool { info.size >= limit }
-    package var lacksCopies: Bool { entry != nil || copies.count < info.replication.copies }
+    package var isUnderReplicated: Bool { entry != nil || replicas.count < info.replication.copies }
     /// A message about missing replicas; `nil` if none is missing or the leader has no catalog.
     package internal(set) var absence: String?
     /// Whether any replica is read-only.
-    package var isReadOnly: Bool { copies.contains { $0.info.isReadOnly } }
+    package var isReadOnly: Bool { replicas.contains { $0.info.isReadOnly } }
 
     /// Returns the replica on `node`, or all replicas for `nil`; throws if there is none.
-    package func copies(on node: PeerAddress?) throws(ClientFailure) -> [Copy] {
-        let chosen = node.map { node in copies.filter { $0.node == node } } ?? copies
+    package func replicas(on node: PeerAddress?) throws(ClientFailure) -> [Replica] {
+        let chosen = node.map { node in replicas.filter { $0.node == node } } ?? replicas
         guard !chosen.isEmpty else {
             throw ClientFailure(
                 "volume \(id) is not on \(node?.http ?? "any server"), but on "
-                    + copies.map(\.node.http).joined(separator: ", "))
+                    + replicas.map(\.node.http).joined(separator: ", "))
         }
         return chosen
     }
 
     /// The reason why the volume is not writable, inferred for masters that do not report one.
     fileprivate var guess: String? {
-        if let copy = copies.first(where: { $0.info.isReadOnly }) {
-            return "read-only on \(copy.node.http)"
+        if let replica = replicas.first(where: { $0.info.isReadOnly }) {
+            return "read-only on \(replica.node.http)"
         }
-        if lacksCopies { return "\(copies.count) of \(info.replication.copies) replicas connected" }
+        if isUnderReplicated {
+            return "\(replicas.count) of \(info.replication.copies) replicas connected"
+        }
         return isFull ? "full" : nil
     }
 }
@@ -92,12 +94,12 @@ extension AdminSession {
                     encoded[shards.id] = shards.collection
                 }
                 for message in node.diskInfos.values.flatMap(\.volumeInfos) {
-                    let copy = ListedVolume.Copy(
+                    let replica = ListedVolume.Replica(
                         node: place, dataCenter: center.id, rack: rack, info: VolumeInfo(message))
                     found[
                         message.id,
-                        default: ListedVolume(id: message.id, copies: [], limit: limit)
-                    ].copies.append(copy)
+                        default: ListedVolume(id: message.id, replicas: [], limit: limit)
+                    ].replicas.append(replica)
                 }
             }
         }
@@ -108,7 +110,7 @@ extension AdminSession {
         }
         let volumes = found.values.filter { isWanted($0.id, $0.info.collection) }.map { volume in
             var volume = volume
-            volume.copies.sort { $0.node.http < $1.node.http }
+            volume.replicas.sort { $0.node.http < $1.node.http }
             volume.reason = answer.unwritableReasons[volume.id] ?? volume.guess
             return volume
         }
@@ -139,13 +141,13 @@ extension AdminSession {
         var counted: [ListedVolume] = []
         await OrderedWork.run(volumes, parallel: AdminSession.parallel) { volume in
             var volume = volume
-            for place in volume.copies.indices {
+            for place in volume.replicas.indices {
                 // Keep the leader's figures if the server does not respond.
-                guard let status = try? await status(of: volume.id, on: volume.copies[place].node)
+                guard let status = try? await status(of: volume.id, on: volume.replicas[place].node)
                 else { continue }
-                volume.copies[place].info.fileCount = status.fileCount
-                volume.copies[place].info.deleteCount = status.fileDeletedCount
-                volume.copies[place].info.size = status.volumeSize
+                volume.replicas[place].info.fileCount = status.fileCount
+                volume.replicas[place].info.deleteCount = status.fileDeletedCount
+                volume.replicas[place].info.size = status.volumeSize
             }
             return volume
         } deliver: {

@@ -7,12 +7,12 @@ package import WireMessages
 package struct ProbedReplicas: Sendable {
     /// A replica whose server responded.
     package struct Replica: Sendable {
-        package var copy: ListedVolume.Copy
+        package var listed: ListedVolume.Replica
         /// Whether the master omits the replica from lookups.
         package var isStale: Bool
         package var status: VolumeServerPb_ReadVolumeFileStatusResponse
 
-        package var node: PeerAddress { copy.node }
+        package var node: PeerAddress { listed.node }
         package var name: VolumeName {
             VolumeName(collection: status.collection, id: status.volumeID)
         }
@@ -28,7 +28,7 @@ package struct ProbedReplicas: Sendable {
 
     /// A message about missing replicas, or `nil` if none is missing.
     package var absence: String? {
-        let wanted = current.map(\.copy.info.replication.copies).max() ?? 1
+        let wanted = current.map(\.listed.info.replication.copies).max() ?? 1
         guard current.count < wanted else { return nil }
         let why = errors.isEmpty ? "" : " (\(errors.joined(separator: "; ")))"
         return "only \(current.count) of \(wanted) replicas are connected and current\(why)"
@@ -43,31 +43,31 @@ package struct ProbedReplicas: Sendable {
     ) async throws(ClientFailure) {
         self.id = id
         let volume = try await cluster.volumes(named: [id])[0]
-        var copies = volume.copies
-        if let node, !copies.contains(where: { $0.node == node }) {
+        var candidates = volume.replicas
+        if let node, !candidates.contains(where: { $0.node == node }) {
             if let server = try await cluster.server(at: node),
                 try await cluster.has(id, on: server)
             {
-                copies.append(.init(node: server, dataCenter: "", rack: "", info: volume.info))
+                candidates.append(.init(node: server, dataCenter: "", rack: "", info: volume.info))
             } else {
-                copies = try volume.copies(on: node)
+                candidates = try volume.replicas(on: node)
             }
         }
         let named = try await cluster.lookUp(id)
-        for var copy in copies {
+        for var listed in candidates {
             do throws(ClientFailure) {
                 let status = try await cluster.ask(
-                    copy.node, VolumeServerPb_VolumeServer.readVolumeFileStatus,
+                    listed.node, VolumeServerPb_VolumeServer.readVolumeFileStatus,
                     .with { $0.volumeID = id })
                 // Read the replication from the server. For a volume with surplus replicas, the
                 // master lists a different value, to keep tools from deleting them.
                 let own = try await cluster.ask(
-                    copy.node, VolumeServerPb_VolumeServer.volumeSyncStatus,
+                    listed.node, VolumeServerPb_VolumeServer.volumeSyncStatus,
                     .with { $0.volumeID = id })
-                copy.info.replication =
-                    (try? ReplicaPlacement(parsing: own.replication)) ?? copy.info.replication
+                listed.info.replication =
+                    (try? ReplicaPlacement(parsing: own.replication)) ?? listed.info.replication
                 replicas.append(
-                    Replica(copy: copy, isStale: !named.contains(copy.node), status: status))
+                    Replica(listed: listed, isStale: !named.contains(listed.node), status: status))
             } catch {
                 errors.append(error.description)
             }
@@ -87,7 +87,7 @@ package struct ProbedReplicas: Sendable {
         // With replication 000, writes are not forwarded, so a change of size counts too.
         func state(_ set: ProbedReplicas) -> [PeerAddress: UInt64] {
             set.current.reduce(into: [:]) { state, replica in
-                let isAlone = replica.copy.info.replication.copies == 1 && set.current.count > 1
+                let isAlone = replica.listed.info.replication.copies == 1 && set.current.count > 1
                 state[replica.node] = isAlone ? replica.status.datFileSize : 0
             }
         }

@@ -52,9 +52,9 @@ extension AdminSession {
             let isUnlisted = found[entry.volume] == nil && !entry.isDeleted && isExhaustive
             guard isUnlisted || absences.contains(where: entry.has) else { continue }
             var volume =
-                found[entry.volume] ?? ListedVolume(id: entry.volume, copies: [], limit: .max)
+                found[entry.volume] ?? ListedVolume(id: entry.volume, replicas: [], limit: .max)
             (volume.entry, volume.absence) = (entry, entry.absence)
-            if volume.copies.isEmpty {
+            if volume.replicas.isEmpty {
                 volume.reason =
                     "unavailable: its replicas were on " + entry.missing.map(\.node).listed(8)
             }
@@ -100,9 +100,9 @@ extension VolumeInventory {
             divergence = "the replicas of some volumes differ: \(advice)"
         }
         guard unavailable != nil else { return }
-        for (place, volume) in volumes.enumerated() where volume.lacksCopies {
+        for (place, volume) in volumes.enumerated() where volume.isUnderReplicated {
             volumes[place].absence =
-                "only \(volume.copies.count) of \(volume.info.replication.copies) replicas are connected"
+                "only \(volume.replicas.count) of \(volume.info.replication.copies) replicas are connected"
         }
     }
 }

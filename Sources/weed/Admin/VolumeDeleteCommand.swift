@@ -67,10 +67,10 @@ extension VolumeAdmin {
                             }
                             continue
                         }
-                        for copy in volume.copies {
-                            await outcomes.note(volume.id, on: copy.node) {
+                        for replica in volume.replicas {
+                            await outcomes.note(volume.id, on: replica.node) {
                                 () async throws(CommandFailure) in
-                                try await cluster.delete(copy)
+                                try await cluster.delete(replica)
                                 return "deleted"
                             }
                         }
@@ -98,10 +98,10 @@ extension VolumeAdmin {
                 throw CommandFailure("not deleted: \(objection); pass -yes to delete it anyway")
             }
             if let own {
-                try await cluster.delete(own.copy)
+                try await cluster.delete(own.listed)
             } else {
-                for copy in try await cluster.volumes(named: [id])[0].copies(on: node) {
-                    try await cluster.delete(copy)
+                for replica in try await cluster.volumes(named: [id])[0].replicas(on: node) {
+                    try await cluster.delete(replica)
                 }
             }
             return "deleted"
@@ -128,11 +128,11 @@ extension VolumeAdmin {
         }
 
         private static func fact(_ volumes: [ListedVolume]) -> String {
-            let lost = volumes.filter(\.copies.isEmpty)
+            let lost = volumes.filter(\.replicas.isEmpty)
             let away = volumes.flatMap { $0.entry?.missing.map(\.node) ?? [] }
             let files = volumes.reduce(0) { $0 + $1.files }
             let bytes = volumes.reduce(0) { $0 + $1.info.size }
-            let nodes = Set(volumes.flatMap(\.copies).map(\.node.http) + away).sorted()
+            let nodes = Set(volumes.flatMap(\.replicas).map(\.node.http) + away).sorted()
             let ids: [VolumeID] = volumes.map(\.id)
             return
                 "volume\(volumes.count == 1 ? "" : "s") \(ids.ranges): "
@@ -145,9 +145,9 @@ extension VolumeAdmin {
 
 extension AdminSession {
     /// Deletes a replica directly on its server.
-    func delete(_ copy: ListedVolume.Copy) async throws(CommandFailure) {
+    func delete(_ replica: ListedVolume.Replica) async throws(CommandFailure) {
         _ = try await ask(
-            copy.node, VolumeServerPb_VolumeServer.volumeDelete,
-            .with { $0.volumeID = copy.info.id })
+            replica.node, VolumeServerPb_VolumeServer.volumeDelete,
+            .with { $0.volumeID = replica.info.id })
     }
 }

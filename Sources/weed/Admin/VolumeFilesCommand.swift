@@ -57,7 +57,7 @@ extension VolumeAdmin {
                     count += 1
                 }
                 for volume in try await cluster.volumes(named: ids) {
-                    guard let node = try volume.copies(on: node).first?.node else { continue }
+                    guard let node = try volume.replicas(on: node).first?.node else { continue }
                     if isDeleted {
                         try await cluster.deletedFiles(of: volume.id, on: node, within: seconds) {
                             show($0.line, $0.json)

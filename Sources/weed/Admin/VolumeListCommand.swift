@@ -22,7 +22,7 @@ enum VolumeAdmin {
             case .unwritable: volume.reason != nil
             case .readonly: volume.isReadOnly
             case .full: volume.isFull
-            case .missing: volume.lacksCopies
+            case .missing: volume.isUnderReplicated
             }
         }
     }
@@ -65,7 +65,7 @@ enum VolumeAdmin {
             }
             let found = inventory.volumes.filter { volume in
                 state.takes(volume)
-                    && (node.map { node in volume.copies.contains { $0.node == node } } ?? true)
+                    && (node.map { node in volume.replicas.contains { $0.node == node } } ?? true)
             }
             Terminal.out(admin.format == .json ? List.json(found) : List.table(found))
             if let gap = inventory.gap { throw CommandFailure("the list is incomplete: \(gap)") }
@@ -81,7 +81,7 @@ enum VolumeAdmin {
                     "\(volume.id)", info.collection, "\(info.replication)", "\(info.ttl)",
                     "\(volume.files)", Quantity.size(info.size),
                     Quantity.size(info.deletedByteCount),
-                    volume.copies.map(\.node.http).joined(separator: ", "),
+                    volume.replicas.map(\.node.http).joined(separator: ", "),
                     volume.reason ?? "writable")
             }
             return table.text
@@ -112,12 +112,12 @@ extension ListedVolume {
             $0.field("takesFiles", reason == nil)
             if let reason { $0.field("reason", reason) }
             $0.array("copies") {
-                for copy in copies {
+                for replica in replicas {
                     $0.object {
-                        $0.field("node", copy.node.http)
-                        $0.field("files", copy.info.files)
-                        $0.field("bytes", copy.info.size)
-                        $0.field("isReadOnly", copy.info.isReadOnly)
+                        $0.field("node", replica.node.http)
+                        $0.field("files", replica.info.files)
+                        $0.field("bytes", replica.info.size)
+                        $0.field("isReadOnly", replica.info.isReadOnly)
                     }
                 }
             }

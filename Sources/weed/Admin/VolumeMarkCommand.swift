@@ -49,13 +49,13 @@ extension VolumeAdmin {
                             outcomes.failed(
                                 volume.id,
                                 CommandFailure("\(absence): repeat this when the others are back"))
-                            if volume.copies.isEmpty { continue }
+                            if volume.replicas.isEmpty { continue }
                         }
-                        for copy in try volume.copies(on: node) {
-                            await outcomes.note(volume.id, on: copy.node) {
+                        for replica in try volume.replicas(on: node) {
+                            await outcomes.note(volume.id, on: replica.node) {
                                 () async throws(CommandFailure) in
                                 try await Mark.set(
-                                    volume.id, isReadOnly: isReadOnly, copy.node, cluster)
+                                    volume.id, isReadOnly: isReadOnly, replica.node, cluster)
                             }
                         }
                     }

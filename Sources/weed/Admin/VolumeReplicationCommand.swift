@@ -97,7 +97,7 @@ extension VolumeAdmin {
             let set = try await ProbedReplicas(of: id, cluster)
             let isRepeated =
                 set.errors.isEmpty
-                && set.current.allSatisfy { $0.copy.info.replication == replication }
+                && set.current.allSatisfy { $0.listed.info.replication == replication }
             if let absence = set.absence {
                 guard !set.current.isEmpty else { throw CommandFailure("not changed: \(absence)") }
                 guard isConfirmed || isRepeated else {
@@ -114,7 +114,7 @@ extension VolumeAdmin {
             // Delete first, because replicas stop forwarding writes once replication is lowered.
             let deleted = set.current.filter { replica in !kept.contains { $0.node == replica.node }
             }
-            for replica in deleted { try await cluster.delete(replica.copy) }
+            for replica in deleted { try await cluster.delete(replica.listed) }
             for replica in kept {
                 let answer = try await cluster.ask(
                     replica.node, VolumeServerPb_VolumeServer.volumeConfigure,
@@ -157,7 +157,7 @@ extension VolumeAdmin {
             func rank(_ replica: Replica) -> (Int, Int, UInt64, UInt64) {
                 (
                     audit.isIntact(replica.node) ? 1 : 0,
-                    replica.copy.info.replication == replication ? 1 : 0,
+                    replica.listed.info.replication == replication ? 1 : 0,
                     replica.status.datFileTimestampSeconds, replica.status.datFileSize
                 )
             }
@@ -191,7 +191,7 @@ extension VolumeAdmin {
             var found: [[Replica]] = []
             for index in rest.indices where found.count < choiceLimit {
                 let more = chosen + [rest[index]]
-                guard replication.allows(more.map { ($0.copy.dataCenter, $0.copy.rack) }) else {
+                guard replication.allows(more.map { ($0.listed.dataCenter, $0.listed.rack) }) else {
                     continue
                 }
                 found += choices(rest[(index + 1)...], for: replication, chosen: more)

@@ -65,8 +65,8 @@ extension VolumeAdmin {
                     : try await cluster.volumes(named: ids, includingLost: true)
                 var work: [PeerAddress: [(VolumeID, UInt64)]] = [:]
                 for volume in volumes {
-                    for copy in volume.copies where node.map({ $0 == copy.node }) ?? true {
-                        work[copy.node, default: []].append((volume.id, copy.info.size))
+                    for replica in volume.replicas where node.map({ $0 == replica.node }) ?? true {
+                        work[replica.node, default: []].append((volume.id, replica.info.size))
                     }
                 }
                 let total = work.values.joined().reduce(0) { $0 + $1.1 }
