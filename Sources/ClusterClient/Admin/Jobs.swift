@@ -89,7 +89,7 @@ extension AdminSession {
         }
         guard let job = answer.decoded(ListedJob.One.self)?.job else {
             throw JobFailure(
-                [401, 403].contains(answer.status) ? answer.failure : answer.complaint,
+                [401, 403].contains(answer.status) ? answer.failure : answer.errorMessage,
                 isRefusal: answer.decoded(Refusal.self).map { $0.cause == .refused } ?? false)
         }
         return job

@@ -59,8 +59,8 @@ extension ClusterClient.Answer {
         _ type: Found.Type, from master: String, at path: String
     ) throws(ClientFailure) -> Found {
         guard (200..<300).contains(status) else {
-            let isExplained = !complaint.isEmpty && ![401, 403].contains(status)
-            throw ClientFailure("\(master): \(isExplained ? complaint : failure)")
+            let isExplained = !errorMessage.isEmpty && ![401, 403].contains(status)
+            throw ClientFailure("\(master): \(isExplained ? errorMessage : failure)")
         }
         guard let found = decoded(type) else {
             throw ClientFailure("\(master): unexpected JSON in the response to \(path)")

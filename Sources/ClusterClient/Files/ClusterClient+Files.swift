@@ -107,9 +107,9 @@ extension ClusterClient {
             let next = ContinuousClock.now + .milliseconds(max(200, seconds * 500))
             guard [502, 503].contains(answer.status), next < deadline else {
                 throw .refused(
-                    what: what, address: master, status: answer.status, text: answer.complaint)
+                    what: what, address: master, status: answer.status, text: answer.errorMessage)
             }
-            reportWait(answer.complaint, until: deadline)
+            reportWait(answer.errorMessage, until: deadline)
             try? await Task.sleep(until: next, clock: .continuous)
         }
     }
@@ -152,7 +152,7 @@ extension ClusterClient {
         let urls = (reply.locations ?? []).compactMap(\.url)
         guard answer.status == 200, !urls.isEmpty else {
             throw .refused(
-                what: what, address: master, status: answer.status, text: answer.complaint)
+                what: what, address: master, status: answer.status, text: answer.errorMessage)
         }
         return Locations(urls: urls, token: answer.head.header("authorization"))
     }
@@ -169,7 +169,7 @@ extension ClusterClient {
             do throws(ClusterError) {
                 let answer = try await ask(what, request)
                 guard [200, 202].contains(answer.status) else {
-                    let text = answer.status == 404 ? "no such file" : answer.complaint
+                    let text = answer.status == 404 ? "no such file" : answer.errorMessage
                     throw .refused(what: what, address: url, status: answer.status, text: text)
                 }
                 return answer.decoded(Reply.self)?.size ?? 0
@@ -186,7 +186,7 @@ extension ClusterClient.Answer {
     /// The error for a response without the JSON that was expected; refusals have an empty body.
     fileprivate func undecodable(_ what: String, from master: String) -> ClusterError {
         isRefusalOrFault
-            ? .refused(what: what, address: master, status: status, text: complaint)
-            : .malformed(what: what, address: master, why: complaint)
+            ? .refused(what: what, address: master, status: status, text: errorMessage)
+            : .malformed(what: what, address: master, why: errorMessage)
     }
 }

@@ -60,7 +60,7 @@ package final class Downloader: Sendable {
                 if answer.status == 200 { return (file, answer.head) }
                 failure = .refused(
                     what: what, address: url, status: answer.status,
-                    text: answer.status == 404 ? "no such file" : answer.complaint)
+                    text: answer.status == 404 ? "no such file" : answer.errorMessage)
             } catch {
                 if case .local = error { throw error }
                 failure = error

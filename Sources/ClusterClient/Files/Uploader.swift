@@ -118,7 +118,7 @@ package struct Uploader: Sendable {
         case 204: break
         default:
             throw .refused(
-                what: what, address: server, status: answer.status, text: answer.complaint)
+                what: what, address: server, status: answer.status, text: answer.errorMessage)
         }
     }
 

@@ -77,9 +77,9 @@ package struct ClusterClient: Sendable {
         }
 
         /// The server's error message: the JSON field `error`, the refusal header, or the body.
-        package var complaint: String {
+        package var errorMessage: String {
             if requiresTLS { return "this port requires TLS: \(ClusterClient.tlsRemedy)" }
-            if let text = decoded(Complaint.self)?.error, !text.isEmpty { return text }
+            if let text = decoded(ErrorBody.self)?.error, !text.isEmpty { return text }
             return head.header(AccessControl.refusalHeader) ?? text
         }
 
@@ -91,7 +91,7 @@ package struct ClusterClient: Sendable {
 
         /// The status with its reason, and what to do if it is a refusal.
         package var failure: String {
-            let text = "status \(status)" + (complaint.isEmpty ? "" : ": \(complaint)")
+            let text = "status \(status)" + (errorMessage.isEmpty ? "" : ": \(errorMessage)")
             guard [401, 403].contains(status) else { return text }
             return "refused with \(text); add this host to its -whiteList, or set [https.client] "
                 + "in security.toml"
@@ -105,7 +105,7 @@ package struct ClusterClient: Sendable {
             String(decoding: body.readableBytesView.prefix(300), as: UTF8.self)
         }
 
-        private struct Complaint: Decodable { var error: String? }
+        private struct ErrorBody: Decodable { var error: String? }
     }
 
     /// Sends a request and buffers the response; `what` names the operation in errors.

@@ -52,7 +52,7 @@ extension AdminSession {
             guard answer.status == 200, let page = answer.decoded(Page.self) else {
                 let reason =
                     answer.status == 400
-                    ? "it cannot list deleted files: upgrade it" : answer.complaint
+                    ? "it cannot list deleted files: upgrade it" : answer.errorMessage
                 throw CommandFailure("volume \(id) on \(node.http): \(reason)")
             }
             for file in page.files { body(file) }

@@ -104,7 +104,7 @@ struct UndeleteCommand: Runnable {
                 }
                 let text =
                     answer.status == 400
-                    ? "this server has no undelete: upgrade it" : answer.complaint
+                    ? "this server has no undelete: upgrade it" : answer.errorMessage
                 last = .refused(what: what, address: url, status: answer.status, text: text)
                 guard [400, 503].contains(answer.status) else { break }
             } catch {
