@@ -21,7 +21,7 @@ extension ClusterClient {
                     path, query.isEmpty ? path : "\(path)?\(query)", method: method)
                 if isLast || ![502, 503].contains(answer.status) { return (answer, master) }
             } catch {
-                guard isFollowing, !isLast, error.isWorthAnotherTry else {
+                guard isFollowing, !isLast, error.isRetryable else {
                     throw ClientFailure("\(error)")
                 }
             }

@@ -174,7 +174,7 @@ extension ClusterClient {
                 }
                 return answer.decoded(Reply.self)?.size ?? 0
             } catch {
-                guard error.isWorthAnotherTry else { throw error }
+                guard error.isRetryable else { throw error }
                 last = error
             }
         }

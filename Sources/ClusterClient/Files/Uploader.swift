@@ -88,7 +88,7 @@ package struct Uploader: Sendable {
                 try await send(body, what, query, size, to: target)
                 return target
             } catch {
-                guard error.isWorthAnotherTry, attempt < Uploader.attempts else { throw error }
+                guard error.isRetryable, attempt < Uploader.attempts else { throw error }
                 place = nil
             }
         }

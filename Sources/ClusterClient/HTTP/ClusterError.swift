@@ -41,7 +41,7 @@ package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 
     /// Whether the request may succeed later or on another server.
-    var isWorthAnotherTry: Bool {
+    var isRetryable: Bool {
         switch self {
         case .noMaster, .unreachable: true
         case .refused(_, _, let status, _): status >= 500 || status == 429
