@@ -22,7 +22,7 @@ package struct RemoteTarget: RestoreTarget {
         _ = try await cluster.client.ask(
             IssuedIDs.self, "POST", "/vol/ids",
             [("maxVolumeId", "\(ids.maxVolumeId)"), ("maxFileKey", "\(ids.maxFileKey)")],
-            isFollowing: true)
+            retriesUnreachable: true)
     }
 
     package func volume(_ id: VolumeID) async throws -> CatalogVolume? {
@@ -39,7 +39,7 @@ package struct RemoteTarget: RestoreTarget {
             ("exclude", servers.map(\.http).joined(separator: ",")),
         ]
         return try await cluster.client.ask(
-            Placement.self, "GET", "/vol/placement", parameters, isFollowing: true
+            Placement.self, "GET", "/vol/placement", parameters, retriesUnreachable: true
         ).nodes.compactMap { PeerAddress($0) }
     }
 

@@ -59,7 +59,8 @@ extension AdminSession {
         }
         // SeaweedFS reports the id only here, to hosts on its white list. A refusal is tolerated,
         // because a cluster can also be recognized by its volumes.
-        let answer = try await client.send("GET", "/dir/status", [], isFollowing: true).answer
+        let answer = try await client.send("GET", "/dir/status", [], retriesUnreachable: true)
+            .answer
         guard answer.status < 500 else { throw ClientFailure("\(leader.http): \(answer.failure)") }
         return MasterStatus(answer)?.topologyID ?? ""
     }

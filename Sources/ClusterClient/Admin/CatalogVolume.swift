@@ -82,7 +82,7 @@ extension ClusterClient {
             let page = try await ask(
                 CatalogVolume.Page.self, "GET", "/vol/replicas",
                 parameters + [("from", "\(first)")],
-                isFollowing: true)
+                retriesUnreachable: true)
             (volumes, next) = (volumes + page.volumes, page.next)
         }
         return volumes

@@ -83,7 +83,8 @@ extension AdminSession {
         struct Refusal: Decodable { var cause: Reported<CauseName> }
         let answer: ClusterClient.Answer
         do throws(ClientFailure) {
-            answer = try await client.send("POST", "/vol/job", parameters, isFollowing: true).answer
+            answer = try await client.send("POST", "/vol/job", parameters, retriesUnreachable: true)
+                .answer
         } catch {
             throw JobFailure(error.description)
         }
@@ -114,7 +115,9 @@ extension AdminSession {
     }
 
     package func jobs(_ parameters: [(String, String)]) async throws(ClientFailure) -> [ListedJob] {
-        try await client.ask(ListedJob.All.self, "GET", "/vol/jobs", parameters, isFollowing: true)
-            .jobs
+        try await client.ask(
+            ListedJob.All.self, "GET", "/vol/jobs", parameters, retriesUnreachable: true
+        )
+        .jobs
     }
 }

@@ -6,11 +6,11 @@ extension ClusterClient {
 
     /// Sends a request to the leader through any master, and retries while there is no leader.
     ///
-    /// With `isFollowing`, also retries while no master responds, so that a command that is
+    /// With `retriesUnreachable`, also retries while no master responds, so that a command that is
     /// monitoring its work survives a restart of the masters.
     package func send(
         _ method: String, _ path: String, _ parameters: [(String, String)],
-        isFollowing: Bool = false
+        retriesUnreachable: Bool = false
     ) async throws(ClientFailure) -> (answer: Answer, master: String) {
         let query = parameters.map { "\($0)=\($1.queryEscaped)" }.joined(separator: "&")
         let end = ContinuousClock.now + ClusterClient.leaderTime
@@ -21,7 +21,7 @@ extension ClusterClient {
                     path, query.isEmpty ? path : "\(path)?\(query)", method: method)
                 if isLast || ![502, 503].contains(answer.status) { return (answer, master) }
             } catch {
-                guard isFollowing, !isLast, error.isRetryable else {
+                guard retriesUnreachable, !isLast, error.isRetryable else {
                     throw ClientFailure("\(error)")
                 }
             }
@@ -32,9 +32,10 @@ extension ClusterClient {
     /// Sends a request to the leader like `send`, and decodes the JSON response.
     package func ask<Found: Decodable & Sendable>(
         _ type: Found.Type, _ method: String, _ path: String, _ parameters: [(String, String)] = [],
-        isFollowing: Bool = false
+        retriesUnreachable: Bool = false
     ) async throws(ClientFailure) -> Found {
-        let (answer, master) = try await send(method, path, parameters, isFollowing: isFollowing)
+        let (answer, master) = try await send(
+            method, path, parameters, retriesUnreachable: retriesUnreachable)
         guard answer.status == 404 else { return try answer.require(type, from: master, at: path) }
         if try await isHTTPDisabled() { throw AdminSession.disabledHTTP }
         throw ClientFailure(

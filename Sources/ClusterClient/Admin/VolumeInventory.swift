@@ -70,7 +70,7 @@ extension AdminSession {
         struct Page: Decodable { var isWarmingUp: Bool }
         let deadline = ContinuousClock.now + AdminSession.timeout
         while try await client.ask(
-            Page.self, "GET", "/vol/replicas", [("limit", "1")], isFollowing: true
+            Page.self, "GET", "/vol/replicas", [("limit", "1")], retriesUnreachable: true
         ).isWarmingUp {
             guard ContinuousClock.now < deadline else {
                 throw ClientFailure("the leader is still waiting for its volume servers: try again")

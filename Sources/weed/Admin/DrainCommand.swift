@@ -121,7 +121,8 @@ struct DrainCommand: Runnable {
             let start = ContinuousClock.now
             if Terminal.showsStatus { await show(drain, in: bar, client) }
             let found = try await client.ask(
-                MoveReports.Drains.self, "GET", "/vol/drains", place.parameters, isFollowing: true
+                MoveReports.Drains.self, "GET", "/vol/drains", place.parameters,
+                retriesUnreachable: true
             ).drains
             guard let next = found.first(where: { $0.directory == place.directory }) else {
                 throw CommandFailure("the drain of \(drain.name) was cancelled")

@@ -102,7 +102,7 @@ extension VolumeAdmin {
         ) async throws(CommandFailure) -> MoveReports.Move? {
             let found = try await client.ask(
                 MoveReports.Moves.self, "GET", "/vol/moves", [("id", "\(move.id)")],
-                isFollowing: true)
+                retriesUnreachable: true)
             let key = (move.id, move.volume, move.asked)
             if let same = found.moves.first(where: { ($0.id, $0.volume, $0.asked) == key }) {
                 return same
@@ -119,7 +119,7 @@ extension VolumeAdmin {
                 }
                 return try await client.ask(
                     MoveReports.One.self, "POST", "/vol/move",
-                    [("volumeId", "\(move.volume)")] + places, isFollowing: true
+                    [("volumeId", "\(move.volume)")] + places, retriesUnreachable: true
                 ).move
             } catch {
                 (move.state, move.error) = (.failed, error.description)
