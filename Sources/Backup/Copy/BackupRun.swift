@@ -15,7 +15,7 @@ package struct BackupRun {
     private var pruner: Pruner
     /// The volumes to back up, with their sizes.
     private var planned: [VolumeID: (name: VolumeName, size: UInt64)] = [:]
-    private var encoded: Set<VolumeID> = []
+    private var erasureCoded: Set<VolumeID> = []
 
     /// Creates a generation, or resumes an interrupted one.
     ///
@@ -86,14 +86,14 @@ package struct BackupRun {
         let saved = try (scope.volume.map { [$0] } ?? directory.volumes()).compactMap {
             try directory.history(of: $0).newestIntact()?.name
         }
-        for name in unfinished + saved + found.encoded where scope.contains(name) {
+        for name in unfinished + saved + found.erasureCoded where scope.contains(name) {
             planned[name.id] = (name, 0)
         }
         for (name, size) in found.sizes { planned[name.id] = (name, size) }
         guard !planned.isEmpty || scope.isEverything else {
             throw ClientFailure(found.gap ?? "the cluster has no \(scope); see `weed volume list`")
         }
-        encoded = Set(found.encoded.map(\.id))
+        erasureCoded = Set(found.erasureCoded.map(\.id))
         if let number = options.generations { pruner.keep(number, of: scope, with: planned.keys) }
         generation.keeps = planned.values.map { pruner.keeps($0.name) }.max() ?? generation.keeps
         generation.volumes = planned.values.map(\.name.description).sorted()
@@ -140,7 +140,7 @@ package struct BackupRun {
     private mutating func backUp(
         _ name: VolumeName, with saver: inout VolumeSaver
     ) async throws -> Result<VolumeSaver.Outcome, ClientFailure> {
-        guard !encoded.contains(name.id) else {
+        guard !erasureCoded.contains(name.id) else {
             return .failure(
                 ClientFailure(
                     "not backed up: it is erasure-coded; decode it with SeaweedFS's `ec.decode`, or "

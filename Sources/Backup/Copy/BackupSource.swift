@@ -47,7 +47,7 @@ package struct SourceVolumes: Sendable {
     /// The size of each volume in bytes.
     var sizes: [VolumeName: UInt64]
     /// SeaweedFS's erasure-coded volumes, which a backup cannot read.
-    var encoded: [VolumeName] = []
+    var erasureCoded: [VolumeName] = []
     /// A message if the cluster has further volumes or files that the leader cannot list.
     var gap: String?
 }

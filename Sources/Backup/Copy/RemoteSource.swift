@@ -27,7 +27,7 @@ package struct RemoteSource: BackupSource {
             (VolumeName(collection: $0.info.collection, id: $0.id), $0.info.size)
         }
         return SourceVolumes(
-            sizes: Dictionary(sizes) { first, _ in first }, encoded: found.encoded,
+            sizes: Dictionary(sizes) { first, _ in first }, erasureCoded: found.erasureCoded,
             gap: found.gap ?? found.divergence)
     }
 

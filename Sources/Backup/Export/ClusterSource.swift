@@ -11,7 +11,7 @@ package final class ClusterSource: ExportSource {
     private let masters: MasterList
     private let node: PeerAddress?
     private let console: any Console
-    private let encoded: Set<VolumeID>
+    private let erasureCoded: Set<VolumeID>
     package let volumes: [VolumeName]
     package let gap: String?
 
@@ -29,8 +29,8 @@ package final class ClusterSource: ExportSource {
                 || volume.entry?.missing.contains { $0.node == node?.http } == true
         }
         let names = listed.map { VolumeName(collection: $0.info.collection, id: $0.id) }
-        encoded = Set(found.encoded.map(\.id))
-        volumes = (names + (node == nil ? found.encoded : [])).filter(scope.contains).sorted {
+        erasureCoded = Set(found.erasureCoded.map(\.id))
+        volumes = (names + (node == nil ? found.erasureCoded : [])).filter(scope.contains).sorted {
             $0.id < $1.id
         }
         gap = node == nil ? found.gap : nil
@@ -43,7 +43,7 @@ package final class ClusterSource: ExportSource {
 
     package func replicas(_ index: Int) throws -> [ExportReplica] {
         let (name, node, masters, console) = (volumes[index], node, masters, console)
-        guard !encoded.contains(name.id) else {
+        guard !erasureCoded.contains(name.id) else {
             throw ClientFailure("it is erasure-coded; decode it with SeaweedFS's `ec.decode`")
         }
         let servers = try AdminSession.with(masters) { cluster async throws(ClientFailure) in

@@ -81,7 +81,7 @@ extension AdminSession {
             })
         let limit = answer.volumeSizeLimitMb << 20
         var found: [VolumeID: ListedVolume] = [:]
-        var encoded: [VolumeID: String] = [:]
+        var erasureCoded: [VolumeID: String] = [:]
         for center in answer.topologyInfo.dataCenterInfos {
             for (rack, node) in center.rackInfos.flatMap({ rack in
                 rack.dataNodeInfos.map { (rack.id, $0) }
@@ -91,7 +91,7 @@ extension AdminSession {
                 let place = PeerAddress(
                     host: address.host, port: address.port, grpcPort: Int(node.grpcPort))
                 for shards in node.diskInfos.values.flatMap(\.ecShardInfos) {
-                    encoded[shards.id] = shards.collection
+                    erasureCoded[shards.id] = shards.collection
                 }
                 for message in node.diskInfos.values.flatMap(\.volumeInfos) {
                     let replica = ListedVolume.Replica(
@@ -114,10 +114,10 @@ extension AdminSession {
             volume.reason = answer.unwritableReasons[volume.id] ?? volume.guess
             return volume
         }
-        let names = encoded.filter { found[$0.key] == nil && isWanted($0.key, $0.value) }
+        let names = erasureCoded.filter { found[$0.key] == nil && isWanted($0.key, $0.value) }
             .map { VolumeName(collection: $0.value, id: $0.key) }
         return VolumeInventory(
-            volumes: volumes.sorted { $0.id < $1.id }, encoded: names.sorted { $0.id < $1.id })
+            volumes: volumes.sorted { $0.id < $1.id }, erasureCoded: names.sorted { $0.id < $1.id })
     }
 
     /// Returns the volumes with these ids, or throws if any is not found.

@@ -6,7 +6,7 @@ package struct VolumeInventory: Sendable {
     /// The volumes, sorted by id.
     package var volumes: [ListedVolume]
     /// SeaweedFS's erasure-coded volumes, which are not among ``volumes``.
-    package var encoded: [VolumeName]
+    package var erasureCoded: [VolumeName]
     /// A message if the leader reports unavailable volumes but cannot list them.
     package var gap: String?
     /// A message if the leader reports diverged replicas but cannot list their volumes.
@@ -61,7 +61,7 @@ extension AdminSession {
             found[entry.volume] = volume
         }
         inventory.volumes = found.values.sorted { $0.id < $1.id }
-        inventory.encoded.removeAll { found[$0.id] != nil }
+        inventory.erasureCoded.removeAll { found[$0.id] != nil }
         return inventory
     }
 
