@@ -104,14 +104,14 @@ struct VolumeHistory: Sendable {
         guard kept.allSatisfy({ $0 != nil }) else { return [] }
         var removed: [Int] = []
         let isWhole = kept.last??.content?.isWhole ?? true
-        for place in 0..<oldest {
-            if !isWhole, let content = backups[place]?.content,
-                backups[place + 1]?.content?.hasLost(since: content) == true
+        for index in 0..<oldest {
+            if !isWhole, let content = backups[index]?.content,
+                backups[index + 1]?.content?.hasLost(since: content) == true
             {
-                kept.append(backups[place])
+                kept.append(backups[index])
             } else {
-                try disk.remove(path(of: "\(numbers[place]).json"))
-                removed.append(numbers[place])
+                try disk.remove(path(of: "\(numbers[index]).json"))
+                removed.append(numbers[index])
             }
         }
         let files = Set(kept.compactMap { $0?.content?.file })

@@ -55,8 +55,8 @@ package final class DirectorySource: ExportSource {
     }
 
     private func volume(of chunk: FileID) throws -> ReadOnlyVolume {
-        if let place = opened.firstIndex(where: { $0.id == chunk.volume }) {
-            opened.append(opened.remove(at: place))
+        if let index = opened.firstIndex(where: { $0.id == chunk.volume }) {
+            opened.append(opened.remove(at: index))
         } else {
             let found: VolumeOnDisk
             do {

@@ -88,14 +88,14 @@ extension AdminSession {
             }) {
                 guard let address = PeerAddress(node.address.isEmpty ? node.id : node.address)
                 else { continue }
-                let place = PeerAddress(
+                let server = PeerAddress(
                     host: address.host, port: address.port, grpcPort: Int(node.grpcPort))
                 for shards in node.diskInfos.values.flatMap(\.ecShardInfos) {
                     erasureCoded[shards.id] = shards.collection
                 }
                 for message in node.diskInfos.values.flatMap(\.volumeInfos) {
                     let replica = ListedVolume.Replica(
-                        node: place, dataCenter: center.id, rack: rack, info: VolumeInfo(message))
+                        node: server, dataCenter: center.id, rack: rack, info: VolumeInfo(message))
                     found[
                         message.id,
                         default: ListedVolume(id: message.id, replicas: [], limit: limit)
@@ -141,13 +141,13 @@ extension AdminSession {
         var counted: [ListedVolume] = []
         await OrderedWork.run(volumes, parallel: AdminSession.parallel) { volume in
             var volume = volume
-            for place in volume.replicas.indices {
+            for index in volume.replicas.indices {
                 // Keep the leader's figures if the server does not respond.
-                guard let status = try? await status(of: volume.id, on: volume.replicas[place].node)
+                guard let status = try? await status(of: volume.id, on: volume.replicas[index].node)
                 else { continue }
-                volume.replicas[place].info.fileCount = status.fileCount
-                volume.replicas[place].info.deleteCount = status.fileDeletedCount
-                volume.replicas[place].info.size = status.volumeSize
+                volume.replicas[index].info.fileCount = status.fileCount
+                volume.replicas[index].info.deleteCount = status.fileDeletedCount
+                volume.replicas[index].info.size = status.volumeSize
             }
             return volume
         } deliver: {

@@ -100,8 +100,8 @@ extension VolumeInventory {
             divergence = "the replicas of some volumes differ: \(advice)"
         }
         guard unavailable != nil else { return }
-        for (place, volume) in volumes.enumerated() where volume.isUnderReplicated {
-            volumes[place].absence =
+        for (index, volume) in volumes.enumerated() where volume.isUnderReplicated {
+            volumes[index].absence =
                 "only \(volume.replicas.count) of \(volume.info.replication.copies) replicas are connected"
         }
     }

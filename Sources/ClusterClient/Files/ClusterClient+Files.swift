@@ -129,11 +129,11 @@ extension ClusterClient {
     /// Looks up the volume servers that store a file.
     package func locate(_ fid: String, forReading: Bool) async throws(ClusterError) -> Locations {
         struct Reply: Decodable {
-            struct Place: Decodable {
+            struct Location: Decodable {
                 var url: String?
                 var publicUrl: String?
             }
-            var locations: [Place]?
+            var locations: [Location]?
             var error: String?
         }
         let what = "looking up \(fid)"
@@ -161,11 +161,11 @@ extension ClusterClient {
     package func delete(_ fid: String) async throws(ClusterError) -> Int {
         struct Reply: Decodable { var size: Int? }
         let what = "deleting \(fid)"
-        let places = try await locate(fid, forReading: false)
+        let locations = try await locate(fid, forReading: false)
         var last = ClusterError.badFileID(fid)
-        for url in places.urls {
+        for url in locations.urls {
             var request = ClusterRequest(url, "/\(fid)", method: "DELETE")
-            request.authorize(places.token)
+            request.authorize(locations.token)
             do throws(ClusterError) {
                 let answer = try await ask(what, request)
                 guard [200, 202].contains(answer.status) else {

@@ -48,12 +48,12 @@ package final class Downloader: Sendable {
         _ fid: String
     ) async throws(ClusterError) -> (file: TargetFile, head: AnswerHead) {
         do { _ = try FileID(fid) } catch { throw ClusterError.badFileID(fid) }
-        let places = try await cluster.locate(fid, forReading: true)
+        let locations = try await cluster.locate(fid, forReading: true)
         let what = "downloading \(fid)"
         var failure = ClusterError.badFileID(fid)
-        for url in places.urls {
+        for url in locations.urls {
             var request = ClusterRequest(url, "/\(fid)")
-            request.authorize(places.token)
+            request.authorize(locations.token)
             do throws(ClusterError) {
                 let file = try TargetFile(in: directory, progress: progress)
                 let answer = try await cluster.save(what, request, in: file)

@@ -28,10 +28,10 @@ package struct Uploader: Sendable {
     }
 
     /// Stores a file or pipe from the command line, under the assigned id if possible.
-    package func store(argument path: String, as name: String?, at place: Assignment) async
+    package func store(argument path: String, as name: String?, at assignment: Assignment) async
         -> UploadResult
     {
-        await store(path, as: name, at: place)
+        await store(path, as: name, at: assignment)
     }
 
     /// Stores a regular file of a tree.
@@ -39,16 +39,16 @@ package struct Uploader: Sendable {
         await store(path, as: nil, at: nil)
     }
 
-    private func store(_ path: String, as name: String?, at place: Assignment?) async
+    private func store(_ path: String, as name: String?, at assignment: Assignment?) async
         -> UploadResult
     {
         var result = UploadResult(fileName: name ?? ChunkReader.name(of: path))
         do throws(ClusterError) {
             var source = try await ChunkReader(
-                path, chunkBytes: chunkBytes, takesPipes: place != nil)
+                path, chunkBytes: chunkBytes, takesPipes: assignment != nil)
             source.name = result.fileName
             // An id and its token may be outdated by the time a pipe ends.
-            let first = source.isPipe ? nil : place
+            let first = source.isPipe ? nil : assignment
             let head = try await source.next() ?? .bytes(ByteBuffer())
             let stored: Assignment
             if let second = try await source.next() {
@@ -68,8 +68,8 @@ package struct Uploader: Sendable {
         return result
     }
 
-    private func address(_ place: Assignment) -> String {
-        usesPublicURL ? place.publicURL : place.url
+    private func address(_ assignment: Assignment) -> String {
+        usesPublicURL ? assignment.publicURL : assignment.url
     }
 
     // MARK: Single uploads
@@ -80,16 +80,20 @@ package struct Uploader: Sendable {
         _ first: Assignment?
     ) async throws(ClusterError) -> Assignment {
         // A token issued for many files, or before the chunks were sent, may have expired by now.
-        var place = first?.token == nil ? first : nil
+        var assignment = first?.token == nil ? first : nil
         for attempt in 1... {
             let target: Assignment
-            if let given = place { target = given } else { target = try await cluster.assign(wish) }
+            if let given = assignment {
+                target = given
+            } else {
+                target = try await cluster.assign(wish)
+            }
             do throws(ClusterError) {
                 try await send(body, what, query, size, to: target)
                 return target
             } catch {
                 guard error.isRetryable, attempt < Uploader.attempts else { throw error }
-                place = nil
+                assignment = nil
             }
         }
         preconditionFailure("the loop ends by returning or throwing")
@@ -97,13 +101,13 @@ package struct Uploader: Sendable {
 
     private func send(
         _ body: UploadBody, _ what: String, _ query: String, _ size: UInt64,
-        to place: Assignment
+        to assignment: Assignment
     ) async throws(ClusterError) {
         struct Reply: Decodable { var size: UInt64? }
-        let server = address(place)
+        let server = address(assignment)
         let suffix = query.isEmpty ? "" : "?\(query)"
-        var request = ClusterRequest(server, "/\(place.fid)\(suffix)", method: "POST")
-        request.authorize(place.token)
+        var request = ClusterRequest(server, "/\(assignment.fid)\(suffix)", method: "POST")
+        request.authorize(assignment.token)
         request.body = body
         let answer = try await cluster.ask(what, request)
         switch answer.status {
@@ -113,7 +117,7 @@ package struct Uploader: Sendable {
             guard found == size || found > 0 && body.isJPEG else {
                 throw .malformed(
                     what: what, address: server,
-                    why: "\(found) bytes were stored as \(place.fid), expected \(size)")
+                    why: "\(found) bytes were stored as \(assignment.fid), expected \(size)")
             }
         case 204: break
         default:
@@ -192,9 +196,9 @@ package struct Uploader: Sendable {
         let body = UploadBody(content, name: name, mime: "application/octet-stream")
         let what = "uploading bytes \(offset) to \(offset + size) of \(path)"
         do throws(ClusterError) {
-            let place = try await store(body, what, "", size, nil)
+            let assignment = try await store(body, what, "", size, nil)
             progress.advance(size)
-            return .success(Chunk(fid: place.fid, offset: offset, size: size))
+            return .success(Chunk(fid: assignment.fid, offset: offset, size: size))
         } catch {
             return .failure(error)
         }

@@ -57,13 +57,13 @@ extension VolumeTransfer {
 
     /// The bytes of a record; `nil` if the replica says that there is none.
     private func record(
-        at place: IndexRow, of id: VolumeID, on replica: PeerAddress
+        at row: IndexRow, of id: VolumeID, on replica: PeerAddress
     ) async throws(PeerError) -> [UInt8]? {
-        guard place.size > 0, place.size <= Volume.rawRecordBytes else { return nil }
+        guard row.size > 0, row.size <= Volume.rawRecordBytes else { return nil }
         let request = VolumeServerPb_ReadNeedleBlobRequest.with {
             $0.volumeID = id
-            $0.offset = Int64(clamping: place.offset)
-            $0.size = place.size
+            $0.offset = Int64(clamping: row.offset)
+            $0.size = row.size
         }
         return try await channels.call(replica, timeout: VolumeTransfer.healTimeout) {
             client -> [UInt8]? in

@@ -61,8 +61,8 @@ extension VolumeAdmin {
                         MasterPb_Seaweed.volumeGrow, wish.request, within: .seconds(600))
                     for volume in try await cluster.volumes(collection: collection)
                     where !before.contains(volume.id) {
-                        let places = volume.replicas.map(\.node.http).joined(separator: ", ")
-                        outcomes.done(volume.id, "created on \(places)")
+                        let locations = volume.replicas.map(\.node.http).joined(separator: ", ")
+                        outcomes.done(volume.id, "created on \(locations)")
                     }
                 }
             }

@@ -39,7 +39,7 @@ extension VolumeAdmin {
         func run() throws {
             let (ids, outcomes) = (try numbers.ids(), Outcomes(admin.format))
             let timeout = Duration.seconds(timeout)
-            let places =
+            let endpoints =
                 (source.map { [("source", $0.http)] } ?? [])
                 + (target.map { [("target", $0.http)] } ?? [])
             try ClusterClient.with(masters: admin.masters) { client async throws(CommandFailure) in
@@ -48,20 +48,20 @@ extension VolumeAdmin {
                     do throws(CommandFailure) {
                         moves[id] = try await client.ask(
                             MoveReports.One.self, "POST", "/vol/move",
-                            [("volumeId", "\(id)")] + places
+                            [("volumeId", "\(id)")] + endpoints
                         ).move
                     } catch {
                         outcomes.failed(id, error)
                     }
                 }
-                try await Move.await(moves, places, timeout, client, outcomes)
+                try await Move.await(moves, endpoints, timeout, client, outcomes)
             }
             try outcomes.finish()
         }
 
         /// Polls the moves until all have ended, or all remaining ones have waited for `timeout`.
         private static func `await`(
-            _ begun: [VolumeID: MoveReports.Move], _ places: [(String, String)],
+            _ begun: [VolumeID: MoveReports.Move], _ endpoints: [(String, String)],
             _ timeout: Duration,
             _ client: ClusterClient,
             _ outcomes: Outcomes
@@ -74,7 +74,7 @@ extension VolumeAdmin {
             while !open.isEmpty {
                 for id in open.sorted() {
                     guard let move = moves[id] else { continue }
-                    let next = try await look(at: move, places, client)
+                    let next = try await look(at: move, endpoints, client)
                     if let next {
                         moves[id] = next
                         guard next.state.isOver else { continue }
@@ -98,7 +98,7 @@ extension VolumeAdmin {
         /// If a new leader does not know the move, the catalog shows whether it completed, and it
         /// is resubmitted if not. Returns `nil` if that leader has no catalog.
         private static func look(
-            at move: MoveReports.Move, _ places: [(String, String)], _ client: ClusterClient
+            at move: MoveReports.Move, _ endpoints: [(String, String)], _ client: ClusterClient
         ) async throws(CommandFailure) -> MoveReports.Move? {
             let found = try await client.ask(
                 MoveReports.Moves.self, "GET", "/vol/moves", [("id", "\(move.id)")],
@@ -119,7 +119,7 @@ extension VolumeAdmin {
                 }
                 return try await client.ask(
                     MoveReports.One.self, "POST", "/vol/move",
-                    [("volumeId", "\(move.volume)")] + places, retriesUnreachable: true
+                    [("volumeId", "\(move.volume)")] + endpoints, retriesUnreachable: true
                 ).move
             } catch {
                 (move.state, move.error) = (.failed, error.description)

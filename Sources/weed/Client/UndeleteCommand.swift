@@ -85,17 +85,17 @@ struct UndeleteCommand: Runnable {
     ) async -> Result<Reply, ClusterError> {
         guard let id = try? FileID(fid) else { return .failure(.badFileID(fid)) }
         let what = "restoring \(fid)"
-        let places: Locations
+        let locations: Locations
         do throws(ClusterError) {
-            places = try await client.locate(id.description, forReading: false)
+            locations = try await client.locate(id.description, forReading: false)
         } catch {
             return .failure(error)
         }
         var last = ClusterError.badFileID(fid)
-        for url in places.urls {
+        for url in locations.urls {
             var request = ClusterRequest(
                 url, "/undelete?fid=\(id)&dryRun=\(isDryRun)", method: "POST")
-            request.authorize(places.token)
+            request.authorize(locations.token)
             request.timeout = .seconds(3600)
             do throws(ClusterError) {
                 let answer = try await client.ask(what, request)

@@ -121,11 +121,12 @@ struct UploadCommand: Runnable {
             }
             for start in stride(from: 0, to: files.count, by: UploadCommand.assignLimit) {
                 let end = min(files.count, start + UploadCommand.assignLimit)
-                let place = try await uploader.cluster.assign(uploader.wish, count: end - start)
+                let assignment = try await uploader.cluster.assign(
+                    uploader.wish, count: end - start)
                 let numbered = files[start..<end].enumerated()
                 await OrderedWork.run(numbered, parallel: UploadCommand.parallelFiles) {
                     [name] number, path in
-                    await uploader.store(argument: path, as: name, at: place.at(number))
+                    await uploader.store(argument: path, as: name, at: assignment.at(number))
                 } deliver: {
                     results.append($0)
                 }
