@@ -19,7 +19,7 @@ extension AdminSession {
         do throws(ClientFailure) {
             first = try await lease(after: .init(), purpose)
         } catch {
-            throw AdminSession.isLocked(error.description)
+            throw AdminSession.lockFailure(error.description)
         }
         let renewal = Task {
             var last = first
@@ -68,13 +68,13 @@ extension AdminSession {
         let status = try await ask(
             MasterPb_Seaweed.getAdminLockStatus, .with { $0.lockName = AdminSession.lock })
         guard !status.isLocked else {
-            throw AdminSession.isLocked(
+            throw AdminSession.lockFailure(
                 "\(leader.http): already locked by \(status.clientName): \(status.message)")
         }
     }
 
     /// Converts an error message to a failure, adding advice if the lock is held.
-    private static func isLocked(_ refusal: String) -> ClientFailure {
+    private static func lockFailure(_ refusal: String) -> ClientFailure {
         guard refusal.contains("already locked by") else { return ClientFailure(refusal) }
         // SeaweedFS's shell gives no purpose, which leaves a trailing colon.
         let text = refusal.hasSuffix(": ") ? String(refusal.dropLast(2)) : refusal

@@ -137,8 +137,8 @@ extension AdminSession {
     }
 
     /// Refreshes sizes and file counts from the volume servers, as the leader's lag by seconds.
-    package func counted(_ volumes: [ListedVolume]) async -> [ListedVolume] {
-        var counted: [ListedVolume] = []
+    package func refreshed(_ volumes: [ListedVolume]) async -> [ListedVolume] {
+        var refreshed: [ListedVolume] = []
         await OrderedWork.run(volumes, parallel: AdminSession.parallel) { volume in
             var volume = volume
             for index in volume.replicas.indices {
@@ -151,9 +151,9 @@ extension AdminSession {
             }
             return volume
         } deliver: {
-            counted.append($0)
+            refreshed.append($0)
         }
-        return counted
+        return refreshed
     }
 
     /// The maximum number of concurrent status requests.

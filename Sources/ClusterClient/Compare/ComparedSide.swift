@@ -12,7 +12,7 @@ package protocol ComparedSide: Sendable {
         _ volume: VolumeName, in listing: FileListing, _ progress: ComparisonProgress
     ) throws(ClientFailure)
     /// Returns the state of a file whose listings do not prove that both sides are equal.
-    func look(
+    func stat(
         _ key: NeedleKey, in volume: VolumeName, listed: FileListing.Entry?,
         _ progress: ComparisonProgress
     ) async -> FoundFile
@@ -68,7 +68,7 @@ package struct DirectorySide: ComparedSide {
                 }
                 progress.advance(contents.length - min(before, contents.length))
                 if contents.damages > 0 {
-                    progress.say(
+                    progress.notice(
                         "\(directory)/\(volume).dat is damaged in \(contents.damages) places")
                 }
                 return
@@ -82,7 +82,7 @@ package struct DirectorySide: ComparedSide {
         }
     }
 
-    package func look(
+    package func stat(
         _ key: NeedleKey, in volume: VolumeName, listed: FileListing.Entry?,
         _ progress: ComparisonProgress
     ) async -> FoundFile {

@@ -20,47 +20,49 @@ package struct Comparison {
         try right.list(volume, in: other, progress)
         var pairs = ListingPairs(one, other)
         var same = 0
-        func isOpen(_ pair: ListingPairs.Pair) -> Bool {
+        func needsCheck(_ pair: ListingPairs.Pair) -> Bool {
             let isSame =
                 pair.left?.state == .known && pair.right?.state == .known
                 && FoundFile(pair.left) == FoundFile(pair.right)
             if isSame { same += 1 }
             return !isSame && (pair.left?.live ?? pair.right?.live) != nil
         }
-        while let open = try pairs.next(where: isOpen) {
-            try look(at: open, in: volume)
+        while let unresolved = try pairs.next(where: needsCheck) {
+            try compareFiles(unresolved, in: volume)
         }
-        progress.compared(same)
+        progress.recordEqual(same)
     }
 
-    private func look(at pairs: [ListingPairs.Pair], in volume: VolumeName) throws(ClientFailure) {
+    private func compareFiles(_ pairs: [ListingPairs.Pair], in volume: VolumeName)
+        throws(ClientFailure)
+    {
         guard !pairs.isEmpty else { return }
         let (left, right, progress) = (left, right, progress)
-        let lost = try Work.run { () async throws(ClientFailure) -> String? in
-            var lost: String?
+        let failure = try Work.run { () async throws(ClientFailure) -> String? in
+            var failure: String?
             await OrderedWork.run(pairs, parallel: ReplicaAudit.parallel) { pair in
-                async let one = left.look(pair.key, in: volume, listed: pair.left?.live, progress)
-                async let other = right.look(
+                async let one = left.stat(pair.key, in: volume, listed: pair.left?.live, progress)
+                async let other = right.stat(
                     pair.key, in: volume, listed: pair.right?.live, progress)
                 let first = await one
                 let second = await other
                 return (pair.key, first, second)
             } deliver: { key, one, other in
-                for found in [one, other] where lost == nil {
-                    if case .unreachable(let why) = found { lost = why }
+                for found in [one, other] where failure == nil {
+                    if case .unreachable(let why) = found { failure = why }
                 }
-                guard lost == nil else { return }
-                if one == other { return progress.compared(one == .missing ? 0 : 1) }
+                guard failure == nil else { return }
+                if one == other { return progress.recordEqual(one == .missing ? 0 : 1) }
                 if case .there(let cookie, _, 1...) = one, case .there(let theirs, _, 1...) = other,
                     cookie != theirs
                 {
-                    progress.collide()
+                    progress.recordCollision()
                 }
-                progress.differs(
+                progress.recordDifference(
                     FoundFile.difference(volume, key, (left.name, one), (right.name, other)))
             }
-            return lost
+            return failure
         }
-        if let lost { throw ClientFailure("volume \(volume): \(lost)") }
+        if let failure { throw ClientFailure("volume \(volume): \(failure)") }
     }
 }

@@ -27,7 +27,7 @@ package final class ComparisonProgress: Sendable {
     /// The number of keys whose cookies differ, which indicates unrelated files with the same key.
     package var collisions: Int { collided.load(ordering: .relaxed) }
 
-    func collide() { collided.add(1, ordering: .relaxed) }
+    func recordCollision() { collided.add(1, ordering: .relaxed) }
 
     /// The first differences.
     package var firstDifferences: [String] { kept.withLock { $0 } }
@@ -36,17 +36,17 @@ package final class ComparisonProgress: Sendable {
     package func advance(_ bytes: UInt64) { bar.advance(bytes) }
 
     /// Counts files that are equal on both sides.
-    func compared(_ files: Int) { found.withLock { $0.files += files } }
+    func recordEqual(_ files: Int) { found.withLock { $0.files += files } }
 
     /// Counts and reports a file that differs.
-    package func differs(_ text: String) {
+    package func recordDifference(_ text: String) {
         found.withLock { $0 = ($0.files + 1, $0.differences + 1) }
         kept.withLock { if $0.count < ComparisonProgress.keptLimit { $0.append(text) } }
         onDifference(text)
     }
 
     /// Shows a notice that does not count as a difference.
-    func say(_ text: String) { console.notice(text) }
+    func notice(_ text: String) { console.notice(text) }
 
     /// Erases the progress bar.
     package func end() { bar.finish() }

@@ -64,7 +64,7 @@ package struct ServerSide: ComparedSide {
         }
     }
 
-    package func look(
+    package func stat(
         _ key: NeedleKey, in volume: VolumeName, listed: FileListing.Entry?,
         _ progress: ComparisonProgress
     ) async -> FoundFile {

@@ -112,7 +112,7 @@ package struct ClusterClient: Sendable {
     package func ask(_ what: String, _ request: ClusterRequest) async throws(ClusterError) -> Answer
     {
         let answer = try await send(what, request) { loop, then in
-            http.send(request.made(on: loop), on: loop) { then($0.mapError { $0 }) }
+            http.send(request.build(on: loop), on: loop) { then($0.mapError { $0 }) }
         }
         return Answer(head: answer.head, body: answer.body)
     }
@@ -125,7 +125,7 @@ package struct ClusterClient: Sendable {
     ) async throws(ClusterError) -> Answer {
         let answer = try await send(what, request) { loop, then in
             let receiver = FileReceiver(file, on: loop, then: then)
-            receiver.call = http.open(request.made(on: loop), on: loop, receiver: receiver)
+            receiver.call = http.open(request.build(on: loop), on: loop, receiver: receiver)
         }
         return Answer(head: answer.head, body: answer.body)
     }

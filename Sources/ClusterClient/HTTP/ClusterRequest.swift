@@ -27,7 +27,7 @@ package struct ClusterRequest: Sendable {
     package mutating func authorize(_ token: String?) { self.token = token }
 
     /// Builds the HTTP request; must be called on the event loop that sends it.
-    func made(on loop: Loop) -> ClientRequest {
+    func build(on loop: Loop) -> ClientRequest {
         var headers: [(name: String, value: String)] = []
         if let token { headers.append(("Authorization", token)) }
         if let body {

@@ -85,7 +85,7 @@ enum CollectionCommand {
             let name = name
             let found = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
-                await cluster.counted(try await cluster.inventory(collection: name).volumes)
+                await cluster.refreshed(try await cluster.inventory(collection: name).volumes)
             }
             guard !found.isEmpty else {
                 throw CommandFailure(

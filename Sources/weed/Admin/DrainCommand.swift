@@ -109,14 +109,14 @@ struct DrainCommand: Runnable {
         ).drain
         // Only a completed move resets the blocked time. Retries of a failing move do not.
         var (blocked, remarks) = (Duration.zero, Set<String>())
-        func tellRemarks() {
+        func printRemarks() {
             for remark in drain.remarks ?? [] where remarks.insert(remark).inserted {
                 Terminal.error("weed: \(Terminal.line(remark))")
             }
         }
-        defer { tellRemarks() }
+        defer { printRemarks() }
         while !drain.safeToRemove {
-            tellRemarks()
+            printRemarks()
             guard drain.state == .running || blocked < timeout else { break }
             let start = ContinuousClock.now
             if Terminal.showsStatus { await show(drain, in: bar, client) }

@@ -63,7 +63,7 @@ final class Outcomes: Sendable {
 
 extension Outcomes {
     /// Runs `body` for several volumes concurrently, and records the results in order.
-    func note(
+    func record(
         each ids: [VolumeID], on node: PeerAddress? = nil,
         _ body: @escaping @Sendable (VolumeID) async throws(CommandFailure) -> String
     ) async {

@@ -38,7 +38,7 @@ extension VolumeAdmin {
             if node == nil {
                 let volumes = try AdminSession.with(admin.masters) {
                     cluster async throws(CommandFailure) in
-                    await cluster.counted(
+                    await cluster.refreshed(
                         try await cluster.volumes(named: ids, includingLost: true))
                 }
                 try Confirmation.ask(Delete.fact(volumes), isGiven: isConfirmed)
@@ -51,7 +51,7 @@ extension VolumeAdmin {
                         for id in ids { await Delete.submitDeletion(of: id, cluster, outcomes) }
                         return
                     }
-                    return await outcomes.note(each: ids, on: node) {
+                    return await outcomes.record(each: ids, on: node) {
                         id async throws(CommandFailure) in
                         try await Delete.submitRemoval(of: id, on: node, isConfirmed, cluster)
                     }
@@ -60,7 +60,7 @@ extension VolumeAdmin {
                     () async throws(CommandFailure) in
                     for volume in try await cluster.volumes(named: ids) {
                         if let node {
-                            await outcomes.note(volume.id, on: node) {
+                            await outcomes.record(volume.id, on: node) {
                                 () async throws(CommandFailure) in
                                 try await Delete.replica(
                                     of: volume.id, on: node, isConfirmed, cluster)
@@ -68,7 +68,7 @@ extension VolumeAdmin {
                             continue
                         }
                         for replica in volume.replicas {
-                            await outcomes.note(volume.id, on: replica.node) {
+                            await outcomes.record(volume.id, on: replica.node) {
                                 () async throws(CommandFailure) in
                                 try await cluster.delete(replica)
                                 return "deleted"

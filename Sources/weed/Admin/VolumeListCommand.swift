@@ -15,7 +15,7 @@ enum VolumeAdmin {
     enum Selection: String, CaseIterable, FlagValue {
         case all, writable, unwritable, readonly, full, missing
 
-        func takes(_ volume: ListedVolume) -> Bool {
+        func matches(_ volume: ListedVolume) -> Bool {
             switch self {
             case .all: true
             case .writable: volume.reason == nil
@@ -64,7 +64,7 @@ enum VolumeAdmin {
                 try await cluster.inventory(collection: collection, ids)
             }
             let found = inventory.volumes.filter { volume in
-                state.takes(volume)
+                state.matches(volume)
                     && (node.map { node in volume.replicas.contains { $0.node == node } } ?? true)
             }
             Terminal.out(admin.format == .json ? List.json(found) : List.table(found))

@@ -52,7 +52,7 @@ extension VolumeAdmin {
                             if volume.replicas.isEmpty { continue }
                         }
                         for replica in try volume.replicas(on: node) {
-                            await outcomes.note(volume.id, on: replica.node) {
+                            await outcomes.record(volume.id, on: replica.node) {
                                 () async throws(CommandFailure) in
                                 try await Mark.set(
                                     volume.id, isReadOnly: isReadOnly, replica.node, cluster)
@@ -85,7 +85,7 @@ extension VolumeAdmin {
 
 extension Outcomes {
     /// Runs `body`, and records its result for the volume.
-    func note(
+    func record(
         _ volume: VolumeID, on node: PeerAddress? = nil,
         _ body: () async throws(CommandFailure) -> String
     ) async {

@@ -66,7 +66,7 @@ extension VolumeAdmin {
             }
             try AdminSession.with(admin.masters) { [merged] cluster async throws(CommandFailure) in
                 await channels.close()
-                await outcomes.note(each: merged) { id async throws(CommandFailure) in
+                await outcomes.record(each: merged) { id async throws(CommandFailure) in
                     do throws(JobFailure) {
                         try await cluster.perform(
                             "merge", id, node.map { [("node", $0.http)] } ?? [])

@@ -54,13 +54,13 @@ extension VolumeAdmin {
                         outcomes.failed(id, error)
                     }
                 }
-                try await Move.await(moves, endpoints, timeout, client, outcomes)
+                try await Move.monitor(moves, endpoints, timeout, client, outcomes)
             }
             try outcomes.finish()
         }
 
         /// Polls the moves until all have ended, or all remaining ones have waited for `timeout`.
-        private static func `await`(
+        private static func monitor(
             _ begun: [VolumeID: MoveReports.Move], _ endpoints: [(String, String)],
             _ timeout: Duration,
             _ client: ClusterClient,
@@ -74,13 +74,13 @@ extension VolumeAdmin {
             while !open.isEmpty {
                 for id in open.sorted() {
                     guard let move = moves[id] else { continue }
-                    let next = try await look(at: move, endpoints, client)
+                    let next = try await poll(move, endpoints, client)
                     if let next {
                         moves[id] = next
                         guard next.state.isOver else { continue }
                     }
                     open.remove(id)
-                    outcomes.tell(next, of: id)
+                    outcomes.record(next, of: id)
                 }
                 let waits = open.compactMap { moves[$0]?.state == .waiting ? moves[$0] : nil }
                 if waits.count < open.count { movedAt = .now }
@@ -97,8 +97,8 @@ extension VolumeAdmin {
         ///
         /// If a new leader does not know the move, the catalog shows whether it completed, and it
         /// is resubmitted if not. Returns `nil` if that leader has no catalog.
-        private static func look(
-            at move: MoveReports.Move, _ endpoints: [(String, String)], _ client: ClusterClient
+        private static func poll(
+            _ move: MoveReports.Move, _ endpoints: [(String, String)], _ client: ClusterClient
         ) async throws(CommandFailure) -> MoveReports.Move? {
             let found = try await client.ask(
                 MoveReports.Moves.self, "GET", "/vol/moves", [("id", "\(move.id)")],
@@ -161,7 +161,7 @@ extension VolumeAdmin {
 
 extension Outcomes {
     /// Records the result of a move, which is `nil` if the leader no longer knows it.
-    fileprivate func tell(_ move: MoveReports.Move?, of volume: VolumeID) {
+    fileprivate func record(_ move: MoveReports.Move?, of volume: VolumeID) {
         guard let move else {
             return failed(
                 volume,

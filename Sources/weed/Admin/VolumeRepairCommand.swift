@@ -42,7 +42,7 @@ extension VolumeAdmin {
                         .map(
                             \.volume)
                     : named
-                await outcomes.note(each: ids) { id async throws(CommandFailure) in
+                await outcomes.record(each: ids) { id async throws(CommandFailure) in
                     try await Repair.repair(id, cluster)
                 }
             }
@@ -108,7 +108,7 @@ extension VolumeAdmin {
             let (ids, node, outcomes) = (try numbers.ids(), node, Outcomes(admin.format))
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()
-                await outcomes.note(each: ids) { id async throws(CommandFailure) in
+                await outcomes.record(each: ids) { id async throws(CommandFailure) in
                     let remark = try await cluster.accept(id, on: node)?.remark
                     let members = try await cluster.client.requireVolume(id).members
                     return "goes on with \(members.map(\.node).joined(separator: ", "))"
@@ -158,7 +158,7 @@ extension VolumeAdmin {
                     _ = try await cluster.client.ask(
                         Forgotten.self, "POST", "/vol/server/forget", [("node", node.http)])
                 }
-                await outcomes.note(each: ids) { id async throws(CommandFailure) in
+                await outcomes.record(each: ids) { id async throws(CommandFailure) in
                     do throws(JobFailure) {
                         try await cluster.perform("forget", id) { $0 == nil }
                         return "forgotten"

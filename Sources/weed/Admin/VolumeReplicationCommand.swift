@@ -72,7 +72,7 @@ extension VolumeAdmin {
                 }
                 if try await cluster.hasJobs() {
                     try await cluster.checkUnlocked()
-                    return await outcomes.note(each: volumes.map(\.id)) {
+                    return await outcomes.record(each: volumes.map(\.id)) {
                         id async throws(CommandFailure) in
                         try await Replication.submit(
                             wanted, of: id, isConfirmed: isConfirmed, cluster)
@@ -80,7 +80,7 @@ extension VolumeAdmin {
                 }
                 try await cluster.exclusively("weed volume replication") {
                     for volume in volumes {
-                        await outcomes.note(volume.id) { () async throws(CommandFailure) in
+                        await outcomes.record(volume.id) { () async throws(CommandFailure) in
                             try await Replication.set(
                                 wanted, of: volume.id, isConfirmed: isConfirmed, cluster)
                         }

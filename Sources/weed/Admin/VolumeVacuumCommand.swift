@@ -69,7 +69,7 @@ extension VolumeAdmin {
                 }
                 let later = hasJobs ? try await cluster.failedVacuums() : []
                 let failed = later.filter { !earlier.contains(where: $0.isSame) }
-                Vacuum.tell(before, after, failed, garbage, outcomes)
+                Vacuum.report(before, after, failed, garbage, outcomes)
             }
             if outcomes.isEmpty, admin.format == .text {
                 Terminal.out("no volume has more than \(Int(garbage * 100)) % garbage")
@@ -77,7 +77,7 @@ extension VolumeAdmin {
             try outcomes.finish()
         }
 
-        private static func tell(
+        private static func report(
             _ before: [ListedVolume], _ after: [ListedVolume], _ failed: [ListedJob],
             _ garbage: Double, _ outcomes: Outcomes
         ) {

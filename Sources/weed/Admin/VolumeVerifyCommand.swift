@@ -77,9 +77,10 @@ extension VolumeAdmin {
                     entries += try await cluster.client.catalog(with: [.diverged])
                         .filter { others.contains($0.volume) }
                 }
-                var findings = Verify.known(entries, on: node)
+                var findings = Verify.catalogFindings(entries, on: node)
                 for finding in findings where format == .text {
-                    progress.differs(Terminal.line("\(finding.node): \(finding.problems[0])"))
+                    progress.recordDifference(
+                        Terminal.line("\(finding.node): \(finding.problems[0])"))
                 }
                 await OrderedWork.run(
                     work.sorted { $0.key.http < $1.key.http }, parallel: Verify.parallel
@@ -92,7 +93,7 @@ extension VolumeAdmin {
                         progress.advance(bytes)
                         if format == .text {
                             for problem in finding.problems {
-                                progress.differs(Terminal.line("\(node.http): \(problem)"))
+                                progress.recordDifference(Terminal.line("\(node.http): \(problem)"))
                             }
                         }
                         found.append(finding)
@@ -109,11 +110,13 @@ extension VolumeAdmin {
                     findings, node == nil ? inventory.gap ?? absence ?? inventory.divergence : nil
                 )
             }
-            try tell(findings, unchecked: unchecked)
+            try report(findings, unchecked: unchecked)
         }
 
         /// Returns findings for missing and diverged replicas, which checksums cannot reveal.
-        private static func known(_ entries: [CatalogVolume], on node: PeerAddress?) -> [Finding] {
+        private static func catalogFindings(_ entries: [CatalogVolume], on node: PeerAddress?)
+            -> [Finding]
+        {
             var findings: [Finding] = []
             for entry in entries {
                 func add(_ replicas: [CatalogVolume.Replica], _ problem: (String) -> String) {
@@ -159,7 +162,7 @@ extension VolumeAdmin {
             return finding
         }
 
-        private func tell(_ findings: [Finding], unchecked: String?) throws(CommandFailure) {
+        private func report(_ findings: [Finding], unchecked: String?) throws(CommandFailure) {
             let broken = findings.filter { !$0.problems.isEmpty }
             if admin.format == .json {
                 var json = JSONWriter(pretty: true)
