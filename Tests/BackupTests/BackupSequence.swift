@@ -200,7 +200,7 @@ actor BackupSequence {
     }
 
     private func keeps(_ info: VolumeInfo) -> Int {
-        numbers.last { $0.scope.contains(info.name) }?.keeps ?? BackupOptions.usualGenerations
+        numbers.last { $0.scope.contains(info.name) }?.keeps ?? BackupOptions.defaultGenerations
     }
 
     /// Runs a backup while clients write, and notes what it had to save if it finishes a generation.

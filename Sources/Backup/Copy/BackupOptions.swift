@@ -3,7 +3,7 @@ package import Model
 /// The options of a backup run.
 package struct BackupOptions: Sendable {
     /// The number of generations that each volume keeps, unless the directory records another.
-    package static let usualGenerations = 7
+    package static let defaultGenerations = 7
 
     package var scope = VolumeScope()
     package var generations: Int?

@@ -56,7 +56,7 @@ package struct BackupRun {
         }
         generation = Generation(
             number: resumed?.number ?? newest + 1, started: WallClock.seconds, cluster: id,
-            keeps: last?.keeps ?? BackupOptions.usualGenerations, ids: last?.ids ?? IssuedIDs(),
+            keeps: last?.keeps ?? BackupOptions.defaultGenerations, ids: last?.ids ?? IssuedIDs(),
             volumes: [], scope: options.scope)
         pruner = try Pruner(directory, newest: last)
         // List the volumes before any other check, because listing waits until a new leader has
@@ -172,7 +172,7 @@ package struct BackupRun {
                 try? directory.history(of: id).discardIncoming()
             }
             advice =
-                pruner.wasHeldUp
+                pruner.wasBlocked
                 ? "wait for the restore or verification that keeps old generations from being pruned"
                 : generation.keeps > 1 ? "free space, or lower -generations" : "free space"
         }

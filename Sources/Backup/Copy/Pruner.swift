@@ -8,7 +8,7 @@ struct Pruner {
     private let earlier: Retention
     private var retention: Retention
     /// Whether pruning was skipped because a restore or a verification held the lock.
-    private(set) var wasHeldUp = false
+    private(set) var wasBlocked = false
 
     init(_ directory: BackupDirectory, newest: Generation?) throws {
         self.directory = directory
@@ -48,11 +48,11 @@ struct Pruner {
 
     private mutating func exclusively<Value>(_ body: () throws -> Value) throws -> Value? {
         let value = try directory.unlessBeingRead(body)
-        if value == nil, !wasHeldUp {
+        if value == nil, !wasBlocked {
             directory.console.notice(
                 "a restore or a verification is reading \(directory.path): old generations stay "
                     + "until the next run")
-            wasHeldUp = true
+            wasBlocked = true
         }
         return value
     }

@@ -34,7 +34,7 @@ package struct BackupDirectory: Sendable {
     }
 
     /// Whether root owns any backup file, as happens after release 0.2 has run as root.
-    package var hasFilesOfRoot: Bool {
+    package var hasRootOwnedFiles: Bool {
         ((try? volumes()) ?? []).map(history).contains { history in
             let files = ((try? disk.list(history.folder)) ?? []).map(history.path)
             return ([history.folder] + files).contains { FileOwner(of: $0)?.user == 0 }

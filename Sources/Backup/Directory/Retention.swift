@@ -13,7 +13,7 @@ struct Retention: Codable, Sendable, Equatable {
 
     private static let fileName = "retention.json"
 
-    private var keeps = BackupOptions.usualGenerations
+    private var keeps = BackupOptions.defaultGenerations
     private var collections: [Collection] = []
     /// Counts for single volumes, keyed by volume id.
     private var volumes: [String: Int] = [:]

@@ -24,12 +24,12 @@ struct VerifiedVolume: Sendable {
         let recorded = backup.info.ttl
         guard backup.hasOwnSettings == nil, !recorded.isNone else { return recorded }
         var shortest: TimeToLive?
-        let hasLastingFile = try image.contains { file in
+        let hasFileWithoutTTL = try image.contains { file in
             guard let needle = file.needle, needle.length > 0 else { return false }
             if needle.ttl.seconds < shortest?.seconds ?? .max { shortest = needle.ttl }
             return needle.ttl.isNone
         }
-        if hasLastingFile { return .none }
+        if hasFileWithoutTTL { return .none }
         return shortest.flatMap { $0.seconds > recorded.seconds ? $0 : nil } ?? recorded
     }
 }

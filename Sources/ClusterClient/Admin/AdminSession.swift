@@ -13,7 +13,7 @@ package struct AdminSession: Sendable {
     package let client: ClusterClient
 
     /// How long to wait for a leader; a graceful handover takes much less.
-    private static let election = Duration.seconds(10)
+    private static let leaderTimeout = Duration.seconds(10)
     /// The timeout for requests whose duration does not depend on the amount of stored data.
     package static let timeout = Duration.seconds(60)
 
@@ -44,7 +44,7 @@ package struct AdminSession: Sendable {
     private static func awaitLeader(
         _ masters: MasterList, _ client: ClusterClient
     ) async throws(ClientFailure) -> PeerAddress {
-        let end = ContinuousClock.now + election
+        let end = ContinuousClock.now + leaderTimeout
         while true {
             if let leader = try await findLeader(masters, client) { return leader }
             guard ContinuousClock.now < end else {

@@ -45,7 +45,7 @@ package struct JobFailure: Error {
 
 extension AdminSession {
     /// The maximum number of volumes that a command processes concurrently.
-    package static let jobsAtOnce = 16
+    package static let parallelJobs = 16
 
     package func requireJobs() async throws(ClientFailure) {
         guard try await !hasJobs() else { return }

@@ -2,7 +2,7 @@ import HTTPClient
 
 extension ClusterClient {
     /// How long an election and the new leader's wait for heartbeats may take.
-    private static let leaderTime = Duration.seconds(45)
+    private static let leaderTimeout = Duration.seconds(45)
 
     /// Sends a request to the leader through any master, and retries while there is no leader.
     ///
@@ -13,7 +13,7 @@ extension ClusterClient {
         retriesUnreachable: Bool = false
     ) async throws(ClientFailure) -> (answer: Answer, master: String) {
         let query = parameters.map { "\($0)=\($1.queryEscaped)" }.joined(separator: "&")
-        let end = ContinuousClock.now + ClusterClient.leaderTime
+        let end = ContinuousClock.now + ClusterClient.leaderTimeout
         while true {
             let isLast = ContinuousClock.now > end
             do throws(ClusterError) {

@@ -47,7 +47,7 @@ package struct ListedVolume: Sendable {
     }
 
     /// The reason why the volume is not writable, inferred for masters that do not report one.
-    fileprivate var guess: String? {
+    fileprivate var inferredReason: String? {
         if let replica = replicas.first(where: { $0.info.isReadOnly }) {
             return "read-only on \(replica.node.http)"
         }
@@ -111,7 +111,7 @@ extension AdminSession {
         let volumes = found.values.filter { isWanted($0.id, $0.info.collection) }.map { volume in
             var volume = volume
             volume.replicas.sort { $0.node.http < $1.node.http }
-            volume.reason = answer.unwritableReasons[volume.id] ?? volume.guess
+            volume.reason = answer.unwritableReasons[volume.id] ?? volume.inferredReason
             return volume
         }
         let names = erasureCoded.filter { found[$0.key] == nil && isWanted($0.key, $0.value) }

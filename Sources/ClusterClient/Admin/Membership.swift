@@ -4,8 +4,8 @@ internal import ReplicaControl
 
 extension AdminSession {
     /// How long placement may be blocked, and a copy stalled, before `awaitPlacement` gives up.
-    private static let obstacleTime = Duration.seconds(4)
-    private static let stallTime = Duration.seconds(8)
+    private static let blockedTimeout = Duration.seconds(4)
+    private static let stallTimeout = Duration.seconds(8)
 
     /// Drops a volume's missing members; if no member is connected, promotes the replica on `node`.
     @discardableResult
@@ -43,13 +43,13 @@ extension AdminSession {
                 "\(volume.members.count) \(job?.id ?? 0) \(job?.step ?? "") \(job?.copied ?? 0)"
             if state != last { (last, since) = (state, .now) }
             let waited = ContinuousClock.now - since
-            if let obstacle = volume.obstacle, waited > Self.obstacleTime {
+            if let obstacle = volume.obstacle, waited > Self.blockedTimeout {
                 throw ClientFailure(
                     "replication \(volume.replication) is set, but its replicas cannot be placed: "
                         + "\(obstacle); the master keeps trying")
             }
             if job == nil
-                ? waited > AdminSession.timeout : job?.step == "copy" && waited > Self.stallTime
+                ? waited > AdminSession.timeout : job?.step == "copy" && waited > Self.stallTimeout
             {
                 return volume
             }

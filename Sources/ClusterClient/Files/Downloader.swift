@@ -12,7 +12,7 @@ package final class Downloader: Sendable {
     private let directory: String
     private let progress: (any ProgressMeter)?
     /// Whether a server keeps its data in the directory.
-    private let isOfServer: Bool
+    private let isServerDirectory: Bool
     /// The file names that this run has used.
     private let names = Mutex<Set<String>>([])
 
@@ -23,7 +23,7 @@ package final class Downloader: Sendable {
             directory.count > 1 && directory.hasSuffix("/")
             ? String(directory.dropLast()) : directory
         self.progress = progress
-        isOfServer = StoreFiles.belongsToServer(directory)
+        isServerDirectory = StoreFiles.belongsToServer(directory)
     }
 
     /// Fetches one file; returns its path.
@@ -73,7 +73,7 @@ package final class Downloader: Sendable {
     private func claim(_ name: String, _ fid: String) -> String {
         let isUnusable =
             PathText.bytes(name).count > Downloader.nameLimit
-            || isOfServer
+            || isServerDirectory
                 && (StoreFiles.isReserved(name) || PosixDisk().exists("\(directory)/\(name)"))
         return names.withLock { names in
             let chosen =

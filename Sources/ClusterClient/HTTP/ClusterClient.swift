@@ -19,7 +19,7 @@ package struct ClusterClient: Sendable {
     /// Seconds to wait for a connection.
     static let connectSeconds: Int64 = 5
     /// The default idle timeout of a request, in seconds.
-    static let silenceSeconds: Int64 = 60
+    static let idleTimeoutSeconds: Int64 = 60
     /// How long assigns and lookups are retried, in seconds.
     static let timeoutSeconds: Int64 = 30
     /// The pause between retries while there is no leader.
@@ -98,7 +98,7 @@ package struct ClusterClient: Sendable {
         }
 
         /// The body as text.
-        package var whole: String { String(decoding: body.readableBytesView, as: UTF8.self) }
+        package var fullText: String { String(decoding: body.readableBytesView, as: UTF8.self) }
 
         /// The beginning of the body.
         package var text: String {

@@ -11,7 +11,7 @@ package struct ClusterRequest: Sendable {
     package let method: String
     package var body: UploadBody?
     /// The idle timeout: the longest time without any bytes transferred.
-    package var timeout = Duration.seconds(ClusterClient.silenceSeconds)
+    package var timeout = Duration.seconds(ClusterClient.idleTimeoutSeconds)
     private var token: String?
 
     /// The maximum number of redirects; SeaweedFS redirects reads of volumes on other servers.

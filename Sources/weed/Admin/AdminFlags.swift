@@ -34,7 +34,7 @@ extension FlagReader {
 }
 
 /// Positional arguments that name volume ids or ranges, such as `3` or `3-7`.
-struct VolumeNumbers: Sendable {
+struct VolumeArguments: Sendable {
     /// The maximum number of volumes in one command.
     static let limit = 100_000
 
@@ -55,8 +55,8 @@ struct VolumeNumbers: Sendable {
             guard ends.count <= 2, let first = ends[0], let last = ends[ends.count - 1],
                 first > 0, first <= last
             else { throw UsageError("\"\(word)\" is not a volume id or range, such as 3 or 3-7") }
-            guard Int(last - first) + ids.count < VolumeNumbers.limit else {
-                throw UsageError("at most \(VolumeNumbers.limit) volumes can be given at once")
+            guard Int(last - first) + ids.count < VolumeArguments.limit else {
+                throw UsageError("at most \(VolumeArguments.limit) volumes can be given at once")
             }
             ids.formUnion(first...last)
         }
@@ -72,12 +72,12 @@ enum Confirmation {
     }
 
     /// Throws unless `-yes` was given or the user confirms at the prompt.
-    static func ask(_ fact: String, isGiven: Bool) throws {
+    static func ask(_ summary: String, isGiven: Bool) throws {
         if isGiven { return }
         guard isatty(STDIN_FILENO) == 1, Terminal.errorIsTerminal else {
-            throw CommandFailure("\(fact): pass -yes to delete them permanently")
+            throw CommandFailure("\(summary): pass -yes to delete them permanently")
         }
-        Terminal.draw("\(fact). Delete them permanently? [y/N] ")
+        Terminal.draw("\(summary). Delete them permanently? [y/N] ")
         guard ["y", "yes"].contains(readLine()?.lowercased() ?? "") else {
             throw CommandFailure("nothing was deleted")
         }

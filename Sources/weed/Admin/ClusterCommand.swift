@@ -53,7 +53,7 @@ enum ClusterCommand {
                     await TLSReport.table(for: report, client)
                 }
                 if let tls { Terminal.out("\n" + tls) }
-            case .json: Terminal.out(answer.whole)
+            case .json: Terminal.out(answer.fullText)
             }
             let count = report.troubles.count { !$0.isNote }
             guard count == 0 else {

@@ -94,10 +94,10 @@ enum CollectionCommand {
             let (files, bytes) = (
                 found.reduce(0) { $0 + $1.files }, found.reduce(0) { $0 + $1.info.size }
             )
-            let fact =
+            let summary =
                 "collection \(name): \(Quantity.count(found.count, "volume")), "
                 + "\(Quantity.count(files, "file")), \(Quantity.size(bytes))"
-            try Confirmation.ask(fact, isGiven: isConfirmed)
+            try Confirmation.ask(summary, isGiven: isConfirmed)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 func delete() async throws(CommandFailure) {
                     _ = try await cluster.ask(
@@ -110,7 +110,7 @@ enum CollectionCommand {
                 try await cluster.checkUnlocked()
                 try await delete()
             }
-            guard admin.format == .json else { return Terminal.out("\(fact): deleted") }
+            guard admin.format == .json else { return Terminal.out("\(summary): deleted") }
             var json = JSONWriter(pretty: true)
             json.object {
                 $0.field("collection", name)

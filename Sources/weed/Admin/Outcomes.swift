@@ -67,7 +67,7 @@ extension Outcomes {
         each ids: [VolumeID], on node: PeerAddress? = nil,
         _ body: @escaping @Sendable (VolumeID) async throws(CommandFailure) -> String
     ) async {
-        await OrderedWork.run(ids, parallel: AdminSession.jobsAtOnce) {
+        await OrderedWork.run(ids, parallel: AdminSession.parallelJobs) {
             id -> (VolumeID, Result<String, CommandFailure>) in
             do throws(CommandFailure) {
                 let text = try await body(id)

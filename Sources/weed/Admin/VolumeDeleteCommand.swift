@@ -22,13 +22,13 @@ extension VolumeAdmin {
         let admin: AdminFlags
         let node: PeerAddress?
         let isConfirmed: Bool
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             node = flags.node("node", "Delete only the replicas on this volume server (host:port).")
             isConfirmed = Confirmation.isGiven(flags)
-            numbers = VolumeNumbers(flags)
+            numbers = VolumeArguments(flags)
         }
 
         func check() throws { _ = try numbers.ids() }
@@ -41,7 +41,7 @@ extension VolumeAdmin {
                     await cluster.refreshed(
                         try await cluster.volumes(named: ids, includingLost: true))
                 }
-                try Confirmation.ask(Delete.fact(volumes), isGiven: isConfirmed)
+                try Confirmation.ask(Delete.summary(volumes), isGiven: isConfirmed)
             }
             let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
@@ -127,7 +127,7 @@ extension VolumeAdmin {
             return nil
         }
 
-        private static func fact(_ volumes: [ListedVolume]) -> String {
+        private static func summary(_ volumes: [ListedVolume]) -> String {
             let lost = volumes.filter(\.replicas.isEmpty)
             let away = volumes.flatMap { $0.entry?.missing.map(\.node) ?? [] }
             let files = volumes.reduce(0) { $0 + $1.files }

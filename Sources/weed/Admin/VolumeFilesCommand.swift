@@ -23,7 +23,7 @@ extension VolumeAdmin {
         let node: PeerAddress?
         let isDeleted: Bool
         let within: String?
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
@@ -32,7 +32,7 @@ extension VolumeAdmin {
                 "deleted", "List the deleted files that `weed undelete` can restore.")
             within = flags.optional(
                 "within", "With -deleted, only files deleted within this time: 30m, 2h or 7d.")
-            numbers = VolumeNumbers(flags)
+            numbers = VolumeArguments(flags)
         }
 
         func check() throws { _ = (try numbers.ids(), try withinSeconds()) }

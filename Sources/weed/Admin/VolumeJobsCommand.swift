@@ -20,12 +20,12 @@ extension VolumeAdmin {
 
         let admin: AdminFlags
         let stop: Int?
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             stop = flags.optional("stop", as: Int.self, "Stop the job with this id.")
-            numbers = VolumeNumbers(flags, isRequired: false)
+            numbers = VolumeArguments(flags, isRequired: false)
         }
 
         func check() throws {

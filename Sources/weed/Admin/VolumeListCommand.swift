@@ -41,7 +41,7 @@ enum VolumeAdmin {
         let collection: String?
         let node: PeerAddress?
         let state: Selection
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
@@ -52,7 +52,7 @@ enum VolumeAdmin {
                 "state", default: .all,
                 "Only volumes in this state; missing means under-replicated or unavailable."
             )
-            numbers = VolumeNumbers(flags, isRequired: false)
+            numbers = VolumeArguments(flags, isRequired: false)
         }
 
         func check() throws { _ = try numbers.ids() }

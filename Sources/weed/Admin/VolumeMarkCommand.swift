@@ -21,14 +21,14 @@ extension VolumeAdmin {
         let isReadOnly: Bool
         let isWritable: Bool
         let node: PeerAddress?
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             isReadOnly = flags.isOn("readonly", "Mark the volumes read-only.")
             isWritable = flags.isOn("writable", "Mark the volumes writable.")
             node = flags.node("node", "Only the replicas on this volume server (host:port).")
-            numbers = VolumeNumbers(flags)
+            numbers = VolumeArguments(flags)
         }
 
         func check() throws {

@@ -27,7 +27,7 @@ extension VolumeAdmin {
         let node: PeerAddress?
         let isConfirmed: Bool
         let isForced: Bool
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
@@ -35,7 +35,7 @@ extension VolumeAdmin {
             node = flags.node("node", "Include the unlisted replica on this server (host:port).")
             isConfirmed = flags.isOn("yes", "Merge the replicas.")
             isForced = flags.isOn("force", "Merge even if different files have the same key.")
-            numbers = VolumeNumbers(flags, isRequired: false)
+            numbers = VolumeArguments(flags, isRequired: false)
         }
 
         func check() throws {

@@ -20,7 +20,7 @@ extension VolumeAdmin {
         let source: PeerAddress?
         let target: PeerAddress?
         let timeout: Int
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
@@ -28,7 +28,7 @@ extension VolumeAdmin {
                 "from", "Source server (host:port). Required if a volume has several replicas.")
             target = flags.node("to", "Target server (host:port).")
             timeout = MoveReports.timeout(flags)
-            numbers = VolumeNumbers(flags)
+            numbers = VolumeArguments(flags)
         }
 
         func check() throws {

@@ -18,12 +18,12 @@ extension VolumeAdmin {
 
         let admin: AdminFlags
         let isAll: Bool
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             isAll = flags.isOn("all", "Repair all under-replicated volumes.")
-            numbers = VolumeNumbers(flags, isRequired: false)
+            numbers = VolumeArguments(flags, isRequired: false)
         }
 
         func check() throws {
@@ -94,12 +94,12 @@ extension VolumeAdmin {
 
         let admin: AdminFlags
         let node: PeerAddress?
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             node = flags.node("node", "The server (host:port) whose stale replica becomes current.")
-            numbers = VolumeNumbers(flags)
+            numbers = VolumeArguments(flags)
         }
 
         func check() throws { _ = try numbers.ids() }
@@ -134,12 +134,12 @@ extension VolumeAdmin {
 
         let admin: AdminFlags
         let node: PeerAddress?
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             node = flags.node("node", "Forget this disconnected volume server (host:port).")
-            numbers = VolumeNumbers(flags, isRequired: false)
+            numbers = VolumeArguments(flags, isRequired: false)
         }
 
         func check() throws {

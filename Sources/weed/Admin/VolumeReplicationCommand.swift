@@ -32,7 +32,7 @@ extension VolumeAdmin {
         let collection: String?
         let isConfirmed: Bool
         let replication: String
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
@@ -42,7 +42,7 @@ extension VolumeAdmin {
                 "yes", "Proceed even if a replica is absent or files may be lost.")
             replication = flags.argument(
                 "replication", "Replication setting: three digits, such as 001.")
-            numbers = VolumeNumbers(flags, isRequired: false)
+            numbers = VolumeArguments(flags, isRequired: false)
         }
 
         func check() throws {

@@ -23,14 +23,14 @@ extension VolumeAdmin {
         let admin: AdminFlags
         let garbage: Double
         let collection: String
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             garbage = flags.value(
                 "garbage", default: 0.3, "Garbage ratio, 0 to 1, above which a volume is vacuumed.")
             collection = flags.value("collection", default: "", "Only this collection.")
-            numbers = VolumeNumbers(flags, isRequired: false)
+            numbers = VolumeArguments(flags, isRequired: false)
         }
 
         func check() throws {

@@ -24,13 +24,13 @@ extension VolumeAdmin {
         let admin: AdminFlags
         let isAll: Bool
         let node: PeerAddress?
-        let numbers: VolumeNumbers
+        let numbers: VolumeArguments
 
         init(_ flags: FlagReader) {
             admin = AdminFlags(flags)
             isAll = flags.isOn("all", "Verify all volumes.")
             node = flags.node("node", "Only the replicas on this volume server (host:port).")
-            numbers = VolumeNumbers(flags, isRequired: false)
+            numbers = VolumeArguments(flags, isRequired: false)
         }
 
         func check() throws {
@@ -51,7 +51,7 @@ extension VolumeAdmin {
         /// The maximum number of servers that verify concurrently.
         private static let parallel = 32
         /// SeaweedFS's scrub mode that verifies every checksum.
-        private static let whole: UInt32 = 2
+        private static let fullScrub: UInt32 = 2
 
         func run() throws {
             let (ids, node, format) = (try numbers.ids(), node, admin.format)
@@ -148,7 +148,7 @@ extension VolumeAdmin {
                 let answer = try await cluster.ask(
                     node, VolumeServerPb_VolumeServer.scrubVolume,
                     .with {
-                        $0.mode = whole
+                        $0.mode = fullScrub
                         $0.volumeIds = [id]
                     }, within: nil)
                 finding.files = answer.totalFiles

@@ -38,7 +38,7 @@ struct BackupCommand: Runnable {
         generations = flags.optional(
             "generations",
             "Generations to keep of these volumes. The directory remembers it; at first it is "
-                + "\(BackupOptions.usualGenerations).")
+                + "\(BackupOptions.defaultGenerations).")
         megabytesPerSecond = flags.value(
             "limitMBps", default: 0, "Transfer rate limit in MB/s; 0 is unlimited.")
         isFull = flags.isOn(
@@ -85,7 +85,7 @@ struct BackupCommand: Runnable {
             guard geteuid() == 0, let (user, path) = directory.owner else {
                 return try backUp(to: directory, options)
             }
-            guard user.user == 0 || !directory.hasFilesOfRoot else {
+            guard user.user == 0 || !directory.hasRootOwnedFiles else {
                 Terminal.error(
                     "weed: parts of \(directory.path) belong to root: `chown -R` it to user \(user.user)"
                 )
