@@ -3,14 +3,16 @@ internal import Model
 internal import ReplicaControl
 
 extension Executor {
-    /// Volumes that are audited at a time.
+    /// The number of volumes audited concurrently, as one batch.
     private static let auditWindow = 8
-    /// The longest pause between them; a round that would take over half of the interval has shorter ones.
+    /// The maximum pause between batches.
+    ///
+    /// It shrinks so that a round fits in half the interval.
     private static let auditPause = Duration.milliseconds(200)
-    /// How long after an election the first round begins at the latest, so that frequent ones do not prevent it.
+    /// The maximum delay before a term's first round, so frequent elections cannot starve audits.
     private static let firstAuditDelay = Duration.seconds(600)
 
-    /// Has the members of every volume compared, once in each interval; a volume that has a job misses its turn.
+    /// Compares the members of every volume once per interval, skipping volumes with a running job.
     func auditPeriodically() async throws(StepError) {
         let settings = try environment.withState { scheduler, _, _ in scheduler.settings }
         guard let interval = settings.auditInterval else { return }
@@ -20,7 +22,8 @@ extension Executor {
                 ($1.catalog.volumeCount, $1.acceptedVolumeID, $2)
             }
             let pause = min(interval / 2 / (count / Executor.auditWindow + 1), Executor.auditPause)
-            // Anywhere, or a round that elections keep cutting short would never reach the last volumes.
+            // Start at a pseudo-random id. Otherwise rounds that elections cut short would never
+            // reach the last volumes.
             let start = VolumeID(began.wallSeconds &* 2_654_435_761 % (UInt64(last) + 1))
             try await audit(start...VolumeID.max, pause: pause)
             if start > 0 { try await audit(0...start - 1, pause: pause) }
@@ -45,7 +48,7 @@ extension Executor {
 }
 
 extension Scheduler {
-    /// The first volumes that can be audited now, and where the next page begins.
+    /// Returns the auditable volumes in one catalog page, and the first id of the next page.
     fileprivate func auditCandidates(
         from first: VolumeID, limit: Int, _ map: some ClusterMap
     ) -> (ids: [VolumeID], next: VolumeID?) {

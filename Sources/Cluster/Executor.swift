@@ -2,9 +2,9 @@ internal import Allocation
 package import Model
 internal import ReplicaControl
 
-/// Carries out what the scheduler decides, for one leader term.
+/// Runs the scheduler's jobs and the periodic maintenance tasks for one leader term.
 package struct Executor: Sendable {
-    /// Vacuum jobs that one request keeps in the queue.
+    /// The maximum number of outstanding jobs per vacuum request.
     private static let vacuumWindow = 32
 
     let environment: any ClusterEnvironment
@@ -13,7 +13,7 @@ package struct Executor: Sendable {
 
     /// Runs until the term ends or the task is cancelled.
     ///
-    /// The owner marks a volume dirty whenever a replica changes.
+    /// The caller must mark a volume dirty whenever one of its replicas changes.
     package func run() async {
         await withDiscardingTaskGroup { group in
             group.addTask { try? await auditPeriodically() }
@@ -85,9 +85,10 @@ package struct Executor: Sendable {
 
     private static let lostLeadership = Obstacle(.busy, "this master lost leadership: try again")
 
-    /// Queues a request, and returns its job when that has ended.
+    /// Queues a request and waits for its job to end.
     ///
-    /// A job that has not started after `queueTimeout` is withdrawn. One that has started goes on without the caller.
+    /// A job that has not started within `queueTimeout` is withdrawn. A started job continues even
+    /// if the caller is cancelled.
     package func perform(
         _ request: JobRequest, for id: VolumeID, queueTimeout: Duration = .seconds(600)
     ) async throws(Obstacle) -> Job {
@@ -113,7 +114,7 @@ package struct Executor: Sendable {
         return done
     }
 
-    /// Gives up a job that has changed no membership yet.
+    /// Cancels a job, unless it has reached a step that changes the membership.
     package func stop(_ id: Int) throws(Obstacle) -> Job {
         let result = try? environment.withState { scheduler, _, conditions in
             Result { () throws(Obstacle) in try scheduler.stop(id, conditions) }
@@ -125,14 +126,16 @@ package struct Executor: Sendable {
 
     // MARK: Vacuum
 
-    /// Compacts those of these volumes that have more than `threshold` of garbage.
+    /// Compacts the given volumes whose garbage ratio exceeds `threshold`.
     ///
-    /// Returns how many it compacted, and those whose servers stayed busy for `queueTimeout`.
+    /// - Returns: The number compacted, and the volumes whose servers stayed busy for
+    ///   `queueTimeout`.
     package func vacuum(
         _ ids: [VolumeID], threshold: Double, isAutomatic: Bool = false,
         queueTimeout: Duration = .seconds(600)
     ) async -> (compacted: Int, busy: [VolumeID]) {
-        // Least live data first: on a full disk they make the room that the others need.
+        // Compact volumes with the least live data first. On a full disk, they free the space that
+        // larger ones need.
         var liveBytes: [(UInt64, VolumeID)] = []
         for start in stride(from: 0, to: ids.count, by: Scheduler.pageLimit) {
             let page = try? environment.withState { _, map, _ in
@@ -208,7 +211,8 @@ package struct Executor: Sendable {
             _ = await changes.inParallel { [environment] change throws(StepError) in
                 try await environment.commit(change)
             }
-            // A new server is recorded at once: a master that is restored without it would not wait for it.
+            // Wake early to record a new server. A master restored from a catalog that lacks the
+            // server would not wait for it to connect.
             let pause = Duration.milliseconds(min(200 + catalog.directories.count, 5000))
             _ = try await environment.wait(within: pause) { _, map, conditions in
                 let isNew = (map.connectedServers.last?.key ?? 0) > (servers.last?.key ?? 0)
@@ -267,7 +271,7 @@ extension Catalog {
 }
 
 extension Scheduler {
-    /// A page of the volumes that report more garbage than the threshold, and where the next page begins.
+    /// Returns the volumes to vacuum in one catalog page, and the first id of the next page.
     fileprivate func vacuumCandidates(
         from first: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
     ) -> (ids: [VolumeID], next: VolumeID?) {

@@ -2,23 +2,25 @@ package import Allocation
 package import Model
 internal import ReplicaControl
 
-/// A server, or one of its directories, that volumes leave for good, and what keeps it from being removed.
+/// The progress of draining a server or directory, and anything that blocks its removal.
 package struct DrainHealth: Sendable {
-    /// `host:port` of the server, and its lasting id.
+    /// The server's `host:port` and persistent id.
     package let url, serverID: String
-    /// `nil` for the whole server.
+    /// The drained directory, or `nil` if the whole server is drained.
     package let directory: DirectoryRow?
-    /// `nil` while the place is disconnected.
+    /// The server, or `nil` while the drained server or directory is disconnected.
     package let server: ServerFacts?
-    /// The marks that stand for this drain.
+    /// The ``DrainMark`` keys of this drain.
     package let marks: [PlaceID]
-    /// The volumes that have yet to leave, ascending, with their bytes.
+    /// The volumes that remain to be moved, with their sizes, in id order.
     package private(set) var volumes: [(id: VolumeID, bytes: UInt64)] = []
-    /// Why some of those cannot leave now.
+    /// The reason for each remaining volume that cannot be moved now.
     package private(set) var stuck: [VolumeID: String] = [:]
-    /// What else keeps it from being removed; the owner adds what only it knows, such as shards.
+    /// Other reasons that removal is unsafe.
+    ///
+    /// The master appends its own, such as remaining shards.
     package var problems: [String] = []
-    /// A job is working there, or the leader does not know every server yet.
+    /// Whether a job is still working on a replica here, or the leader is warming up.
     package private(set) var isBusy = false
 
     private let directories: [PlaceID]
@@ -26,7 +28,7 @@ package struct DrainHealth: Sendable {
     package var bytes: UInt64 { volumes.reduce(0) { $0 &+ $1.bytes } }
     package var isSafeToRemove: Bool { volumes.isEmpty && problems.isEmpty && !isBusy }
 
-    /// Every drain, by address and path.
+    /// Returns the progress of every drain, sorted by address and path.
     package static func all(
         _ map: some ClusterMap, _ scheduler: Scheduler, _ conditions: Conditions
     ) -> [DrainHealth] {
@@ -49,7 +51,7 @@ package struct DrainHealth: Sendable {
         return drains
     }
 
-    /// The drained places, with nothing counted yet.
+    /// Returns the drained servers and directories without examining their volumes.
     package static func places(_ map: some ClusterMap) -> [DrainHealth] {
         let marks = Set(map.drains)
         guard !marks.isEmpty else { return [] }
@@ -125,7 +127,7 @@ package struct DrainHealth: Sendable {
         }
     }
 
-    /// A member has to, and so has a replica that the leader is going to verify and delete.
+    /// Returns whether the drain must wait for a replica to be moved, or verified and deleted.
     private func hasToLeave(_ replica: ReplicaSet.Replica, of volume: VolumeHealth) -> Bool {
         guard volume.set.isLive else { return false }
         guard replica.role != .member else { return true }
@@ -133,7 +135,8 @@ package struct DrainHealth: Sendable {
         switch replica.role {
         case .joining, .excluded: return true
         case .redundant:
-            // A disk that cannot be written keeps it for ever, and nothing needs it.
+            // A redundant replica that cannot be deleted, as on a read-only disk, must not block
+            // the drain forever.
             let errors = volume.note?.errors ?? [:]
             return errors[.drain] == nil && errors[.cleanup] == nil
         default: return false
@@ -172,7 +175,7 @@ package struct DrainHealth: Sendable {
 }
 
 extension ReplicaSet.Replica {
-    /// Why it is not open; `nil` if it is.
+    /// The reason that the replica is not open, or `nil` if it is open.
     package var absenceText: String? {
         guard observed == nil else { return nil }
         guard server != nil else { return "its directory is not connected" }

@@ -1,35 +1,36 @@
 package import Allocation
 package import Model
 
-/// The difference between the catalog and what servers report; what is unknown is not healthy.
+/// The cluster's health report: the differences between the catalog and the servers' heartbeats.
 ///
-/// It goes through every volume, so make it from copies and outside any lock.
+/// An unknown state counts as unhealthy. Building the report visits every volume, so build it from
+/// a snapshot, outside any lock.
 package struct Health: Sendable {
-    /// Volumes that are kept as examples of each kind of issue.
+    /// The maximum number of example volumes kept for each kind of issue.
     package static let exampleLimit = 256
 
     /// The volumes that have one kind of issue.
     package struct Finding: Sendable {
         package fileprivate(set) var count = 0
-        /// The first of them, by id.
+        /// The affected volumes with the lowest ids.
         package fileprivate(set) var examples: [VolumeHealth] = []
-        /// The earliest time since which one of them has lacked a member.
+        /// The earliest time at which an affected volume lost a member.
         package fileprivate(set) var degradedSince: Duration?
     }
 
     package private(set) var findings: [VolumeIssue.Kind: Finding] = [:]
-    /// Volumes that clients may use, lost ones included.
+    /// The number of live volumes, including lost ones.
     package private(set) var volumeCount = 0
-    /// How many volumes each cause keeps in compatibility mode.
+    /// The number of volumes in compatibility mode, by cause.
     package private(set) var compatibility: [CompatibilityCause: Int] = [:]
     /// Connected servers that send no heartbeats.
     package let silentServers: [ServerFacts]
-    /// By address.
+    /// The servers with disconnected directories, sorted by address.
     package private(set) var absentServers: [AbsentServer] = []
-    /// Servers that the last leader knew may still be on their way.
+    /// Whether the new leader is still waiting for known servers to reconnect.
     package let isWarmingUp: Bool
 
-    /// `visit` sees every volume that has an issue, and may see others.
+    /// Builds the report, calling `visit` for at least every volume that has an issue.
     package init(
         _ map: some ClusterMap, _ scheduler: Scheduler, _ conditions: Conditions,
         visit: (VolumeHealth) -> Void = { _ in }
@@ -57,7 +58,7 @@ package struct Health: Sendable {
         !isWarmingUp && silentServers.isEmpty && !findings.keys.contains { $0.severity.isFault }
     }
 
-    /// How many volumes have one of these issues, which must exclude each other.
+    /// Returns the number of volumes with any of these issues, which must be mutually exclusive.
     package func count(_ kinds: VolumeIssue.Kind...) -> Int {
         kinds.reduce(0) { $0 + (findings[$1]?.count ?? 0) }
     }
@@ -84,19 +85,19 @@ extension Health.Finding {
     }
 }
 
-/// The directories that the catalog knows at one address, and that no connected server has.
+/// A server address whose catalog directories are not reported by any connected server.
 ///
-/// It is no fault by itself: the volumes that miss it are.
+/// This is not a fault in itself. The affected volumes are reported separately.
 package struct AbsentServer: Sendable {
     package let url: String
-    /// By path.
+    /// The disconnected directories, sorted by path.
     package let directories: [DirectoryRow]
-    /// Replicas in them that their volumes miss.
+    /// The number of replicas in these directories that their volumes still need.
     package let members: Int
-    /// A server is connected at the address, without these directories: a disk failed or was replaced.
+    /// Whether a server is connected at this address, which means a disk failed or was replaced.
     package let isRunning: Bool
 
-    /// Unix seconds; 0 until a leader has recorded it.
+    /// When the directories were last seen, in Unix seconds; 0 until a leader records it.
     package var lastSeen: UInt64 { directories.map(\.lastSeen).max() ?? 0 }
 
     fileprivate static func all(_ map: some ClusterMap, members: [PlaceID: Int]) -> [AbsentServer] {

@@ -2,9 +2,10 @@ internal import Allocation
 package import Model
 internal import ReplicaControl
 
-/// The commands that end a volume's issues, in the order in which an operator has to give them.
+/// Suggests the commands that resolve a volume's health issues, in the order to run them.
 ///
-/// Status prints them, and the simulated operator runs nothing else, so each is known to work.
+/// Status prints these commands. The simulator's operator runs only these, which tests that they
+/// work.
 package struct Remedies<Map: ClusterMap> {
     private let planner: Planner<Map>
 
@@ -12,7 +13,7 @@ package struct Remedies<Map: ClusterMap> {
         planner = Planner(map: map, conditions: conditions, scheduler: scheduler)
     }
 
-    /// Empty if the issue passes by itself, or no command ends it.
+    /// Returns the commands for an issue; none if it is transient or no command resolves it.
     package func commands(for issue: VolumeIssue, of volume: VolumeHealth) -> [JobRequest] {
         let set = volume.set
         let server = issue.directory.flatMap(set.replica(in:))?.server.key
@@ -40,7 +41,7 @@ package struct Remedies<Map: ClusterMap> {
         }
     }
 
-    /// The command that deletes a replica which its server cannot open, so that it can be copied again.
+    /// Returns the command that deletes an unopenable replica, so that it can be copied again.
     package func removal(ofUnopenable id: VolumeID, on server: ServerKey) -> JobRequest {
         guard let set = ReplicaSet(id, in: planner.map),
             set.replicas.contains(where: { $0.server?.key == server && !$0.hasVanished })
@@ -48,7 +49,7 @@ package struct Remedies<Map: ClusterMap> {
         return .remove(server, set.hasSource ? .proof : .force, isTool: false)
     }
 
-    /// A repair if some server can take the replica.
+    /// Suggests a repair, or a way to make room if no server is eligible for the new replica.
     private func completion(of volume: VolumeHealth) -> [JobRequest] {
         do throws(Obstacle) {
             _ = try planner.plan(.repair, for: volume.set.id)
@@ -58,7 +59,7 @@ package struct Remedies<Map: ClusterMap> {
         return [.repair]
     }
 
-    /// Frees a server that an unlisted replica occupies, or else asks for no more than the members provide.
+    /// Suggests freeing a server that holds an unlisted replica, or else lowering the replication.
     private func makeRoom(in volume: VolumeHealth) -> [JobRequest] {
         let set = volume.set
         for issue in volume.issues where [.uniqueFiles, .stale].contains(issue.kind) {
@@ -77,7 +78,7 @@ package struct Remedies<Map: ClusterMap> {
         return withAllMembers(set, .merge(including: nil)) + [.setReplication(replication)]
     }
 
-    /// A command that needs every member comes after the missing ones were given up.
+    /// Prepends `accept`, which drops missing members, to a command that needs all members.
     private func withAllMembers(_ set: ReplicaSet, _ command: JobRequest) -> [JobRequest] {
         set.missing.isEmpty ? [command] : [.accept(nil), command]
     }

@@ -2,14 +2,14 @@ package import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// How one volume differs from what the catalog says of it.
+/// The health issues of one volume: how its reported replicas differ from the catalog.
 package struct VolumeHealth: Sendable {
-    /// Seconds that the replicas of a volume may take to expire one after the other.
+    /// The tolerated delay between the expiry of a volume's replicas, in seconds.
     private static let expirySlack: Int64 = 60
 
     package let set: ReplicaSet
     package let note: VolumeNote?
-    /// The job that is working on it.
+    /// The volume's running job, if any.
     package let job: Job?
     package private(set) var issues: [VolumeIssue] = []
 
@@ -21,7 +21,9 @@ package struct VolumeHealth: Sendable {
             acceptedID: map.acceptedVolumeID, conditions)
     }
 
-    /// Whether a volume is live, whole and without any issue; neither time nor the scheduler can change that.
+    /// Returns whether a volume is live, fully replicated and free of issues.
+    ///
+    /// The result does not depend on the time or on scheduler state, so it can be cached.
     package static func hasNoIssue(_ set: ReplicaSet, in map: some ClusterMap) -> Bool {
         guard set.isLive, set.isWhole else { return false }
         let anyTime = Conditions(now: .zero, wallSeconds: 0)
@@ -46,14 +48,14 @@ package struct VolumeHealth: Sendable {
             return
         }
         judgeMembership()
-        // A volume that is being created has taken no change yet.
+        // A volume that is being created has no data to check yet.
         guard job?.kind != .create else { return }
         for member in set.members { judge(member) }
         judgeMode()
         judgeOthers()
     }
 
-    /// That of its worst issue; `nil` without one.
+    /// The severity of the worst issue, or `nil` if there is none.
     package var severity: Severity? { issues.map(\.kind.severity).max() }
     package var isHealthy: Bool { !issues.contains { $0.kind.severity.isFault } }
 
@@ -64,7 +66,7 @@ package struct VolumeHealth: Sendable {
         issues.filter { $0.directory == directory }
     }
 
-    /// `nil` unless it has or wants several replicas, and they replicate as SeaweedFS does.
+    /// Why a replicated volume is in compatibility mode, or `nil` if it is not.
     package var compatibilityCause: CompatibilityCause? {
         guard set.isLive, set.row.mode == .compatibility, max(set.wanted, set.members.count) > 1
         else { return nil }
@@ -82,7 +84,9 @@ package struct VolumeHealth: Sendable {
         issues.append(VolumeIssue(kind: kind, directory: replica?.directory, count: count))
     }
 
-    /// One member's word is not enough: a restored disk expires early.
+    /// Returns whether the TTL has run out on all members.
+    ///
+    /// One expired member is not enough, because a replica restored from a backup expires early.
     private func hasExpired(_ conditions: Conditions) -> Bool {
         guard !set.row.ttl.isNone, case let missing = set.missing, !missing.isEmpty,
             missing.allSatisfy({ $0.absence == .expired })
@@ -108,7 +112,7 @@ package struct VolumeHealth: Sendable {
 
     private mutating func judge(_ member: ObservedReplica) {
         let (info, row) = (member.info, set.row)
-        // Such a server is about to report a status.
+        // If such a server has not reported a status yet, its replica counts as inactive.
         let isManaged = set.isManaged && member.server.takesDirectives
         if let status = member.status {
             if status.damagedFiles > 0 { add(.damaged, member, count: UInt64(status.damagedFiles)) }
@@ -143,7 +147,7 @@ package struct VolumeHealth: Sendable {
         add(.compatibility)
     }
 
-    /// Replicas that are no members; without a member there is nothing to compare them with.
+    /// Adds the issues of non-member replicas, provided there is a member to compare them with.
     private mutating func judgeOthers() {
         guard !set.members.isEmpty else { return }
         for replica in set.replicas where replica.role != .member {

@@ -1,8 +1,8 @@
 package import Allocation
 
-/// What an issue does to files, least first.
+/// The impact of an issue on stored files, in ascending order.
 package enum Severity: Sendable, Comparable {
-    /// Nothing: it is intended, or passes by itself.
+    /// No impact: the state is intended or transient.
     case note
     /// Nothing is known to be lost, but something is wrong or unknown.
     case attention
@@ -11,13 +11,13 @@ package enum Severity: Sendable, Comparable {
     /// Some files cannot be read.
     case unreadable
 
-    /// Whether the cluster is unhealthy with it.
+    /// Whether an issue of this severity makes the cluster unhealthy.
     package var isFault: Bool { self != .note }
 }
 
-/// One way in which a volume differs from what the catalog says, or from the ordinary.
+/// A health issue or notable state of a volume or one of its replicas.
 package struct VolumeIssue: Sendable, Hashable {
-    /// Worst first.
+    /// The kinds of issue, most severe first.
     package enum Kind: String, Sendable, CaseIterable {
         /// No replica is open on a connected server.
         case lost
@@ -32,7 +32,7 @@ package struct VolumeIssue: Sendable, Hashable {
         case diverged
         /// A member has hints that wait for replay.
         case hints
-        /// A member took changes outside its epoch.
+        /// A member accepted writes outside its epoch.
         case unreplicatedChanges
         /// The last reconfiguration could not reconcile a member.
         case failing
@@ -40,7 +40,7 @@ package struct VolumeIssue: Sendable, Hashable {
         case silent
         /// A member's server cannot send changes to another member.
         case peerFailure
-        /// A member takes no changes.
+        /// A member is not accepting writes.
         case inactive
         /// The members are about to be compared.
         case unverified
@@ -48,25 +48,25 @@ package struct VolumeIssue: Sendable, Hashable {
         case overReplicated
         /// A member's collection, TTL or replication is not the catalog's.
         case settingsDiffer
-        /// Its id is too far above the others for it to be adopted.
+        /// The volume's id is too far above the cluster's largest id to be adopted.
         case notAdopted
-        /// A member is read-only, and nobody asked for that.
+        /// A member is read-only although no operator marked it.
         case readOnly
-        /// A replica that is no member has files or deletes that the members lack.
+        /// A non-member replica has files or deletes that the members lack.
         case uniqueFiles
-        /// A replica that is no member may have such files.
+        /// A non-member replica has not been compared with the members yet.
         case uncompared
         /// The volume was deleted, and a replica that the catalog does not know has files.
         case orphan
 
-        /// A replica that is no member has nothing that the members need.
+        /// A non-member replica has nothing that the members need.
         case stale
         /// An operator marked a member read-only.
         case marked
         /// A member was not scrubbed within its server's period.
         case scrubOverdue
         case compatibility
-        /// Its TTL has run out.
+        /// The volume's TTL has run out.
         case expired
 
         package var severity: Severity {
@@ -85,9 +85,9 @@ package struct VolumeIssue: Sendable, Hashable {
     }
 
     package var kind: Kind
-    /// The replica that it is about; `nil` for the whole volume.
+    /// The directory of the affected replica, or `nil` if the issue concerns the whole volume.
     package var directory: PlaceID?
-    /// Damaged or unique files, or hints.
+    /// The number of damaged files, unique files or hints, depending on the kind.
     package var count: UInt64 = 0
 }
 
@@ -101,6 +101,6 @@ package enum CompatibilityCause: String, Sendable, CaseIterable {
     case missingMember
     case fingerprints
     case hints
-    /// Nothing but the comparison is left to do.
+    /// The members only remain to be compared.
     case comparison
 }

@@ -2,7 +2,7 @@ package import Allocation
 package import Model
 package import ReplicaControl
 
-/// A volume server, numbered for as long as it stays connected.
+/// Identifies a volume server for the duration of its connection to the leader.
 package typealias ServerKey = Int
 
 /// What the leader knows of the cluster: the catalog, and what connected servers have reported.
@@ -10,24 +10,24 @@ package typealias ServerKey = Int
 /// A server that has announced its stop counts as disconnected.
 package protocol ClusterMap {
     var catalog: Catalog { get }
-    /// The drains, and the replica sets that an earlier release committed.
+    /// The active drains, and the replica sets that an earlier release committed.
     var marks: VolumeHolders { get }
     /// Volumes with higher ids are not adopted yet.
     var acceptedVolumeID: VolumeID { get }
     var volumeSizeLimit: UInt64 { get }
 
-    /// The connected servers, by key.
+    /// The connected servers, sorted by key.
     var connectedServers: [ServerFacts] { get }
     func server(_ key: ServerKey) -> ServerFacts?
-    /// The connected server that can use a directory.
+    /// Returns the connected server that has the directory in service.
     func server(holding directory: PlaceID) -> ServerFacts?
     func capacity(of server: ServerKey, diskType: String) -> Capacity
 
-    /// The open replicas of a volume, by address.
+    /// Returns the open replicas of a volume, sorted by address.
     func replicas(of id: VolumeID) -> [ObservedReplica]
     /// The volumes that are open on a server, ascending.
     func volumes(on server: ServerKey) -> [VolumeID]
-    /// Why a server does not list a volume, if it says.
+    /// Returns the reason that a server reported for not serving a volume, if any.
     func absence(of id: VolumeID, on server: ServerKey) -> Absence?
     /// Whether ``VolumeHealth/hasNoIssue(_:in:)`` is known to hold, so that a report can skip the volume.
     func isKnownHealthy(_ id: VolumeID) -> Bool
@@ -35,26 +35,30 @@ package protocol ClusterMap {
     var uncataloguedVolumes: [VolumeID] { get }
 }
 
-/// Who a connected volume server is.
+/// An immutable description of a connected volume server.
 ///
-/// A class, so that each of its replicas costs one reference. A change makes a new one.
+/// This is a class so that each replica on the server stores only a reference.
 package final class ServerFacts: Sendable {
     package let key: ServerKey
-    /// Its lasting id.
+    /// The server's persistent id.
     package let id: String
     package let address: PeerAddress
-    /// `host:port`, as lookups give it.
+    /// The `host:port` that lookups return.
     package let url: String
     package let location: Location
-    /// Those that it can use; for a server that names none, one that stands for the server.
+    /// The usable data directories.
+    ///
+    /// A server that reports none gets a single entry named after its id.
     package let directories: [DirectoryRow]
-    /// The disk types that it has, `""` for `hdd`, ascending.
+    /// The server's disk types, sorted.
+    ///
+    /// `hdd` is the empty string.
     package let diskTypes: [String]
-    /// It runs a release that reports a ``ReplicaStatus`` for each volume.
+    /// Whether the server accepts directives and reports a ``ReplicaStatus`` for each volume.
     package let takesDirectives: Bool
-    /// It has sent no heartbeat for 15 s.
+    /// Whether the server has sent no heartbeat for 15 s.
     package let isSilent: Bool
-    /// Why it cannot send changes to other servers, by their `host:port`.
+    /// The error for each peer that the server cannot replicate to, keyed by `host:port`.
     package let peerFailures: [String: String]
 
     package init(
@@ -80,22 +84,22 @@ package final class ServerFacts: Sendable {
         self.peerFailures = peerFailures
     }
 
-    /// Whether changes fail between two servers, in either direction.
+    /// Returns whether replication between the two servers fails in either direction.
     package func failsWith(_ other: ServerFacts) -> Bool {
         peerFailures[other.url] != nil || other.peerFailures[url] != nil
     }
 }
 
-/// Room on the disks of one type of a server.
+/// A server's capacity for one disk type.
 package struct Capacity: Sendable, Hashable {
     package var maxVolumes = 0
-    /// Volumes that it would take now: none while it is in maintenance or drained.
+    /// The number of free volume slots; 0 while the server is in maintenance or drained.
     package var freeVolumes = 0
-    /// Bytes of its volumes.
+    /// The total size of the server's volumes.
     package var usedBytes: UInt64 = 0
-    /// `nil` if it does not say.
+    /// The free disk space, or `nil` if the server does not report it.
     package var freeBytes: UInt64?
-    /// It is in maintenance or drained, and takes no part in balancing.
+    /// Whether the server is in maintenance or drained, which excludes it from balancing.
     package var isClosed = false
 
     package init() {}
@@ -108,11 +112,11 @@ package struct ObservedReplica: Sendable {
     package var info: VolumeInfo
     /// `nil` if its server takes no directives, or the catalog is off.
     package var status: ReplicaStatus?
-    /// It appeared while its server was connected: a tool copied or mounted it.
+    /// Whether the replica appeared after its server connected, as when a tool copies or mounts it.
     package var isNew = false
-    /// Its changes wait for the end of a move that an earlier release began.
+    /// Whether writes are paused for a move that an earlier release started.
     package var isHeld = false
-    /// It is read-only because an operator or a tool said so, and for no other reason.
+    /// Whether the replica is read-only solely because an operator or a tool marked it.
     package var isMarkedReadOnly = false
 
     package init(
@@ -124,23 +128,24 @@ package struct ObservedReplica: Sendable {
         self.status = status
     }
 
-    /// It is known to have every acknowledged change.
+    /// Whether the replica is known to have every acknowledged change.
     package var isWitness: Bool { status.map { $0.isWitness && !$0.isIncomplete } ?? false }
 
-    /// How another replica reads it; `nil` if it takes no directives.
+    /// Returns the handle by which peers read this replica, or `nil` if it takes no directives.
     func peer(fence: Epoch? = nil) -> ReplicaPeer? {
         status.map { ReplicaPeer(address: server.address, openID: $0.openID, fence: fence) }
     }
 }
 
-/// The marks under which drains are stored.
+/// The keys under which drains are stored in the masters' replicated state.
 package enum DrainMark {
-    /// That of one directory.
+    /// Returns the key for the drain of one directory.
     package static func directory(_ name: String) -> PlaceID { PlaceID("directory \(name)") }
 
-    /// Those of a whole server; any one of them means that it is drained.
+    /// Returns the keys for the drain of a whole server.
     ///
-    /// Each directory has one, because a server's id changes when its first directory is taken away.
+    /// The server is drained if any of them is stored. There is a key per directory because a
+    /// server's id changes when its first directory is removed.
     package static func server(id: String, directories: [String]) -> [PlaceID] {
         [PlaceID("server \(id)")] + directories.map { PlaceID("server of \($0)") }
     }
@@ -155,9 +160,10 @@ extension ClusterMap {
         return Array(Set(open.filter { !catalog.contains($0) }))
     }
 
-    /// The directories of a volume's members, for lookups before their servers have reported to a new leader.
+    /// Returns the directories of a volume's members, as recorded in the catalog.
     ///
-    /// `nil` if the catalog cannot tell: an adoption has not settled the members, or it lacks their addresses.
+    /// A new leader uses them for lookups until the servers have reported. The result is `nil` if
+    /// the volume is still being adopted or the catalog lacks a member's address.
     package func memberDirectories(of id: VolumeID) -> [DirectoryRow]? {
         let catalog = catalog
         guard catalog.isEnabled, let row = catalog[id], row.stage != .adopting else { return nil }
@@ -166,7 +172,7 @@ extension ClusterMap {
         return members.count == row.members.count ? members.sorted { $0.url < $1.url } : nil
     }
 
-    /// The marks of all drains.
+    /// The ``DrainMark`` keys of all active drains.
     package var drains: [PlaceID] { marks.marks[VolumeHolders.drained] ?? [] }
 
     /// Whether a whole server is being drained.
@@ -177,7 +183,7 @@ extension ClusterMap {
                 .contains(where: drains.contains)
     }
 
-    /// Whether a replica is to leave its server or directory.
+    /// Whether the replica's server or directory is being drained.
     package func isDrained(_ replica: ObservedReplica) -> Bool {
         guard !drains.isEmpty else { return false }
         let directory = replica.server.directories.first { $0.id == replica.directory }

@@ -1,13 +1,13 @@
 internal import Model
 
-/// What sizes and clocks suggest about replicas that cannot be compared by digest.
+/// Heuristics that compare replicas by size and modification time when they have no digests.
 ///
-/// It only ever keeps a replica out of lookups or lets it in again; nothing is deleted on such evidence.
+/// The result only decides whether a replica appears in lookups. It never justifies a deletion.
 enum LegacyEvidence {
-    /// Seconds that the clocks of two servers may differ by.
+    /// The tolerated clock skew between two servers, in seconds.
     private static let clockSlack: Int64 = 10
 
-    /// The members that a full set of other members is ahead of.
+    /// Returns the members that lag behind at least as many members as the replication requires.
     static func stale(in set: ReplicaSet) -> [ObservedReplica] {
         set.members.filter { member in
             set.members.count { isAhead($0.info, of: member.info) } >= set.wanted
@@ -20,8 +20,11 @@ enum LegacyEvidence {
             == (other.compactRevision, other.size, other.files, other.modifiedAtSecond)
     }
 
-    /// Every change makes a replica longer until it is compacted, and one that was compacted more often is ahead
-    /// if it went on: with later files, or with fewer.
+    /// Returns whether `one` appears to have newer changes than `other`.
+    ///
+    /// Between compactions, every change grows the data file. Sizes are not comparable across
+    /// compaction revisions, so there the higher revision is ahead if it also has a later write or
+    /// fewer files.
     private static func isAhead(_ one: VolumeInfo, of other: VolumeInfo) -> Bool {
         let (gap, overflow) = one.modifiedAtSecond.subtractingReportingOverflow(
             other.modifiedAtSecond)

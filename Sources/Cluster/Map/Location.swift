@@ -1,6 +1,6 @@
 package import Model
 
-/// Where a server stands.
+/// The data center and rack of a server.
 package struct Location: Sendable, Hashable {
     package var dataCenter: String
     package var rack: String
@@ -12,7 +12,7 @@ package struct Location: Sendable, Hashable {
 }
 
 extension ReplicaPlacement {
-    /// The setting with the most replicas that these servers provide.
+    /// Creates the setting with the most replicas that these servers can satisfy.
     init(providedBy servers: [Location]) {
         let settings = servers.map { main -> ReplicaPlacement in
             let near = servers.filter { $0.dataCenter == main.dataCenter }
@@ -24,14 +24,14 @@ extension ReplicaPlacement {
         self = settings.max { $0.copies < $1.copies } ?? .single
     }
 
-    /// How many of the wanted places these servers fill at best; ``copies`` if they fill all.
+    /// Returns how many of the required replica positions these servers fill, up to ``copies``.
     ///
-    /// Unlike a yes or no, it shows progress, so a volume can pass through misplaced states.
+    /// A count, unlike a Boolean, lets the planner correct a placement one move at a time.
     package func fit(_ servers: [Location]) -> Int {
         servers.map { fit(servers, main: $0) }.max() ?? 0
     }
 
-    /// The same if the first replica is to be in the rack `main`.
+    /// Returns how many positions the servers fill if the first replica is in the rack `main`.
     func fit(_ servers: [Location], main: Location) -> Int {
         var (inRack, racks, centers) = (0, Set<String>(), Set<String>())
         for server in servers {
@@ -47,7 +47,7 @@ extension ReplicaPlacement {
             + min(centers.count, Int(otherDataCenters))
     }
 
-    /// Whether servers of `pool` can fill the remaining places without making any of `chosen` useless.
+    /// Returns whether servers from `pool` can complete the placement without displacing `chosen`.
     func canComplete(_ chosen: [Location], from pool: [Location]) -> Bool {
         let best = fit(chosen)
         if best == copies { return true }

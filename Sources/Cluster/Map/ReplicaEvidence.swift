@@ -1,18 +1,23 @@
 internal import Allocation
 internal import ReplicaControl
 
-/// What the catalog and the replica files prove about the content of a volume's replicas.
+/// Decides from the catalog and the stored epochs whether a non-member replica is provably stale.
 ///
-/// The gate and status both ask it, so status never calls a replica unneeded that the gate would compare.
+/// A replica is stale if the members have every change that it acknowledged. ``ReplicaGate`` and
+/// the health report share this test, so status never calls a replica unneeded that the gate would
+/// first have to compare.
 struct ReplicaEvidence {
-    /// No volume reaches this epoch, so a stored one above it belongs to another authority.
+    /// An epoch that no volume reaches.
+    ///
+    /// Stored epochs are offset by the catalog's authority, so one that decodes to a larger value
+    /// was stored under another authority.
     private static let epochLimit: Epoch = 1 << 40
 
     let set: ReplicaSet
 
     init(_ set: ReplicaSet) { self.set = set }
 
-    /// The epoch in a replica's file; `nil` if it has none under this authority.
+    /// Returns the epoch in the replica file, or `nil` if none was stored under this authority.
     static func storedEpoch(_ status: ReplicaStatus, authority: UInt64) -> Epoch? {
         let epoch = status.storedEpoch &- authority
         return status.storedEpoch != 0 && epoch < epochLimit ? epoch : nil
@@ -32,7 +37,7 @@ struct ReplicaEvidence {
         self.set.replicas.lazy.compactMap(\.observed).map(newestEpoch).max() ?? 0
     }
 
-    /// Only a catalog that was restored from a backup is behind a replica.
+    /// Whether a replica has a newer epoch than the catalog, which implies a restored catalog.
     var isCatalogOutdated: Bool { newestEpoch > self.set.row.epoch }
 
     /// Whether a connected member has every change that former members have acknowledged.
@@ -52,7 +57,7 @@ struct ReplicaEvidence {
         guard !isCatalogOutdated else { return false }
         if let replica {
             guard let status = replica.status, !status.isOutsideCatalog else { return false }
-            // It was a member under other masters, of which this catalog knows nothing.
+            // An epoch from another authority means a history that this catalog does not know.
             let stored = ReplicaEvidence.storedEpoch(status, authority: set.authority)
             guard status.storedEpoch == 0 || stored != nil else { return false }
         }
@@ -65,7 +70,7 @@ struct ReplicaEvidence {
 
     func provesStale(_ replica: ObservedReplica) -> Bool { provesStale(replica.directory, replica) }
 
-    /// The open replicas that are no members, and that may have changes which the members lack.
+    /// The open non-member replicas that may have changes which the members lack.
     var unproven: [ObservedReplica] {
         self.set.replicas.filter { $0.role != .member }.compactMap(\.observed).filter {
             !provesStale($0)
@@ -74,23 +79,24 @@ struct ReplicaEvidence {
 }
 
 extension ReplicaStatus {
-    /// Whether it took changes by itself, or its files came from another directory, so that no role describes it.
+    /// Whether the replica's catalog role is unreliable, because it accepted unreplicated changes
+    /// or its files came from another directory.
     var isOutsideCatalog: Bool { hasUnreplicatedChanges || movedFrom != 0 }
 
-    /// Whether nothing shows that a member's files are those that were last activated in its directory.
+    /// Whether a member's files may have been swapped for others since its last activation.
     var mayBeForeign: Bool {
         !isWitness && !isEarlierRelease && (movedFrom != 0 || storedEpoch == 0)
     }
 }
 
 extension VolumeRow {
-    /// Makes the members' activation out of date, so that they are reconfigured.
+    /// Invalidates the members' current epoch, which triggers a reconfiguration.
     mutating func endEpoch() {
         epoch += 1
         memberEpoch = epoch
     }
 
-    /// The directories whose role says that the members have all that they have.
+    /// The directories of former members, whose changes the current members are presumed to have.
     var formerMembers: [PlaceID] {
         replicas.filter { [.excluded, .redundant, .retired].contains($0.role) }.map(\.directory)
     }
@@ -99,9 +105,10 @@ extension VolumeRow {
         for directory in formerMembers { self[directory] = nil }
     }
 
-    /// Goes on without the members that are missing from `set`.
+    /// Drops the missing members, so that the volume can continue without them.
     ///
-    /// Without a witness they and all former members may have changes that the others lack.
+    /// If no witness remains, they and all former members become unlisted, because they may have
+    /// changes that the remaining members lack.
     mutating func abandonMissing(of set: ReplicaSet) {
         let hasWitness = mode == .epochs && set.responsive.contains(where: \.isWitness)
         for member in set.missing { self[member.directory] = .excluded }

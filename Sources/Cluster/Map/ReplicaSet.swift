@@ -2,38 +2,42 @@ package import Allocation
 package import Model
 package import ReplicaControl
 
-/// The replicas of one volume: the catalog's row beside what servers report.
+/// The replicas of one volume: its catalog row joined with the servers' heartbeats.
 ///
-/// Lookups, assigns, the scheduler and health all judge a volume by this.
+/// Lookups, assigns, the scheduler and the health report all use this view. A member is a replica
+/// that the catalog lists as in sync. A witness is a member that was activated since it was opened,
+/// so its disk cannot have been rolled back.
 package struct ReplicaSet: Sendable {
-    /// One directory that has the volume, or should.
+    /// A directory that holds the volume, or that the catalog expects to hold it.
     package struct Replica: Sendable {
         package var directory: PlaceID
-        /// `nil` for an unlisted replica, as one copied by hand.
+        /// The catalog role, or `nil` for an unlisted replica, such as one copied by hand.
         package var role: CatalogReplica.Role?
-        /// `nil` unless it is open on a connected server.
+        /// The reported state, or `nil` unless the replica is open on a connected server.
         package var observed: ObservedReplica?
-        /// `nil` while its directory is disconnected.
+        /// The directory's server, or `nil` while the directory is disconnected.
         package var server: ServerFacts?
         package var absence: Absence?
 
-        /// Its directory is connected, and has no trace of it.
+        /// Whether the directory is connected but has no trace of the replica.
         package var hasVanished: Bool { observed == nil && server != nil && absence == nil }
     }
 
-    /// The catalog's row, with what the adoption is about to add; its revision is 0 if there is none yet.
+    /// The catalog row, including members that adoption has yet to commit.
+    ///
+    /// Its revision is 0 if the volume is not in the catalog yet.
     package let row: VolumeRow
-    /// Whether that differs from the catalog.
+    /// Whether ``row`` differs from the committed row.
     let isProvisional: Bool
     /// Whether the catalog is on; otherwise no replica takes directives.
     package let isManaged: Bool
     let authority: UInt64
-    /// Observed ones first, by address.
+    /// The open replicas, sorted by address, followed by the absent ones.
     package let replicas: [Replica]
     /// The members that are open on connected servers, by address.
     package let members: [ObservedReplica]
 
-    /// `nil` if neither the catalog nor any server knows the volume.
+    /// Returns `nil` if neither the catalog nor any server knows the volume.
     package init?(_ id: VolumeID, in map: some ClusterMap) {
         let (isManaged, authority) = (map.catalog.isEnabled, map.catalog.authority)
         var observed = map.replicas(of: id)
@@ -65,7 +69,7 @@ package struct ReplicaSet: Sendable {
         members = row.stage == .deleted ? [] : observed.filter { row[$0.directory] == .member }
     }
 
-    /// The row of a volume that servers have and the catalog lacks.
+    /// Builds the initial row for a volume that servers report but the catalog lacks.
     private static func firstRow(
         _ observed: [ObservedReplica], _ marks: VolumeHolders, _ authority: UInt64
     )
@@ -87,8 +91,10 @@ package struct ReplicaSet: Sendable {
         return row
     }
 
-    /// Makes members of the replicas that need no proof: those of a volume that is being adopted, and those that
-    /// a tool has made on a server that the leader cannot direct.
+    /// Adds replicas as members in the two cases that need no reconciliation.
+    ///
+    /// Either the volume is being adopted, or a tool has created the replica on a server that takes
+    /// no directives.
     private static func admit(
         _ observed: [ObservedReplica], to row: inout VolumeRow, _ marks: VolumeHolders
     ) {
@@ -107,37 +113,39 @@ package struct ReplicaSet: Sendable {
     }
 
     package var id: VolumeID { row.id }
-    /// How many replicas it should have.
+    /// The number of replicas that the replication setting requires.
     package var wanted: Int { row.replication.copies }
-    /// Whether clients may use it: it is neither being created nor deleted.
+    /// Whether clients may use the volume, which is neither being created nor deleted.
     package var isLive: Bool { row.stage == .adopting || row.stage == .established }
 
     /// The members that are not open on a connected server.
     package var missing: [Replica] { replicas.filter { $0.role == .member && $0.observed == nil } }
-    /// The absent replicas whose return would help: members, and excluded ones while their places are open.
+    /// The missing members and, if there are too few members, the disconnected excluded replicas.
     package var awaited: [Replica] {
         let hasOpenPlace = !members.isEmpty && row.members.count < wanted
         return missing
             + replicas.filter { hasOpenPlace && $0.role == .excluded && $0.server == nil }
     }
 
-    /// Whether a member's server has not said yet if it has the replica.
+    /// Whether a member's server is disconnected or still opening the replica.
     package var hasUnreportedMember: Bool {
         missing.contains { $0.server == nil || $0.absence == .opening }
     }
 
-    /// Whether it has all the members it should, and they are connected.
+    /// Whether the volume has enough members and all of them are connected.
     package var isWhole: Bool { members.count >= wanted && !hasMissing }
 
     private var hasMissing: Bool { replicas.contains { $0.role == .member && $0.observed == nil } }
 
-    /// Open replicas that jobs have left, and that the leader catches up or deletes if they pass the ``ReplicaGate``.
+    /// The open non-member replicas left behind by jobs.
+    ///
+    /// The leader catches them up or deletes them once they pass the ``ReplicaGate``.
     package var leftovers: [ObservedReplica] {
         replicas.filter { [.joining, .excluded, .redundant].contains($0.role) }
             .compactMap(\.observed)
     }
 
-    /// Open replicas that only an operator deletes.
+    /// The open unlisted and retired replicas, which only an operator may delete.
     package var unlisted: [ObservedReplica] {
         replicas.filter { $0.role == nil || $0.role == .retired }.compactMap(\.observed)
     }
@@ -150,7 +158,7 @@ package struct ReplicaSet: Sendable {
         replicas.first { $0.directory == directory }?.observed
     }
 
-    /// The members that can be expected to answer.
+    /// The members whose servers are sending heartbeats.
     var responsive: [ObservedReplica] { members.filter { !$0.server.isSilent } }
 
     /// Whether every connected member can take part in the epoch protocol.
@@ -164,13 +172,15 @@ package struct ReplicaSet: Sendable {
             || !responsive.isEmpty && responsive.count == row.members.count
     }
 
-    /// Members that an epoch needs to take changes: with one, a rolled-back disk would lose them.
+    /// The number of members required to accept writes.
+    ///
+    /// A replicated volume needs two, so that one rolled-back disk cannot lose acknowledged writes.
     var quorum: Int { row.mode == .single ? 1 : min(2, wanted) }
 
-    /// Whether a member takes changes as the catalog says.
+    /// Returns whether a member accepts writes in the mode and epoch that the catalog records.
     package func isActive(_ member: ObservedReplica) -> Bool {
         guard let status = member.status else { return row.mode != .epochs }
-        // Its replica file gets the new directory with an activation.
+        // A moved replica needs an activation to record its new directory in its replica file.
         guard status.movedFrom == 0 else { return false }
         switch row.mode {
         case .single: return status.phase == .single
@@ -181,12 +191,12 @@ package struct ReplicaSet: Sendable {
         }
     }
 
-    /// Whether every member is connected and takes changes.
+    /// Whether every member is connected and accepts writes.
     package var isActive: Bool {
         !members.isEmpty && missing.isEmpty && members.allSatisfy(isActive)
     }
 
-    /// Whether all its open replicas are active members, so that no client waits for the scheduler's check.
+    /// Whether all open replicas are active members, so that checking the volume is not urgent.
     package var isUndisturbed: Bool {
         guard row.stage == .established, !isProvisional, !members.isEmpty else { return false }
         return members.count == replicas.count { $0.observed != nil }
@@ -196,15 +206,17 @@ package struct ReplicaSet: Sendable {
             }
     }
 
-    /// Whether the members stand where the replication wants them, as far as there are members.
+    /// Whether the connected members are in the racks and data centers that the replication
+    /// requires.
     package var isWellPlaced: Bool {
         row.replication.fit(members.map(\.server.location)) == min(members.count, wanted)
     }
 
-    /// The replicas that lookups name, a silent server last.
+    /// The replicas that lookups return, with unresponsive servers last.
     ///
-    /// Without a member, unlisted replicas on servers that take no directives are named, as SeaweedFS would name them.
-    /// They are one too few, so that they take no replicated changes.
+    /// If no member is connected, this falls back to unlisted replicas on servers that take no
+    /// directives, as SeaweedFS would. The fallback lists fewer replicas than a replicated volume
+    /// requires, so that writes to it are rejected.
     package var lookup: [ObservedReplica] {
         guard isLive else { return [] }
         guard members.isEmpty else {
@@ -219,16 +231,16 @@ package struct ReplicaSet: Sendable {
             }.prefix(max(1, wanted - 1)))
     }
 
-    /// Whether its replicas allow assigning new files to it.
+    /// Whether new files may be assigned to the volume.
     ///
-    /// A reconfiguration does not count against it: changes wait for that.
+    /// A reconfiguration does not prevent assigns, because writes wait for it to finish.
     package var isAssignable: Bool {
         isLive && members.count == wanted && !hasMissing
             && members.allSatisfy { !$0.server.isSilent && $0.status?.standby ?? 0 == 0 }
             && !members.contains { failingPeer(of: $0) != nil }
     }
 
-    /// Another member to which a member's server cannot send changes.
+    /// Returns another member that this member's server cannot replicate to, if any.
     package func failingPeer(of member: ObservedReplica) -> ObservedReplica? {
         let failures = member.server.peerFailures
         return failures.isEmpty ? nil : members.first { failures[$0.server.url] != nil }

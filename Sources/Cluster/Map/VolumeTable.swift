@@ -1,21 +1,21 @@
-/// A dictionary by volume id that has no slow step, however large it is.
+/// A dictionary keyed by volume id that avoids long pauses when it grows or is copied.
 ///
-/// It lies in pages of 64 ids. So it never rehashes its values, and a write after a copy copies one page and the
-/// list of pages.
+/// Values are stored in pages of 64 ids. Growth rehashes only the pages, and copy-on-write copies
+/// only one page and the page table.
 @usableFromInline
 package struct VolumeTable<Value: Sendable>: Sendable {
     @usableFromInline
     struct Page: Sendable {
         /// A bit for each id that has a value.
         @usableFromInline var present: UInt64 = 0
-        /// By id.
+        /// The values that are present, in id order.
         @usableFromInline var values: [Value] = []
 
         @inlinable init() {}
 
         @inlinable func position(_ bit: UInt64) -> Int { (present & (bit - 1)).nonzeroBitCount }
 
-        /// Returns how many values it has gained.
+        /// Sets or removes a value, and returns the change in the number of values.
         @inlinable mutating func set(_ value: Value?, at bit: UInt64) -> Int {
             let position = position(bit)
             let before = values.count
@@ -57,7 +57,7 @@ package struct VolumeTable<Value: Sendable>: Sendable {
         set { self[id] = newValue }
     }
 
-    /// Ascending.
+    /// The ids in ascending order.
     @inlinable package var keys: [UInt32] {
         var keys: [UInt32] = []
         keys.reserveCapacity(total)
@@ -71,7 +71,7 @@ package struct VolumeTable<Value: Sendable>: Sendable {
         return keys
     }
 
-    /// In an order that differs between processes.
+    /// The values, in an order that differs between processes.
     @inlinable package var values: FlattenSequence<[[Value]]> {
         pages.values.map(\.values).joined()
     }

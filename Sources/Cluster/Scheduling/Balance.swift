@@ -1,20 +1,20 @@
 internal import Allocation
 internal import Model
 
-/// What a server has, and what it should have, of one disk type.
+/// A server's actual and target disk usage for one disk type.
 package struct ServerShare: Sendable {
     package let server: ServerFacts
     package let diskType: String
-    /// Bytes of its volumes, when all moves under way are over.
+    /// The total size of the server's volumes once all running moves have finished.
     package var bytes: Double
-    /// Bytes that it could have.
+    /// The used plus the free bytes.
     package let capacity: Double
-    /// Its part of the bytes of its data center, by what it could have.
+    /// The target usage: the data center's bytes, divided among servers in proportion to capacity.
     package var wanted: Double = 0
 
     var excess: Double { bytes - wanted }
 
-    /// The largest difference of a server from what it should have, as a share of that.
+    /// Returns the largest relative deviation of any server from its target usage.
     package static func spread(_ shares: [ServerShare]) -> Double {
         shares.map { $0.wanted > 0 ? abs($0.excess) / $0.wanted : 0 }.max() ?? 0
     }
@@ -57,10 +57,10 @@ package struct ServerShare: Sendable {
         return shares
     }
 
-    /// How much better it is when `bytes` go to `target`; not positive when it is not.
+    /// Returns how much moving `bytes` to `target` improves the balance; positive if it helps.
     ///
-    /// Every move makes the sum of the squares of the servers' excess smaller, each divided by its capacity. So no
-    /// volume goes back where it came from, unless others grew meanwhile.
+    /// The gain is the reduction in the sum of `excess² / capacity` over all servers. Every move
+    /// lowers that sum, so a volume cannot move back unless other volumes have grown.
     func gain(moving bytes: Double, to target: ServerShare) -> Double {
         let slope = 2 * (excess / capacity - target.excess / target.capacity)
         return bytes * (slope - bytes * (1 / capacity + 1 / target.capacity))
@@ -69,20 +69,20 @@ package struct ServerShare: Sendable {
 
 /// Moves volumes, one at a time and never between data centers, until servers use equal shares of their disks.
 package struct Balance: Sendable {
-    /// The spread from which on it begins by itself, and that with which it ends.
+    /// The spreads at which automatic balancing starts and stops.
     private static let begin = 0.2
     private static let end = 0.05
-    /// How long a volume that it moved stays, however others grow.
+    /// The minimum time before the same volume is moved again.
     private static let restTime = Duration.seconds(600)
 
-    /// Moves that are weighed in one call, beyond those between its first two servers.
+    /// The number of candidate moves after which a search yields, checked between server pairs.
     private static let searchLimit = 1024
 
-    /// Where the search for a move goes on, by the servers' ranks.
+    /// The position at which an interrupted search resumes, as indices into the sorted servers.
     private struct Search {
         var source = 0
         var target = 0
-        /// A move that would help had to wait.
+        /// Whether a useful move was skipped because its volume or servers were busy.
         var isBusy = false
         var isInterrupted = false
     }
@@ -96,7 +96,7 @@ package struct Balance: Sendable {
     private var moved: [VolumeID: Duration] = [:]
 
     private var search = Search()
-    /// When a search that was interrupted goes on.
+    /// When to resume an interrupted search.
     private(set) var resumeAt: Duration?
 
     package var isRunning: Bool { isWanted || !diskTypes.isEmpty }
@@ -147,13 +147,13 @@ package struct Balance: Sendable {
         var all: [String] { Set(map.connectedServers.flatMap(\.diskTypes)).sorted() }
         if isWanted { (isWanted, diskTypes) = (false, all) }
         guard let interval = planner.scheduler.settings.balanceInterval else { return }
-        // Not at once: a new leader may not know every server.
+        // Delay the first comparison, because a new leader may not know every server yet.
         let due = nextComparison ?? now + interval
         nextComparison = due <= now ? now + interval : due
         guard due <= now else { return }
         for type in all where !diskTypes.contains(type) {
             let shares = ServerShare.all(type, map, planner.scheduler)
-            // Less than a volume is not worth a move.
+            // An excess of less than one volume is not worth a move.
             if ServerShare.spread(shares) > Balance.begin,
                 shares.map(\.excess).max() ?? 0 >= Double(map.volumeSizeLimit)
             {
@@ -162,7 +162,7 @@ package struct Balance: Sendable {
         }
     }
 
-    /// The move that helps most, from the fullest server that has one.
+    /// Returns the best move off the fullest server that has a useful one.
     private func bestMove(
         _ shares: [ServerShare], _ planner: Planner<some ClusterMap>, _ search: inout Search
     ) -> Job? {
@@ -176,7 +176,7 @@ package struct Balance: Sendable {
                 $1.excess < 0 && $1.server.takesDirectives
                     && $1.server.location.dataCenter == source.server.location.dataCenter
             }
-            // A look at a server costs far less than one at a volume.
+            // Examining a server is charged as 1/64 of examining a volume.
             weighed += ordered.count / 64
             guard weighed < Balance.searchLimit else {
                 search.isInterrupted = true
@@ -234,6 +234,6 @@ extension Planner {
 }
 
 extension Scheduler {
-    /// Balances now, whatever the spread.
+    /// Starts balancing even if the spread is below the automatic threshold.
     package mutating func requestBalance() { balance.request() }
 }

@@ -2,14 +2,14 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// Brings a row in line with facts that need no proof.
+/// Catalog updates that follow directly from heartbeats and timers, without contacting a replica.
 extension Checker {
-    /// How long a volume stays open to further replicas once it has enough: every server has reported by then.
+    /// How long adoption stays open after enough replicas appeared, so that all servers can report.
     private static var adoptionTime: Duration { .seconds(40) }
-    /// How long the request for a replica may be on its way after its job has ended.
+    /// How long a request to create a replica may still be in flight after its job has ended.
     private static var joiningTime: Duration { .seconds(30) }
 
-    /// The write that the volume's row needs, if any.
+    /// Returns the catalog change that the volume's row needs, if any.
     mutating func bookkeeping() -> CatalogChange? {
         var row = set.row
         guard !ReplicaEvidence(set).isCatalogOutdated else { return .put(caughtUpRow) }
@@ -31,7 +31,9 @@ extension Checker {
         return row != set.row || set.isProvisional ? .put(row) : nil
     }
 
-    /// The row of a catalog that was restored from a backup, without the roles that may have changed since.
+    /// The corrected row after the catalog was restored from a backup.
+    ///
+    /// Its epoch is above every replica's, and roles that may have changed since are dropped.
     private var caughtUpRow: VolumeRow {
         let evidence = ReplicaEvidence(self.set)
         let (newest, witnesses) = (evidence.newestEpoch, self.set.members.filter(\.isWitness))
@@ -54,9 +56,10 @@ extension Checker {
         return row
     }
 
-    /// Ends the role of a replica that has taken changes by itself, or is another one than the row means.
+    /// Unlists replicas that accepted unreplicated changes or whose files were replaced.
     ///
-    /// The replica forgets both when it restarts or is notified, and the catalog does not.
+    /// The catalog must record this, because a replica forgets both facts when it restarts or is
+    /// notified.
     private func unlistStrangers(_ row: inout VolumeRow) {
         for replica in set.replicas {
             guard let observed = replica.observed else { continue }
@@ -68,7 +71,8 @@ extension Checker {
                     && observed.status.map { $0.isOutsideCatalog && !note.isOutdated($0) } == true
             if isStranger { row[replica.directory] = nil }
         }
-        // The other members would overwrite files that were put into a member's directory from elsewhere.
+        // Unlist a member whose files came from another server, or reconciliation would overwrite
+        // them.
         guard row.mode == .epochs, row.stage == .established else { return }
         let strangers = set.members.filter(hasFilesOfAnotherServer)
         guard !strangers.isEmpty, strangers.count < row.members.count else { return }
@@ -83,7 +87,10 @@ extension Checker {
         return map.catalog.directories[PlaceID(bits: status.movedFrom)]?.url != replica.server.url
     }
 
-    /// A creation that lost its job has handed out no file id, so what it made can go.
+    /// Resolves an interrupted creation.
+    ///
+    /// No file id was assigned yet, so the volume is deleted. If it has files anyway, it is
+    /// adopted.
     private func endCreation(_ row: inout VolumeRow) {
         guard row.stage == .creating else { return }
         if set.replicas.contains(where: { $0.observed?.info.fileCount ?? 0 > 0 }) {
@@ -115,11 +122,12 @@ extension Checker {
         if let status = replica.status, !status.isEarlierRelease {
             return status.movedFrom == member.directory.bits
         }
-        // Without a replica file, only a server that has lost the member in the same step can have moved it.
+        // Without a replica file, assume a move only if the member's directory is still connected
+        // on the same server.
         return member.server?.key == replica.server.key
     }
 
-    /// Follows what tools and operators did where the leader could not be asked.
+    /// Records changes that tools and operators made without going through the leader.
     private func followTools(_ row: inout VolumeRow) {
         for member in set.missing {
             let successor = set.unlisted.first { replica in
@@ -129,19 +137,19 @@ extension Checker {
             if let successor {
                 (row[member.directory], row[successor.directory]) = (nil, .member)
             } else if set.members.contains(where: { $0.server.key == member.server?.key }) {
-                // An adoption has admitted its successor already.
+                // Adoption has already admitted the replica under its new directory.
                 row[member.directory] = nil
             } else if member.absence == .removed, running == nil {
                 row[member.directory] = nil
             }
         }
-        // An operator has renamed its files.
+        // An operator may have renamed the volume's files to another collection.
         if set.missing.isEmpty, let name = set.members.first?.info.collection,
             set.members.allSatisfy({ $0.info.collection.isExactly(name) })
         {
             row.collection = name
         }
-        // A tool has moved it to another tier.
+        // A tool may have moved the volume to another disk type.
         let types = Set(set.members.map { DiskTypeName.inner($0.info.diskType) })
         if types.count == 1, let type = types.first { row.diskType = type }
         if row.members != set.row.members, row.mode == .epochs { row.endEpoch() }
@@ -154,7 +162,7 @@ extension Checker {
         }
     }
 
-    /// Whether its TTL has run out on every member, or must have while that was away.
+    /// Whether every member has expired or has been disconnected for longer than the TTL.
     private var hasExpired: Bool {
         guard !set.row.ttl.isNone, set.members.isEmpty else { return false }
         return set.missing.allSatisfy { member in
@@ -166,7 +174,7 @@ extension Checker {
         }
     }
 
-    /// Takes over a replication that a tool has set on the replicas.
+    /// Adopts a replication setting that a tool has configured directly on the replicas.
     private func followReplication(_ row: inout VolumeRow) {
         var setting = set.members.compactMap(\.status?.configured).first
         if setting == nil, row.mode != .epochs, !set.takesDirectives, set.missing.isEmpty,
@@ -183,7 +191,7 @@ extension Checker {
         if row.members.count >= row.replication.copies { row.isResizing = false }
     }
 
-    /// Ends an adoption, or the wait for a member without which no content can be chosen.
+    /// Completes an adoption and drops missing members, once their timeouts have passed.
     private mutating func endWaiting(_ row: inout VolumeRow) {
         if row.stage == .adopting {
             note.completeSince = set.isWhole ? note.completeSince ?? now : nil
@@ -198,7 +206,8 @@ extension Checker {
         } else {
             note.completeSince = nil
         }
-        // With a source, a repair replaces the missing member, unless the volume has enough without it.
+        // If an up-to-date source exists, keep the missing member until a repair replaces it,
+        // unless the volume has enough members without it.
         let enough = row.mode == .compatibility || set.hasSource ? set.wanted : set.quorum
         if !set.missing.isEmpty, set.responsive.count >= enough, isOverdue() {
             row.abandonMissing(of: set)

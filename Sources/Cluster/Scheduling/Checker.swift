@@ -2,9 +2,9 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// Finds the one thing that a volume needs most.
+/// Checks one volume and picks its most urgent job.
 ///
-/// It looks only at the catalog and at observations, so any leader takes up what another one left.
+/// Decisions rest on the catalog and heartbeats, so a new leader resumes any unfinished work.
 struct Checker<Map: ClusterMap> {
     /// How long servers get to reach a new leader before a member counts as missing.
     static var reconnectTime: Duration { .seconds(1) }
@@ -20,7 +20,7 @@ struct Checker<Map: ClusterMap> {
 
     mutating func nextJob() -> Job? {
         keepTime()
-        // An outdated catalog is judged by all its members, so they get the warm-up to report.
+        // Correcting a restored catalog needs every member's epoch, so wait during the warm-up.
         if ReplicaEvidence(set).isCatalogOutdated, awaitsLateMember() { return nil }
         if let change = bookkeeping() { return job(.record, [.record(change)]) }
         if needsReconfiguration(), let job = job(.reconfigure, [.reconfigure(MemberChange())]) {
@@ -55,7 +55,8 @@ struct Checker<Map: ClusterMap> {
         note.failing.removeAll { [set] id in
             set.members.first { $0.directory == id }.map(set.isActive) ?? true
         }
-        // Nothing could replace them, and it may have been their source that failed.
+        // If every member is failing, none can replace another, and the fault may have been in
+        // their source. Clear the list to retry them all.
         if set.responsive.allSatisfy({ note.failing.contains($0.directory) }) { note.failing = [] }
         let isDegraded = set.isLive && (!set.isWhole || !note.failing.isEmpty)
         note.degradedSince = isDegraded ? note.degradedSince ?? now : nil
@@ -74,7 +75,7 @@ struct Checker<Map: ClusterMap> {
         _ = note.hasReached(now + .seconds(obstacle.kind == .busy ? 1 : 2), now: now)
     }
 
-    /// A job, unless its kind has to back off.
+    /// Returns a new job, or `nil` while jobs of this kind are backing off.
     private mutating func job(_ kind: Job.Kind, _ steps: [Step], load: Load = .light) -> Job? {
         note.mayTry(kind, now: now) ? Job(kind, set, steps, load: load) : nil
     }
@@ -86,13 +87,14 @@ struct Checker<Map: ClusterMap> {
         return note.hasReached(since + delay, now: now) && !awaitsLateMember()
     }
 
-    /// Whether a missing member may yet report to a new leader, and so must not lose its place.
+    /// Returns whether a missing member may still report to the new leader and must not be
+    /// replaced.
     private mutating func awaitsLateMember() -> Bool {
         planner.conditions.isWarmingUp && set.hasUnreportedMember
             && !note.hasReached(now + .seconds(1), now: now)
     }
 
-    // MARK: Keeping it running
+    // MARK: Availability
 
     private mutating func needsReconfiguration() -> Bool {
         guard set.isManaged, set.isLive, !set.responsive.isEmpty else { return false }
@@ -106,7 +108,7 @@ struct Checker<Map: ClusterMap> {
     private mutating func isAdoptionDue() -> Bool {
         guard running == nil, set.canLeaveCompatibility else { return false }
         guard set.row.hasDiverged else { return true }
-        // An operator or a tool may have made them equal.
+        // Recheck diverged members periodically, since an operator or a tool may have fixed them.
         let due = note.nextComparison ?? now + .seconds(600)
         note.nextComparison = due
         guard note.hasReached(due, now: now) else { return false }
@@ -114,12 +116,12 @@ struct Checker<Map: ClusterMap> {
         return true
     }
 
-    /// What replicas that take no changes should be told, and have not been.
+    /// Returns the standby notices that inactive replicas have not received yet.
     private mutating func notices() -> [PlaceID: Standby] {
         guard set.isManaged, set.row.stage != .creating else { return [:] }
         var notices: [PlaceID: Standby] = [:]
         for replica in set.replicas {
-            // A notice would use up the epoch in which it is about to be fenced.
+            // Skip a replica being removed: a notice would consume the epoch needed to fence it.
             if case .remove(replica.directory, _) = running?.step { continue }
             guard let observed = replica.observed, let status = observed.status,
                 !observed.server.isSilent, observed.server.key != running?.target?.key,
@@ -144,13 +146,14 @@ struct Checker<Map: ClusterMap> {
         let witnesses = set.responsive.filter { $0.isWitness && $0.directory != replica.directory }
         var notice = Standby(isMember: true, witnesses: witnesses.map(\.server.url))
         guard !set.hasSource || set.responsive.count < set.quorum else {
-            // It is about to be reconfigured; only after a failure do its reads need a witness meanwhile.
+            // A reconfiguration is imminent. Redirect reads to a witness only if the last one
+            // failed.
             return note.errors[.reconfigure] == nil ? nil : notice
         }
         if !set.missing.contains(where: { $0.absence == .opening }),
             note.hasReached(Checker.reconnectTime, now: now)
         {
-            // SeaweedFS's wording, which clients know.
+            // Keep SeaweedFS's wording, which clients recognize.
             notice.reason =
                 "writable replication locations [\(set.responsive.count)] is less than volume "
                 + "\(set.id) replication copy count [\(max(set.wanted, set.row.members.count))]"
@@ -158,7 +161,7 @@ struct Checker<Map: ClusterMap> {
         return notice
     }
 
-    // MARK: Enough replicas
+    // MARK: Redundancy
 
     private mutating func redundancy() throws(Obstacle) -> Job? {
         let sound = set.members.count - note.failing.count
@@ -171,13 +174,14 @@ struct Checker<Map: ClusterMap> {
         return try planner.repair(set)
     }
 
-    // MARK: Everything else
+    // MARK: Maintenance
 
     private mutating func deletion() -> Job? {
         guard set.row.stage == .deleted else { return nil }
         let steps = set.replicas.compactMap { replica -> Step? in
             if replica.role == nil || replica.role == .retired {
-                // Created after its timeout. One with files was put here by an operator.
+                // An empty replica comes from a creation that completed after its timeout. A
+                // replica with files was put here by an operator, and is kept.
                 return replica.observed?.info.fileCount == 0
                     ? .remove(replica.directory, .ifEmpty) : nil
             }
@@ -228,7 +232,9 @@ struct Checker<Map: ClusterMap> {
         return job
     }
 
-    /// A volume with a TTL goes when its last file expires; one that never had a file would stay for ever.
+    /// Returns a job that deletes a TTL volume which has stayed empty.
+    ///
+    /// TTL volumes normally expire with their last file, so an unused one would remain forever.
     private mutating func expiry() -> Job? {
         let haveOthersExpired =
             !set.members.isEmpty && !set.missing.isEmpty
@@ -262,7 +268,7 @@ struct Checker<Map: ClusterMap> {
 }
 
 extension ReplicaSet {
-    /// Whether nothing but a comparison of its members keeps it in compatibility mode.
+    /// Whether the volume can leave compatibility mode as soon as its members compare equal.
     var canLeaveCompatibility: Bool {
         takesDirectives && missing.isEmpty && responsive.count == members.count
             && (members.count >= wanted || row.stage == .established && !members.isEmpty)

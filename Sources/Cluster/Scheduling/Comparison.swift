@@ -2,9 +2,11 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// The result of comparing one replica with the members, which holds while the same replicas stay open.
+/// The cached result of comparing a replica with the members, valid until any of them is reopened.
 struct Comparison: Sendable {
-    /// One life of a replica: a disk that is swapped or restored begins another.
+    /// Identifies one opening of a replica.
+    ///
+    /// Swapping or restoring a disk changes it.
     private struct Life: Equatable {
         let directory: PlaceID
         let server: ServerKey
@@ -17,7 +19,7 @@ struct Comparison: Sendable {
         }
     }
 
-    /// Files and deletes that no member has.
+    /// The number of files and deletes that no member has.
     let uniqueFiles: UInt64
     private let lives: [Life]
     private let size: UInt64
@@ -28,7 +30,10 @@ struct Comparison: Sendable {
         size = replica.info.size
     }
 
-    /// A replica that takes no directives, or that a tool writes to, may have got files since.
+    /// Returns whether the result is still valid.
+    ///
+    /// The size is checked because a replica that takes no directives, or that a tool writes to,
+    /// can gain files while it stays open.
     func holds(for replica: ObservedReplica, in set: ReplicaSet) -> Bool {
         lives == (set.members + [replica]).map(Life.init)
             && (uniqueFiles > 0 || replica.info.size == size)

@@ -2,42 +2,50 @@ package import Allocation
 package import Model
 package import ReplicaControl
 
-/// What an operator, a tool or an assign asks of one volume.
+/// An operation on one volume, requested by an operator, a tool or an assign.
 package enum JobRequest: Sendable, Hashable {
-    /// Creates it on these servers, which get `timeout` to do so.
+    /// Creates the volume on the given servers within `timeout`.
     case create(VolumeInfo, on: [ServerKey], preallocate: UInt64, timeout: Duration)
-    /// Moves a replica; without `from` the only one, and without `to` to the emptiest eligible server.
+    /// Moves a replica.
+    ///
+    /// `from` defaults to the only replica, `to` to the emptiest eligible server.
     case move(from: ServerKey?, to: ServerKey?)
     /// Replaces missing replicas now, without the repair delay.
     case repair
     case setReplication(ReplicaPlacement)
     /// Makes a replica that a tool has copied a member.
     case join(ServerKey)
-    /// Deletes one replica. A tool's request ignores the admin lock, and is force for the last replica.
+    /// Deletes one replica.
+    ///
+    /// A tool's request ignores the admin lock and may delete the last replica.
     case remove(ServerKey, RemovalRule, isTool: Bool)
     /// Deletes a replica that cannot be opened, and that the catalog does not list.
     case discard(ServerKey)
-    /// Deletes the volume, also on servers that are away, when they return.
+    /// Deletes the volume.
+    ///
+    /// Disconnected servers delete their replicas when they return.
     case delete
-    /// The same, unless a replica belongs to another collection than this one.
+    /// Deletes the volume, unless a replica belongs to a different collection.
     case deleteInCollection(String)
-    /// Makes members that differ equal; `including` also takes the files of an unlisted replica.
+    /// Merges diverged members, and optionally the unlisted replica on the server `including`.
     case merge(including: ServerKey?)
-    /// Goes on without the missing members; with that replica in their place, if none is connected.
+    /// Drops the missing members.
+    ///
+    /// If no member is connected, promotes the given server's replica.
     case accept(ServerKey?)
     /// Gives up a volume that has no connected replica. It is adopted again if it returns.
     case forget
-    /// Compacts it if a replica has more than this share of garbage.
+    /// Compacts the volume if a replica's garbage ratio exceeds `threshold`.
     case vacuum(threshold: Double, isAutomatic: Bool)
     /// Compares the members, and reports them if they differ.
     case audit
 }
 
-/// What allows deleting a replica.
+/// The condition under which a replica may be deleted.
 package enum RemovalRule: Sendable, Hashable {
-    /// The replicas that stay were read and verified, and have all that it has.
+    /// The remaining replicas were verified, and contain everything in the deleted replica.
     case proof
-    /// Its server finds it empty.
+    /// The volume server confirms that the replica is empty.
     case ifEmpty
     case force
 }
@@ -48,9 +56,9 @@ package struct MemberChange: Sendable, Hashable {
     package var add: ServerKey?
     package var drop: [PlaceID] = []
     package var replication: ReplicaPlacement?
-    /// The members that remain may be too few to take changes.
+    /// Whether the change may leave too few members to accept writes.
     package var permitsFewer = false
-    /// The members are merged, with the replica on `mergeSource` if there is one.
+    /// Whether to merge the members, along with the replica on `mergeSource` if that is set.
     package var merges = false
     package var mergeSource: ServerKey?
 }
@@ -62,20 +70,20 @@ package enum Step: Sendable, Hashable {
     /// Commits a row, unless the catalog has changed since it was planned.
     case record(CatalogChange)
     case create([ServerKey], preallocate: UInt64, timeout: Duration)
-    /// Copies the volume to a server, where it is joining.
+    /// Copies the volume to a server, where the new replica has the role `joining`.
     case copy(to: ServerKey)
-    /// Brings a replica that is no member up to date while the volume takes changes.
+    /// Brings a non-member replica up to date without pausing writes.
     case catchUp(ServerKey)
     case reconfigure(MemberChange)
-    /// Tells replicas that are not active why, and who answers in their place.
+    /// Tells inactive replicas why they are inactive, and where to forward reads.
     case notify([PlaceID: Standby])
     /// Computes the members' fingerprints.
     case prepare
     /// Replaces the members' damaged files.
     case heal
-    /// Compares the members while they take changes.
+    /// Compares the members without pausing writes.
     case audit
-    /// Counts the files and deletes that only a replica which is no member has.
+    /// Counts the files and deletes of a non-member replica that the members lack.
     case compare(PlaceID)
     /// Proves that the volume can do without these replicas.
     case verify(without: [PlaceID])
@@ -83,13 +91,13 @@ package enum Step: Sendable, Hashable {
     case remove(PlaceID, RemovalRule)
     /// Sets the replication on members that take no directives.
     case configure(ReplicaPlacement)
-    /// Ends a hold that an earlier release's move left on a member.
+    /// Resumes writes on a member that an earlier release's move left paused.
     case resume(PlaceID)
     case compact(threshold: Double)
-    /// Lets uploads arrive that were assigned before the job began.
+    /// Waits for uploads whose file ids were assigned before the job began.
     case pause(Duration)
 
-    /// Its name in listings.
+    /// The step's name in job listings.
     package var name: String {
         switch self {
         case .record: "record"
@@ -112,25 +120,27 @@ package enum Step: Sendable, Hashable {
     }
 }
 
-/// Work on one volume.
+/// A sequence of steps on one volume, and its progress.
 package struct Job: Sendable {
-    /// Why it runs.
+    /// The purpose of a job.
     package enum Kind: String, Sendable, CaseIterable {
         case record, reconfigure, notify
         case create, repair, rejoin, join, move, drain, balance, placement, replication
         case prepare, heal, audit, compare, merge, accept, forget
         case cleanup, remove, delete, expire, vacuum
 
-        /// It keeps a volume running, so it may run beside another job of that volume, and is not listed.
+        /// Whether this is a control job, which keeps the volume available.
+        ///
+        /// A control job may run alongside the volume's other job, and is omitted from listings.
         package var isControl: Bool { self == .record || self == .reconfigure || self == .notify }
-        /// It takes a replica from one server to another.
+        /// Whether the job moves a replica between servers.
         package var isMove: Bool { [.move, .drain, .balance, .placement].contains(self) }
     }
 
     package internal(set) var id = 0
     package let volume: VolumeID
     package internal(set) var kind: Kind
-    /// `nil` for a job that a checker began.
+    /// The originating request, or `nil` if the scheduler started the job itself.
     package internal(set) var request: JobRequest?
     package internal(set) var steps: [Step] = []
     /// The index of the step under way.
@@ -143,18 +153,18 @@ package struct Job: Sendable {
     /// The volume's size, and how much of it is copied.
     package internal(set) var bytes: UInt64 = 0
     package internal(set) var copied: UInt64 = 0
-    /// Unix seconds, for display.
+    /// When the job was requested, started and ended, in Unix seconds, for display.
     package internal(set) var asked: UInt64 = 0
     package internal(set) var begun, ended: UInt64?
-    /// Monotonic time, for rates.
+    /// The start and end on the monotonic clock, for computing rates.
     package internal(set) var begunAt, endedAt: Duration?
-    /// Why it failed or waits.
+    /// The reason that the job failed or is waiting.
     package internal(set) var error = ""
-    /// Whether it waits only for its turn, and so is certain to start.
+    /// Whether the job is waiting only for other jobs, and so is certain to start.
     package internal(set) var isQueued = true
-    /// The kind of that error, once it has failed.
+    /// The kind of error, if the job has failed.
     package internal(set) var failure: StepError.Kind?
-    /// What an operator should know about it, such as that it leaves its data center.
+    /// A note for the operator, such as that the replica is leaving its data center.
     package internal(set) var remark = ""
     /// Whether a vacuum has compacted the volume.
     package internal(set) var hasCompacted = false
@@ -162,16 +172,16 @@ package struct Job: Sendable {
     package internal(set) var failedServer: ServerKey?
     package internal(set) var isStopping = false
 
-    /// Whether a vacuum has found enough garbage to go on.
+    /// Whether a vacuum has found enough garbage and started compacting.
     var isCompacting = false
     var load = Load.light
-    /// The servers whose limits it counts against.
+    /// The servers whose concurrency limits the job counts against.
     var servers: [ServerKey] = []
 
     /// The step under way.
     package var step: Step? { state == .running && position < steps.count ? steps[position] : nil }
 
-    /// Whether it can still be given up without a trace but a joining replica.
+    /// Whether the job can be cancelled now, leaving at most a joining replica behind.
     package var isStoppable: Bool {
         switch step {
         case nil: state == .waiting
@@ -180,7 +190,7 @@ package struct Job: Sendable {
         }
     }
 
-    /// Whether it is reconfiguring the volume, so that no control job may.
+    /// Whether the current step reconfigures the volume, which blocks control jobs.
     var isReconfiguring: Bool {
         switch step {
         case .reconfigure, .create: true
@@ -188,7 +198,7 @@ package struct Job: Sendable {
         }
     }
 
-    /// Whether it has to wait while a tool holds the admin lock.
+    /// Whether the job must wait while a tool holds the admin lock.
     var yieldsToTools: Bool {
         if case .remove(_, _, isTool: true) = request { return false }
         return kind.isMove || [.repair, .cleanup, .remove, .replication].contains(kind)
@@ -210,11 +220,13 @@ package struct Job: Sendable {
     }
 }
 
-/// What a job costs; each kind has limits of its own.
+/// The cost class of a job.
+///
+/// Each class has its own concurrency limits.
 enum Load: Sendable, Hashable, CaseIterable {
-    /// Commits and directives.
+    /// Only commits rows and sends directives.
     case light
-    /// Differences between replicas.
+    /// Finds or transfers the differences between replicas.
     case differences
     /// Reads a whole volume.
     case scan
@@ -222,7 +234,7 @@ enum Load: Sendable, Hashable, CaseIterable {
     case transfer
     case compaction
 
-    /// Jobs at a time, in the cluster and on one server.
+    /// The maximum number of concurrent jobs in the cluster and per server.
     var limits: (cluster: Int, server: Int) {
         switch self {
         case .light: (1024, 1024)
@@ -237,20 +249,20 @@ enum Load: Sendable, Hashable, CaseIterable {
 /// Why a job cannot start.
 package struct Obstacle: Error, Sendable, Hashable, CustomStringConvertible {
     package enum Kind: Sendable {
-        /// It passes by itself.
+        /// The condition is transient.
         case busy
         case refused
         /// There is no such volume or replica.
         case notFound
         /// The request is incomplete, or names a server that is not connected.
         case invalid
-        /// Too many jobs wait.
+        /// The job queue is full.
         case overloaded
     }
 
     package var kind: Kind
     package var description: String
-    /// Only other jobs are in the way.
+    /// Whether the job is blocked only by other jobs.
     private(set) var isQueue = false
 
     package init(_ kind: Kind, _ description: String) {

@@ -22,7 +22,7 @@ extension JobRequest {
 }
 
 extension Planner {
-    /// The job that meets a request as things stand now.
+    /// Plans the job for a request against the current cluster state.
     func plan(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
         if case .create(let info, let servers, let preallocate, let timeout) = request {
             return try create(
@@ -33,7 +33,7 @@ extension Planner {
             throw Obstacle(.notFound, "volume \(id) is not on any connected server")
         }
         guard id <= map.acceptedVolumeID else {
-            // It has no row and never will, but its replicas can be deleted on request.
+            // The volume cannot be adopted, but its replicas can be deleted on request.
             if case .remove(let server, let rule, let isTool) = request, isTool || rule != .proof {
                 let directory = try replica(on: server, of: set).directory
                 return Job(.remove, set, [.remove(directory, rule == .proof ? .force : rule)])
@@ -83,7 +83,7 @@ extension Planner {
             guard set.members.isEmpty else {
                 throw Obstacle(.refused, "volume \(id) is not lost: it is on \(set.urls)")
             }
-            // Without a row it would be adopted at once, as if it were current.
+            // Without the row, a stale replica would be adopted at once as if it were current.
             if let url = set.replicas.lazy.compactMap(\.observed).first?.server.url {
                 throw Obstacle(
                     .refused,
@@ -119,7 +119,10 @@ extension Planner {
                 + "server is eligible for that, go on without them (weed volume accept \(set.id))")
     }
 
-    /// Servers choose the directory, so each of theirs is joining until one has the replica.
+    /// Plans the creation of a volume.
+    ///
+    /// Each server picks the directory itself, so all its directories are listed as joining at
+    /// first.
     private func create(_ info: VolumeInfo, _ keys: [ServerKey], _ step: Step) throws(Obstacle)
         -> Job
     {
@@ -173,7 +176,9 @@ extension Planner {
         return move(.move, member, of: set, to: target)
     }
 
-    /// Surplus members go in the commit that lowers the setting; the checker adds and moves the rest.
+    /// Plans a change of the replication setting.
+    ///
+    /// Surplus members are dropped in the same commit. The checker later adds or moves replicas.
     private func change(_ set: ReplicaSet, to replication: ReplicaPlacement) throws(Obstacle) -> Job
     {
         guard replication != set.row.replication || set.members.count > replication.copies else {
@@ -221,7 +226,8 @@ extension Planner {
             throw Obstacle(.notFound, "volume \(set.id) is not on \(try connected(key).url)")
         }
         let id = victim.directory
-        // A tool deletes members on other servers without asking, and may just have done so.
+        // Ignore members on servers that take no directives: a tool deletes those without asking
+        // the leader, and may just have done so.
         let isLast = set.replicas.allSatisfy {
             $0.role != .member || $0.directory == id || $0.server?.takesDirectives == false
         }
@@ -244,7 +250,9 @@ extension Planner {
         return job
     }
 
-    /// A server does not report the directory of such a replica, so any of its directories stands for it.
+    /// Plans the deletion of an unlisted replica that cannot be opened.
+    ///
+    /// Servers do not report the directory of such a replica, so the step names the first one.
     private func discard(_ id: VolumeID, on key: ServerKey) throws(Obstacle) -> Job {
         let server = try connected(key)
         let isListed = ReplicaSet(id, in: map)?.replicas.contains { $0.server?.key == key } == true
@@ -308,7 +316,7 @@ extension Planner {
                             + "choose one with node=")
             }
             let replica = try replica(on: key, of: set)
-            // None of the others is known to be older than it.
+            // Unlist all other replicas, because they may be newer than the accepted one.
             (row.replicas, row.stage) = ([CatalogReplica(replica.directory, .member)], .established)
             row.endEpoch()
             (row.mode, row.hasDiverged) = (set.wanted == 1 ? .single : .compatibility, false)
@@ -339,7 +347,7 @@ extension Planner {
         guard set.members.allSatisfy({ !$0.info.isReadOnly || $0.info.readOnlyCanDelete }) else {
             throw Obstacle(.refused, "volume \(set.id) is read-only")
         }
-        // It also drops the tombstones that would win a merge with these replicas.
+        // A merge with a non-member replica would need those tombstones too.
         if let other = ReplicaEvidence(set).unproven.first(where: { mayHaveUniqueFiles($0, set) }) {
             throw Obstacle(
                 .refused,

@@ -2,15 +2,15 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// Turns what a volume needs into steps, and chooses the servers for them.
+/// Builds the steps of a job and chooses its source and target servers.
 struct Planner<Map: ClusterMap> {
     let map: Map
     let conditions: Conditions
     let scheduler: Scheduler
 
-    // MARK: More replicas
+    // MARK: Adding replicas
 
-    /// Brings back a replica that was away, or was left by a job, by its differences.
+    /// Plans to catch up a former member or leftover replica and make it a member.
     func rejoin(_ set: ReplicaSet, toward relocation: Relocation? = nil) -> Job? {
         guard set.takesDirectives, set.row.mode != .compatibility, set.hasSource else { return nil }
         guard let candidate = leftover(of: set, toward: relocation) else { return nil }
@@ -21,7 +21,7 @@ struct Planner<Map: ClusterMap> {
         return job
     }
 
-    /// A leftover replica that stands where a member is wanted.
+    /// Returns a leftover replica whose location would improve the placement.
     private func leftover(of set: ReplicaSet, toward relocation: Relocation?) -> ObservedReplica? {
         let (replication, staying) = (set.row.replication, sound(set).map(\.server.location))
         return set.leftovers.first { replica in
@@ -33,7 +33,7 @@ struct Planner<Map: ClusterMap> {
         }
     }
 
-    /// Lets an unlisted replica in that has nothing of its own.
+    /// Plans to admit an unlisted replica that has no changes which the members lack.
     func readmission(_ set: ReplicaSet) -> Job? {
         guard set.isManaged, set.hasSource || set.row.mode == .compatibility,
             let candidate = readmissible(in: set)
@@ -66,13 +66,13 @@ struct Planner<Map: ClusterMap> {
         }
     }
 
-    /// Whether neither the catalog nor a comparison shows that the members have all that a replica has.
+    /// Returns `true` unless the catalog or a comparison proves the replica has no unique changes.
     func mayHaveUniqueFiles(_ replica: ObservedReplica, _ set: ReplicaSet) -> Bool {
         !ReplicaEvidence(set).provesStale(replica)
             && scheduler.notes[set.id]?.uniqueFiles(in: replica.directory, of: set) != 0
     }
 
-    /// Makes one new replica.
+    /// Plans the creation of one new replica.
     func repair(_ set: ReplicaSet) throws(Obstacle) -> Job {
         try requireCatalog(set)
         let staying = sound(set)
@@ -101,7 +101,8 @@ struct Planner<Map: ClusterMap> {
             {
                 throw Obstacle(.busy, "a replica that is no member is being compared")
             }
-            // Other replicas may occupy every eligible server, and none rejoins while a member is awaited.
+            // Non-member replicas may occupy every eligible server, and they cannot rejoin while
+            // the volume waits for a missing member. Drop that member to unblock them.
             guard set.takesDirectives,
                 !set.hasSource && !set.missing.isEmpty || row.stage == .adopting,
                 leftover(of: set, toward: relocation) ?? readmissible(in: set) != nil
@@ -112,7 +113,7 @@ struct Planner<Map: ClusterMap> {
         let key = target.key
         var steps: [Step] = []
         let isFenced = set.takesDirectives && target.takesDirectives && row.mode != .compatibility
-        // Without a fence the copy is safe only because a volume that lacks a member takes no changes.
+        // An unfenced copy is safe only because an under-replicated volume rejects writes.
         if !isFenced || !set.hasSource, !set.missing.isEmpty { row.abandonMissing(of: set) }
         row.stage = .established
         if !isFenced { row.mode = .compatibility }
@@ -133,9 +134,9 @@ struct Planner<Map: ClusterMap> {
         return job
     }
 
-    /// Where a volume has to go because its placement cannot be completed around these members.
+    /// Returns the rack to move to if the placement cannot be completed around these members.
     private func relocation(of set: ReplicaSet, members: [ObservedReplica]) -> Relocation? {
-        // Only moves can finish it.
+        // A relocation ends with moves, which require directives.
         guard set.takesDirectives else { return nil }
         let pool = map.connectedServers.filter { server in
             let isReusable = set.leftovers.contains {
@@ -148,13 +149,13 @@ struct Planner<Map: ClusterMap> {
             pool: pool.map(\.location), isDrained: members.allSatisfy(map.isDrained))
     }
 
-    /// The connected members that reconfigurations can count on.
+    /// Returns the responsive members that did not fail in the last reconfiguration.
     private func sound(_ set: ReplicaSet) -> [ObservedReplica] {
         let failing = scheduler.notes[set.id]?.failing ?? []
         return set.responsive.filter { !failing.contains($0.directory) }
     }
 
-    /// The member that a new one takes the place of, if the volume has no room for both.
+    /// Returns the missing or failing member that a new one replaces, if the row is already full.
     private func replaced(in set: ReplicaSet) -> [PlaceID] {
         guard set.row.members.count >= set.wanted else { return [] }
         let sound = sound(set).map(\.directory)
@@ -165,7 +166,7 @@ struct Planner<Map: ClusterMap> {
 
     func drain(_ member: ObservedReplica, of set: ReplicaSet) throws(Obstacle) -> Job {
         try checkMovable(set)
-        // Members that are to leave as well do not tie the volume to their rack.
+        // Ignore all draining members, so that they do not tie the volume to their rack.
         let staying = set.members.filter { !map.isDrained($0) }
         let center = member.server.location.dataCenter
         let target = try target(
@@ -180,7 +181,7 @@ struct Planner<Map: ClusterMap> {
         return job
     }
 
-    /// Moves a member that fills no wanted place to one that is empty.
+    /// Plans to move a misplaced member to a location that the replication setting requires.
     func correctPlacement(of set: ReplicaSet) throws(Obstacle) -> Job {
         try checkMovable(set)
         let (replication, places) = (set.row.replication, set.members.map(\.server.location))
@@ -196,7 +197,7 @@ struct Planner<Map: ClusterMap> {
             return self.move(.placement, member, of: set, to: target)
         }
         let least = leastUseful(set.members, replication)
-        // Of two members that are equally useless, only one may have a free server in its rack.
+        // Try every misplaced member, since only some choices may let the placement be completed.
         let useless = ([least] + others(least)).filter {
             fit(others($0).map(\.server.location)) == fit(places)
         }
@@ -210,7 +211,7 @@ struct Planner<Map: ClusterMap> {
         _ kind: Job.Kind, _ member: ObservedReplica, of set: ReplicaSet, to target: ServerFacts
     ) -> Job {
         let (key, old) = (target.key, member.directory)
-        // What an interrupted move left there only needs its differences.
+        // A replica left on the target by an interrupted move only needs to catch up.
         let steps: [Step] =
             (set.replica(on: key) == nil ? [.copy(to: key)] : []) + [
                 .catchUp(key), .reconfigure(MemberChange(add: key, drop: [old])),
@@ -258,7 +259,9 @@ struct Planner<Map: ClusterMap> {
                 + "-holdUpgrade")
     }
 
-    /// The member that the placement misses least; of those, one that is drained, damaged or on a full server.
+    /// Returns the member whose removal harms the placement least.
+    ///
+    /// Ties go to a member that is drained, then more damaged, then on a fuller server.
     func leastUseful(
         _ members: [ObservedReplica], _ replication: ReplicaPlacement
     ) -> ObservedReplica {
@@ -275,7 +278,9 @@ struct Planner<Map: ClusterMap> {
 
     // MARK: Targets
 
-    /// The emptiest server that fills a place which `staying` leaves open, in the data center `near` if possible.
+    /// Returns the emptiest eligible server that improves the placement of `staying`.
+    ///
+    /// Servers in the data center `center` are preferred.
     func target(
         for set: ReplicaSet, staying: [ObservedReplica], near center: String, mustComplete: Bool,
         requiresDirectives: Bool, toward relocation: Relocation? = nil
@@ -298,7 +303,8 @@ struct Planner<Map: ClusterMap> {
             let rank = (
                 completes ? 0 : 1, server.takesDirectives ? 0 : 1,
                 server.location.dataCenter == center ? 0 : 1,
-                // The emptiest server may be so because it has lost a disk, and refuse every copy.
+                // Rank failed targets last. A server that lost a disk looks empty but may refuse
+                // every copy.
                 scheduler.notes[set.id]?.failedTargets.firstIndex(of: server.key) ?? -1,
                 scheduler.hasRoom(.transfer, on: [server.key]) ? 0 : 1,
                 fill(server.key, set.row.diskType)
@@ -327,7 +333,7 @@ struct Planner<Map: ClusterMap> {
             + "\(server.location.rack), where no replica is wanted"
     }
 
-    /// Why a server cannot get a replica of a volume, wherever it stands.
+    /// Returns why a server cannot receive a replica of the volume, ignoring placement rules.
     func whyIneligible(_ server: ServerFacts, for set: ReplicaSet) -> String? {
         let (url, type) = (server.url, set.row.diskType)
         if server.isSilent { return "\(url) is not responding" }
@@ -353,7 +359,7 @@ struct Planner<Map: ClusterMap> {
         return capacity.freeBytes ?? .max > bytes ? nil : "\(url) has too little free space"
     }
 
-    /// The copies on their way to a server.
+    /// Returns the running jobs that are copying a volume to the server.
     private func incoming(_ server: ServerKey, _ diskType: String) -> [Job] {
         scheduler.running.values.filter { job in
             job.target?.key == server && job.diskType == diskType && job.load == .transfer
@@ -361,7 +367,7 @@ struct Planner<Map: ClusterMap> {
         }
     }
 
-    /// The share of its disks that a server will use.
+    /// Returns the fraction of the server's disk space in use once incoming copies have finished.
     func fill(_ server: ServerKey, _ diskType: String) -> Double {
         let capacity = map.capacity(of: server, diskType: diskType)
         let used = Double(capacity.usedBytes)
@@ -371,14 +377,16 @@ struct Planner<Map: ClusterMap> {
 }
 
 extension Capacity {
-    /// Free bytes; a server that does not say has its slots.
+    /// Returns the free bytes, estimated from free volume slots if the server does not report them.
     func room(_ volumeSizeLimit: UInt64) -> Double {
         freeBytes.map { Double($0) } ?? Double(freeVolumes) * Double(volumeSizeLimit)
     }
 }
 
 extension ObservedReplica {
-    /// Lower for a better replica to copy from.
+    /// A sort key for choosing the source of a copy.
+    ///
+    /// Lower is better.
     var sourceRank: (Int, Int, UInt32, Int) {
         (
             status?.isIncomplete == true ? 1 : 0, isWitness ? 0 : 1, status?.damagedFiles ?? 0,

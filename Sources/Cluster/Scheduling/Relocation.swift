@@ -1,14 +1,15 @@
 internal import Model
 
-/// The rack to which a volume moves because the racks of its members have too few servers to complete it.
+/// The rack that a volume moves to when its current racks have too few servers for its replication.
 ///
-/// Each repair or move toward it fills one more place there, so the same rack is chosen again for the next one.
+/// The choice is not stored. Each repair or move improves the fit of the chosen rack, so the next
+/// job chooses the same rack again.
 struct Relocation {
     let replication: ReplicaPlacement
     /// The rack of the first replica.
     let main: Location
 
-    /// `nil` if servers of `pool` can complete the placement where it is, or nowhere.
+    /// Returns `nil` if `pool` can complete the current placement, or if no rack would work.
     ///
     /// Only a volume whose members are all being drained may leave their data centers.
     init?(_ replication: ReplicaPlacement, members: [Location], pool: [Location], isDrained: Bool) {
@@ -24,10 +25,10 @@ struct Relocation {
         (self.replication, main) = (replication, nearest)
     }
 
-    /// How many of the places around the new rack these servers fill.
+    /// Returns how many replica positions of the new placement these servers fill.
     func fit(_ servers: [Location]) -> Int { replication.fit(servers, main: main) }
 
-    /// Whether a replica in `place` would fill one more of them.
+    /// Returns whether a replica in `place` would fill another position of the new placement.
     func wants(_ place: Location, beside staying: [Location]) -> Bool {
         fit(staying + [place]) > fit(staying)
     }

@@ -2,34 +2,38 @@ internal import Allocation
 package import Model
 internal import ReplicaControl
 
-/// Decides which jobs run: the only place that knows exclusion, limits, back-off and the admin lock.
+/// Decides which jobs run, enforcing exclusion, concurrency limits, back-off and the admin lock.
 ///
-/// It has no clock, lock or I/O. A volume has at most one job, and beside it one control job, so that a restart
-/// in the middle of a long copy does not keep it from taking changes.
+/// The scheduler is a state machine without a clock, lock or I/O, driven by ``Executor``. A volume
+/// has at most one regular job and one control job, so a server restart during a long copy does not
+/// block writes.
+///
+/// A volume is checked when it is marked dirty: by a change, by a timer, by the sweep (one fast
+/// pass over the catalog per term) or by the patrol (a slow, endless pass).
 package struct Scheduler: Sendable {
-    /// Requests that may wait.
+    /// The maximum number of queued requests.
     package static let waitingLimit = 10_000
-    /// Ended jobs that are remembered.
+    /// The maximum number of ended jobs kept for listings.
     package static let endedLimit = 1000
-    /// Rows that are read in one step of a scan, and requests that are looked at.
+    /// The maximum number of rows, timers or blocked requests examined in one batch.
     static let pageLimit = 512
-    /// Volumes that are checked in one call: assigns wait for so many.
+    /// The maximum number of volumes checked per call, which bounds how long assigns are blocked.
     static let checkLimit = 64
-    /// Rows that the patrol adds each second, and the sweep after each of its pauses.
+    /// The number of rows marked dirty per second by the patrol, and per batch by the sweep.
     static let patrolLimit = 256
     private static let sweepPause = Duration.milliseconds(10)
-    /// The time for each check while heartbeats wait.
+    /// The pause per checked volume while heartbeats are backlogged.
     static let backlogPause = Duration.microseconds(500)
 
     package let settings: SchedulerSettings
     /// Whether the periodic vacuum is switched off.
     package var isVacuumDisabled = false
     package internal(set) var balance = Balance()
-    /// The jobs under way, but for control jobs.
+    /// The running jobs, excluding control jobs.
     package private(set) var running: [VolumeID: Job] = [:]
-    /// Requests, oldest first.
+    /// The queued requests, oldest first.
     package private(set) var waiting: [Job] = []
-    /// Oldest first.
+    /// The recently ended jobs, oldest first.
     package private(set) var ended: [Job] = []
     package internal(set) var notes = VolumeTable<VolumeNote>()
 
@@ -37,15 +41,17 @@ package struct Scheduler: Sendable {
     /// Results of jobs that a caller awaits, by job id; the caller removes its entry.
     var awaited: [Int: Job?] = [:]
     private var dirty = VolumeQueue()
-    /// Volumes whose job only lacks a free slot.
+    /// The volumes whose next job is waiting for a free slot or the admin lock.
     private var backlog = VolumeQueue()
     private var loads: [Load: Int] = [:]
     private var serverLoads: [ServerKey: [Load: Int]] = [:]
-    /// An entry counts only while it is its note's ``VolumeNote/wakeAt``.
+    /// Scheduled rechecks.
+    ///
+    /// An entry is ignored unless it still equals ``VolumeNote/wakeAt``.
     private var timers = TimerQueue()
-    /// Where the sweep goes on, which checks every row once in a leader term; `nil` when it is over.
+    /// The next volume id of the sweep, or `nil` once the sweep has finished.
     private var sweepCursor: VolumeID? = 0
-    /// `nil` before the sweep has begun, and after it.
+    /// When the sweep's next batch is due, or `nil` if the sweep is not running.
     private var nextSweep: Duration?
     private var nextPatrol = Duration.zero
     private var nextCheck = Duration.zero
@@ -56,17 +62,18 @@ package struct Scheduler: Sendable {
 
     package init(_ settings: SchedulerSettings) { self.settings = settings }
 
-    /// Has volumes checked because their row or a replica has changed.
+    /// Schedules a check of volumes whose row or replicas have changed.
     package mutating func markDirty(_ ids: some Sequence<VolumeID>) {
         for id in ids { dirty.append(id) }
     }
 
-    /// Whether the sweep has yet to begin, so that volumes that are ``ReplicaSet/isUndisturbed`` need no marking.
+    /// Whether the sweep has not started yet.
     ///
-    /// While a large cluster reports to a new leader, most volumes would only seem to lack a replica.
+    /// Until it does, callers need not mark ``ReplicaSet/isUndisturbed`` volumes dirty. While a
+    /// large cluster reconnects to a new leader, most would only appear to be under-replicated.
     package var isAwaitingSweep: Bool { sweepCursor != nil && nextSweep == nil }
 
-    /// All listed jobs: those under way, those that wait, then the newest that ended.
+    /// The running jobs, then the queued ones, then the ended ones from newest to oldest.
     package var jobs: [Job] { running.values.sorted { $0.id < $1.id } + waiting + ended.reversed() }
 
     /// Whether a volume has a job, or has not been checked since it changed.
@@ -75,7 +82,7 @@ package struct Scheduler: Sendable {
             || sweepCursor.map { $0 <= id } ?? false
     }
 
-    /// The kind of the job that keeps new files off a volume: a vacuum that is compacting, or an expiry.
+    /// Returns the kind of job that blocks assigns to a volume: a compacting vacuum or an expiry.
     package func restriction(of id: VolumeID) -> Job.Kind? {
         running[id].flatMap { $0.isCompacting || $0.kind == .expire ? $0.kind : nil }
     }
@@ -88,7 +95,7 @@ package struct Scheduler: Sendable {
 
     // MARK: Requests
 
-    /// Queues a request; throws if it cannot be met as things stand.
+    /// Queues a request, or throws if the current cluster state rules it out.
     package mutating func submit(
         _ request: JobRequest, for id: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
     ) throws(Obstacle) -> Job {
@@ -107,7 +114,7 @@ package struct Scheduler: Sendable {
         do throws(Obstacle) {
             job = try planner(map, conditions).plan(request, for: id)
         } catch {
-            // What another job is about to change may not be in the way afterwards.
+            // Queue a refused request if a job is running, since that job may remove the obstacle.
             guard error.kind == .busy || error.kind == .refused && running[id] != nil else {
                 throw error
             }
@@ -120,7 +127,7 @@ package struct Scheduler: Sendable {
         return job
     }
 
-    /// Gives up a job that has changed no membership yet.
+    /// Cancels a job, unless it has reached a step that changes the membership.
     package mutating func stop(_ id: Int, _ conditions: Conditions) throws(Obstacle) -> Job {
         if let index = waiting.firstIndex(where: { $0.id == id }) {
             return end(waiting.remove(at: index), StepError(.cancelled, "stopped"), conditions)
@@ -139,7 +146,7 @@ package struct Scheduler: Sendable {
 
     // MARK: Decisions
 
-    /// The jobs to start now, and when to ask again at the latest.
+    /// Returns the jobs to start now, and the latest time at which to call again.
     package mutating func next(
         _ map: some ClusterMap, _ conditions: Conditions
     ) -> (jobs: [Job], wakeAt: Duration) {
@@ -170,7 +177,7 @@ package struct Scheduler: Sendable {
                 || map.catalog.volumeCount <= settings.eagerSweepLimit
         else { return }
         nextSweep = conditions.now + Scheduler.sweepPause
-        // What has changed goes first.
+        // Volumes that are already dirty take priority over the sweep.
         guard first == 0 || dirty.count < Scheduler.patrolLimit else { return }
         let rows = map.catalog.rows(from: first, limit: Scheduler.patrolLimit)
         markDirty(rows.map(\.id))
@@ -178,7 +185,7 @@ package struct Scheduler: Sendable {
         if sweepCursor == nil { nextSweep = nil }
     }
 
-    /// Marks the volumes dirty whose timers have run out, a few others in turn, and those of new drains.
+    /// Marks volumes dirty for expired timers, new drains and the patrol's next batch.
     private mutating func collectDue(_ map: some ClusterMap, _ now: Duration) {
         for _ in 0..<Scheduler.pageLimit {
             guard let (at, id) = timers.popDue(now: now) else { break }
@@ -210,7 +217,7 @@ package struct Scheduler: Sendable {
     private mutating func startRequests(_ map: some ClusterMap, _ conditions: Conditions) -> [Job] {
         var started: [Job] = []
         var (index, passed) = (0, 0)
-        // A long queue is looked at in turns, so that one call stays short.
+        // Bound the number of blocked requests examined, so that one call stays short.
         while index < waiting.count, passed < Scheduler.pageLimit {
             let queued = waiting[index]
             guard let request = queued.request else { break }
@@ -245,7 +252,7 @@ package struct Scheduler: Sendable {
             notes[id] = nil
             return []
         }
-        // Each job marks its volume dirty when it ends.
+        // Skipping is safe, because each job marks its volume dirty when it ends.
         guard controlling[id] == nil, running[id]?.isReconfiguring != true else { return [] }
         var checker = Checker(
             planner: planner(map, conditions), set: set, note: notes[id] ?? VolumeNote())
@@ -270,7 +277,7 @@ package struct Scheduler: Sendable {
         Planner(map: map, conditions: conditions, scheduler: self)
     }
 
-    /// Why a job that is possible may not start now.
+    /// Returns why a planned job cannot start yet, or `nil` if it can.
     private func obstacle(to job: Job, _ conditions: Conditions) -> Obstacle? {
         if !job.kind.isControl, controlling[job.volume] != nil || running[job.volume] != nil {
             return Obstacle.queue("another job of the volume is running")
@@ -289,7 +296,7 @@ package struct Scheduler: Sendable {
             && servers.allSatisfy { serverLoads[$0]?[load] ?? 0 < load.limits.server }
     }
 
-    // MARK: The life of a job
+    // MARK: Job lifecycle
 
     private mutating func start(_ planned: Job, _ conditions: Conditions) -> Job {
         var job = planned
@@ -316,7 +323,7 @@ package struct Scheduler: Sendable {
         }
     }
 
-    /// Changes what is shown of a job that is under way.
+    /// Updates the recorded progress of a running job.
     mutating func update(_ job: Job, _ body: (inout Job) -> Void) {
         guard !job.kind.isControl, var current = running[job.volume] else { return }
         let before = restriction(of: job.volume)
@@ -338,7 +345,8 @@ package struct Scheduler: Sendable {
         if job.load != .light { retryBacklog() }
         var note = notes[id] ?? VolumeNote()
         note.errors[job.kind] = error?.description
-        // A success counts too where it may not last: one slow disk must not cause a storm of epochs.
+        // These kinds back off even on success, so that one slow disk cannot cause a storm of
+        // epochs.
         if error != nil || [.reconfigure, .notify, .heal, .prepare].contains(job.kind) {
             note.backOffs[job.kind, default: BackOff()].add(job.kind, now: conditions.now)
         } else {

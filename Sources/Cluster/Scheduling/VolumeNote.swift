@@ -2,18 +2,18 @@ package import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// How the scheduler is set up.
+/// The scheduler's configuration.
 package struct SchedulerSettings: Sendable {
     /// How long a replica may be missing before it is replaced; `nil` never replaces one.
     package var repairDelay: Duration?
     /// How often servers are compared for balance; `nil` balances only on request.
     package var balanceInterval: Duration?
-    /// How often volumes are vacuumed; `nil` only on request.
+    /// How often volumes are vacuumed; `nil` vacuums only on request.
     package var vacuumInterval: Duration?
-    /// How often the members of each volume are compared; `nil` never.
+    /// How often the members of each volume are compared; `nil` disables audits.
     package var auditInterval: Duration?
     package var garbageThreshold = 0.3
-    /// A new leader with more volumes than this checks the undisturbed ones only when its warm-up is over.
+    /// The volume count above which a new leader defers its full sweep until after the warm-up.
     package var eagerSweepLimit = 4096
 
     package init(repairDelay: Duration?, balanceInterval: Duration?, vacuumInterval: Duration?) {
@@ -23,19 +23,19 @@ package struct SchedulerSettings: Sendable {
     }
 }
 
-/// The circumstances of one decision, which the scheduler is told because it has no clock.
+/// The time and leader state passed into each scheduler call, since the scheduler has no clock.
 package struct Conditions: Sendable {
     /// Monotonic time since this master became the leader.
     package var now: Duration
-    /// Unix seconds.
+    /// The wall-clock time in Unix seconds.
     package var wallSeconds: UInt64
-    /// Servers that the last leader knew may still be on their way.
+    /// Whether the new leader is still waiting for known servers to reconnect.
     package var isWarmingUp = false
-    /// Many heartbeats wait for their turn; clients need those more than most checks.
+    /// Whether many heartbeats are queued, in which case checks slow down to give them priority.
     package var hasHeartbeatBacklog = false
     /// The tool that holds the admin lock, and may be moving volumes itself.
     package var lockHolder: String?
-    /// Grows with every heartbeat, commit and ``ClusterEnvironment/wake()``.
+    /// A counter that grows with every heartbeat, commit and ``ClusterEnvironment/wake()``.
     package var news: UInt64 = 0
 
     package init(now: Duration, wallSeconds: UInt64) {
@@ -44,13 +44,15 @@ package struct Conditions: Sendable {
     }
 }
 
-/// What this leader remembers of a volume that is not simply in order.
+/// The leader's in-memory scheduling state for a volume that needs attention.
 ///
-/// Only timers, back-off and explanations: losing it at an election delays work, and decides nothing.
+/// It holds only timers, back-off and diagnostics, so losing it in an election merely delays work.
 package struct VolumeNote: Sendable {
-    /// Since when it has lacked a member.
+    /// When the volume started to lack a member.
     package internal(set) var degradedSince: Duration?
-    /// Why what it needs, such as a repair or a drain, cannot start; empty if it only waits for its turn.
+    /// Why a needed job, such as a repair, cannot start.
+    ///
+    /// Empty if the job is merely queued.
     package internal(set) var obstacle = ""
     /// Connected members that the last reconfiguration could not reconcile.
     package internal(set) var failing: [PlaceID] = []
@@ -58,16 +60,18 @@ package struct VolumeNote: Sendable {
     package internal(set) var errors: [Job.Kind: String] = [:]
 
     var comparisons: [PlaceID: Comparison] = [:]
-    /// The fences that have ended a replica's own changes, until its heartbeats show that.
+    /// For each replica, the epoch of the fence that cleared its unreplicated-changes flag.
+    ///
+    /// An entry is kept until the replica's heartbeats reflect that fence.
     var resets: [OpenID: Epoch] = [:]
-    /// Servers to which a copy has failed, the latest last.
+    /// The servers to which a copy has failed, oldest failure first.
     var failedTargets: [ServerKey] = []
     var backOffs: [Job.Kind: BackOff] = [:]
-    /// Since when it has been adopted with all its replicas, been empty, or had joining entries without a job.
+    /// Start times of the timeouts for adoption, empty TTL volumes and abandoned joining replicas.
     var completeSince, emptySince, abandonedSince: Duration?
-    /// When members that differ are compared again.
+    /// When to compare diverged members again.
     var nextComparison: Duration?
-    /// When it is checked again although nothing has changed.
+    /// When to check the volume again even if nothing changes.
     var wakeAt: Duration?
 
     /// Whether there is nothing to remember.
@@ -78,7 +82,7 @@ package struct VolumeNote: Sendable {
             && abandonedSince == nil && nextComparison == nil && wakeAt == nil
     }
 
-    /// The files and deletes that only the replica in a directory has; `nil` until it is compared.
+    /// Returns the number of files and deletes unique to a replica, or `nil` until it is compared.
     package func uniqueFiles(in directory: PlaceID, of set: ReplicaSet) -> UInt64? {
         guard let comparison = comparisons[directory], let replica = set.replica(in: directory),
             comparison.holds(for: replica, in: set)
@@ -89,7 +93,9 @@ package struct VolumeNote: Sendable {
     /// Whether a status is from before a fence that this leader has sent.
     func isOutdated(_ status: ReplicaStatus) -> Bool { status.epoch < resets[status.openID] ?? 0 }
 
-    /// Whether a moment has come; if not, the volume is checked again then.
+    /// Returns whether `moment` has passed.
+    ///
+    /// If not, schedules a check of the volume for that time.
     mutating func hasReached(_ moment: Duration, now: Duration) -> Bool {
         if moment > now { wakeAt = min(wakeAt ?? moment, moment) }
         return moment <= now
@@ -101,7 +107,7 @@ package struct VolumeNote: Sendable {
     }
 }
 
-/// A pause that doubles with each try, and is forgotten after a quiet time.
+/// An exponential back-off that resets after a quiet period.
 struct BackOff: Sendable {
     private(set) var tries = 0
     private(set) var retryAt = Duration.zero

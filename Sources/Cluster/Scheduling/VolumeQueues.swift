@@ -1,6 +1,6 @@
 internal import Model
 
-/// Volumes in the order in which they came, each once.
+/// A FIFO queue of volume ids without duplicates.
 struct VolumeQueue: Sendable {
     private var order: [VolumeID] = []
     private var head = 0
@@ -27,7 +27,7 @@ struct VolumeQueue: Sendable {
     }
 }
 
-/// When volumes are to be checked again: a binary heap, by time and id.
+/// A binary min-heap of scheduled volume checks, ordered by time and id.
 struct TimerQueue: Sendable {
     private var heap: [(at: Duration, id: VolumeID)] = []
 
@@ -42,7 +42,7 @@ struct TimerQueue: Sendable {
         }
     }
 
-    /// Takes out the earliest timer, if it has run out.
+    /// Removes and returns the earliest timer if it is due.
     mutating func popDue(now: Duration) -> (at: Duration, id: VolumeID)? {
         guard let first = heap.first, first.at <= now else { return nil }
         heap.swapAt(0, heap.count - 1)

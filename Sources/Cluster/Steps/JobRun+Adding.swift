@@ -4,7 +4,7 @@ internal import ReplicaControl
 
 /// The steps that make replicas and bring them up to date.
 extension JobRun {
-    /// Rounds in which a replica catches up, and a number of differences that leaves little for the pause.
+    /// A catch-up ends after this many rounds, or once a round finds fewer than `fewDifferences`.
     private static let catchUpRounds = 8
     private static let fewDifferences: UInt64 = 64
 
@@ -34,7 +34,8 @@ extension JobRun {
         let set = try look()
         var directories: [PlaceID] = []
         for key in keys { directories.append(try set.require(on: key).directory) }
-        // Empty replicas are equal, so they never take a change in compatibility mode, whatever interrupts this job.
+        // Empty replicas are equal, so commit epoch mode right away. Then they cannot accept writes
+        // in compatibility mode even if this job is interrupted.
         let areManaged = directories.allSatisfy { set.replica(in: $0)?.status != nil }
         try await update { row throws(StepError) in
             guard row.stage == .creating else {
@@ -52,12 +53,12 @@ extension JobRun {
             scheduler.notes[id]?.failing ?? []
         }
         let sources = set.responsive.filter { !failing.contains($0.directory) }
-        // Among equals the job's own source, whose load the scheduler has counted.
+        // On a tie, prefer the planned source, whose load the scheduler has accounted for.
         let ordered = sources.filter { $0.server.key == job.source?.key } + sources
         guard let source = ordered.min(by: { $0.sourceRank < $1.sourceRank }) else {
             throw StepError(.unreachable, "no member of volume \(id) is connected")
         }
-        // Before the first byte: whoever leads next must know that this replica is no member.
+        // Commit the joining role before copying, so a later leader knows this is not a member.
         try await update { row throws(StepError) in
             guard row.stage == .established else {
                 throw StepError(.stale, "volume \(id) has changed")
@@ -94,7 +95,9 @@ extension JobRun {
         }
     }
 
-    /// Fences only the replica that is behind, so the members go on in their epoch.
+    /// Brings a non-member up to date.
+    ///
+    /// Only that replica is fenced, so the members keep serving.
     func catchUp(_ key: ServerKey) async throws(StepError) {
         var set = try look()
         let target = try set.require(on: key)
@@ -116,7 +119,7 @@ extension JobRun {
         }
     }
 
-    /// Has replicas compute the fingerprints that they lack.
+    /// Directs the replicas to compute any missing fingerprints.
     func prepare(_ replicas: [ObservedReplica]) async throws(StepError) {
         let lacking = replicas.filter { $0.status?.hasFingerprints == false }
         guard !lacking.isEmpty else { return }
@@ -135,7 +138,7 @@ extension JobRun {
         let sent = set.replicas.compactMap { replica in
             notices[replica.directory].flatMap { notice in replica.observed.map { ($0, notice) } }
         }
-        // Short, since a reconfiguration may be waiting behind this job.
+        // The timeout is short because a reconfiguration may be waiting for this job.
         let results = await sent.inParallel { pair throws(StepError) in
             try await direct(pair.0, .standBy(pair.1), epoch: set.row.epoch, timeout: .seconds(1))
         }

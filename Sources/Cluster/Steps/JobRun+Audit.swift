@@ -2,7 +2,7 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// Anti-entropy: members that should be equal are compared, without a pause.
+/// Anti-entropy: compares members that should be equal, without pausing writes.
 extension JobRun {
     /// Marks the volume as diverged if its members differ for no known reason; none of them is overwritten.
     func audit() async throws(StepError) {
@@ -19,7 +19,7 @@ extension JobRun {
                 row.endEpoch()
             }
         } catch {
-            // A reconfiguration has compared them meanwhile, or is about to.
+            // The epoch changed, and the reconfiguration compares the members anyway.
             if error.kind == .stale { return }
             throw error
         }
@@ -41,7 +41,7 @@ extension JobRun {
         }) {
             digests.insert(try result.get().digest)
         }
-        // Digests also differ over changes under way, and over expired and damaged files.
+        // In-flight writes and expired or damaged files also change digests, so confirm by key.
         guard digests.count > 1 else { return false }
         for member in set.members {
             let peers = set.members.filter { $0.directory != member.directory }.compactMap {
@@ -54,7 +54,7 @@ extension JobRun {
 }
 
 extension ReplicaSet {
-    /// Whether it has several members, which all take changes in one epoch and so should be equal.
+    /// Whether the volume has several members that are active in one epoch, and so should be equal.
     var isAuditable: Bool {
         isLive && row.mode == .epochs && members.count > 1 && isActive
             && members.allSatisfy { $0.status?.isIncomplete == false && !$0.server.isSilent }

@@ -2,9 +2,9 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// The steps that judge replicas, and the one that deletes them.
+/// The steps that heal, compare, verify, delete and compact replicas.
 extension JobRun {
-    /// Has each damaged member fetch its files from any other replica.
+    /// Directs each member to replace its damaged files from the other replicas.
     func heal() async throws(StepError) {
         let set = try look()
         var stillDamaged = 0
@@ -12,13 +12,14 @@ extension JobRun {
             let reply = try await heal(member, in: set, readsAll: false)
             if reply.status.damagedFiles > 0 { stillDamaged += 1 }
             guard reply.files > 0 else { continue }
-            // Only damage that stays is worth a longer pause.
+            // Reset the back-off, since healing made progress.
             remember { $0.backOffs[.heal] = nil }
             environment.log(
                 .info, "volume \(id): repaired \(reply.files) damaged files on \(member.server.url)"
             )
         }
-        // A member that cannot tell which version it has lost gets that of an intact member by a reconfiguration.
+        // A member cannot heal a file whose version it does not know. If another member is intact,
+        // trigger a reconfiguration, which copies that member's version.
         guard set.isAuditable, (1..<set.members.count).contains(stillDamaged) else { return }
         try await update { row in if row.mode == .epochs { row.endEpoch() } }
     }
@@ -50,7 +51,7 @@ extension JobRun {
         )
     }
 
-    /// Reads every record of the members that stay.
+    /// Verifies every record of the remaining members, and stores the result in ``proof``.
     mutating func verify(without directories: [PlaceID]) async throws(StepError) {
         let set = try look()
         let staying = set.members.filter { !directories.contains($0.directory) }
@@ -67,7 +68,8 @@ extension JobRun {
         let verified = staying.filter { $0.status != nil }
         let results = await verified.inParallel { [self] member throws(StepError) -> UInt32 in
             let reply = try await heal(member, in: set, readsAll: true)
-            // The gate can tell whether a leaving replica has a damaged file intact only if that takes directives.
+            // A leaving replica may hold the only intact copy of a damaged file. The gate can check
+            // that only if the replica is open and takes directives.
             let isUnasked =
                 leaving.count < directories.count || leaving.contains { $0.status == nil }
             guard reply.unresolved == 0, reply.status.damagedFiles == 0 || !isUnasked else {
@@ -79,14 +81,15 @@ extension JobRun {
             return reply.status.damagedFiles
         }
         for result in results { _ = try result.get() }
-        // The gate looks at the damage that the heartbeats show.
+        // The gate reads damage counts from heartbeats, so wait until they are reported.
         try await awaitReport { now in
             zip(verified, results).allSatisfy { member, result in
                 (try? result.get()) == 0
                     || now.replica(in: member.directory)?.status?.damagedFiles != 0
             }
         }
-        // No reconfiguration makes such members equal, and one that the gate would refuse should stay a member.
+        // Outside the epoch protocol, members may differ. Compare now, so that a replica which the
+        // gate would refuse keeps its membership.
         for replica in leaving where set.row[replica.directory] == .member && !set.isInSync {
             try await ReplicaGate(self).requireNothingUnique(on: replica, beside: staying, set)
             comparedSizes[replica.directory] = replica.info.size
@@ -120,7 +123,8 @@ extension JobRun {
         try await awaitReport(within: .seconds(5)) { $0.replica(in: directory) == nil }
         guard let row = try environment.withState({ _, map, _ in map.catalog[id] }) else { return }
         if row.stage != .deleted, row.members.allSatisfy({ $0 == directory }) {
-            // No tombstone: a tool may bring the volume back, as after erasure coding.
+            // Drop the row entirely, since a tool may bring the volume back, as after erasure
+            // coding.
             return try await record(.drop(id, revision: row.revision))
         }
         try await update { row in
@@ -129,7 +133,7 @@ extension JobRun {
         }
     }
 
-    /// A member that was reopened since it was read may have another disk.
+    /// Throws if a member was reopened since it was verified, as its disk may have been swapped.
     private func checkProof(for directory: PlaceID, _ set: ReplicaSet) throws(StepError) {
         guard let proof, proof.removable.contains(directory), set.row[directory] != .member,
             proof.members.allSatisfy({ member, openID in
@@ -140,7 +144,9 @@ extension JobRun {
         }
     }
 
-    /// Behind a fence, so that a late request cannot delete a replica that has joined again.
+    /// Deletes a replica after verification.
+    ///
+    /// The replica is fenced first, so that a delayed request cannot delete it after it rejoins.
     private func deleteWithProof(_ victim: ReplicaSet.Replica, on server: ServerFacts)
         async throws(StepError)
     {
@@ -154,11 +160,12 @@ extension JobRun {
                 throw StepError(
                     .stale, "the replicas of volume \(id) changed after they were verified")
             }
-            // In case this fails, an unlisted replica stays so, and a copy keeps the role that needs no voucher.
+            // Keep unlisted and joining roles in case the deletion fails. A joining replica can
+            // pass the gate again without a member vouching for it.
             if ![nil, .joining].contains(row[directory]) { row[directory] = .redundant }
         }
         guard let replica = victim.observed, let epoch else {
-            // A replica that has opened meanwhile may be another one than the gate has seen.
+            // A replica that was opened in the meantime has not been checked by the gate.
             guard set.replica(in: directory)?.status == nil else {
                 throw StepError(.stale, "the replica on \(server.url) was opened again")
             }
@@ -173,7 +180,8 @@ extension JobRun {
         let directory = victim.directory
         let epoch = try await update { row in
             if row[directory] == .member { row.endEpoch() } else { row.epoch += 1 }
-            // The last member takes the row with it. Any other replica is unlisted, in case this fails.
+            // Unlist the replica first, in case the deletion fails. The last member stays listed,
+            // because the whole row is dropped afterwards.
             if row.members != [directory], row.stage != .adopting || row[directory] == .member {
                 row[directory] = row.stage == .adopting ? .retired : nil
             }
@@ -185,7 +193,7 @@ extension JobRun {
             try await direct(replica, .fence(resetsChanges: true), epoch: epoch)
             try await direct(replica, .remove, epoch: epoch)
         } catch {
-            // A failing disk may not manage the fence.
+            // A failing disk may be unable to complete the fence, so delete without one.
             guard error.kind == .failed else { throw error }
             try await delete(on: server, .replica)
         }
@@ -199,7 +207,7 @@ extension JobRun {
         }
     }
 
-    /// Compacts every member that has garbage, and switches them only when all are ready.
+    /// Compacts every member that has garbage, and commits only when all have finished.
     func compact(_ threshold: Double) async throws(StepError) {
         let members = try look().members
         var garbage: [Double] = []
@@ -238,7 +246,10 @@ extension ReplicaSet {
         member.status?.damagedFiles ?? 0 > 0 && mayHeal(member)
     }
 
-    /// A healed record gets a new append time, with which an old version on a restored disk would win a merge.
+    /// Returns whether healing is safe: in epoch mode, a restarted member must be reconciled first.
+    ///
+    /// A healed record gets a new append time, which would let an old version from a restored disk
+    /// win a merge.
     fileprivate func mayHeal(_ member: ObservedReplica) -> Bool {
         row.mode != .epochs || row.members.count == 1 || member.status?.isWitness == true
     }

@@ -2,25 +2,26 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// One job on its way through its steps.
+/// Executes the steps of one job.
 struct JobRun: Sendable {
-    /// How long a short directive, and one that may read a whole volume, may take.
+    /// The timeouts for ordinary directives and for those that may read a whole volume.
     static let shortTimeout = Duration.seconds(15)
     static let longTimeout = Duration.seconds(24 * 3600)
-    /// How long a server may take to report what it has done.
+    /// How long to wait for a heartbeat to confirm a step.
     static let reportTimeout = Duration.seconds(15)
 
     let job: Job
     let environment: any ClusterEnvironment
-    /// What ``Step/verify(without:)`` proved: these replicas can go while those members stay open.
+    /// The result of ``Step/verify(without:)``: `removable` may be deleted while `members` stay
+    /// open.
     var proof: (removable: [PlaceID], members: [(PlaceID, OpenID?)])?
 
-    /// The members that this job has found to have nothing of their own before it dropped them, with their sizes.
+    /// The sizes of leaving members at the time this job found them to have no unique changes.
     var comparedSizes: [PlaceID: UInt64] = [:]
 
     var id: VolumeID { job.volume }
 
-    /// Runs a job to its end; returns why it failed.
+    /// Runs a job to completion, and returns its error if it failed.
     static func run(_ job: Job, _ environment: any ClusterEnvironment) async -> StepError? {
         var run = JobRun(job: job, environment: environment)
         let route =
@@ -86,9 +87,9 @@ struct JobRun: Sendable {
         }
     }
 
-    // MARK: What steps share
+    // MARK: Shared by all steps
 
-    /// The volume as it is now.
+    /// Returns the volume's current replica set.
     func look() throws(StepError) -> ReplicaSet {
         guard let set = try environment.withState({ _, map, _ in ReplicaSet(id, in: map) }) else {
             throw StepError(.notFound, "volume \(id) is gone")
@@ -96,7 +97,9 @@ struct JobRun: Sendable {
         return set
     }
 
-    /// Waits until heartbeats show what a step has done, or the checkers would ask for it again.
+    /// Waits until heartbeats reflect a step, so that the checker does not schedule it again.
+    ///
+    /// - Returns: `false` on timeout.
     @discardableResult
     func awaitReport(
         within limit: Duration = JobRun.reportTimeout, _ isShown: (ReplicaSet) -> Bool
@@ -118,7 +121,9 @@ struct JobRun: Sendable {
         }
     }
 
-    /// Edits the newest row and commits it; `edit` throws if what it relies on no longer holds.
+    /// Edits and commits the latest row, retrying on conflicts.
+    ///
+    /// `edit` throws to abort.
     @discardableResult
     func update(
         _ edit: (inout VolumeRow) throws(StepError) -> Void
@@ -140,7 +145,7 @@ struct JobRun: Sendable {
         throw StepError(.stale, "volume \(id) keeps changing: try again")
     }
 
-    /// Sends a directive to a replica as it was known when `replica` was looked at.
+    /// Sends a directive, which the server rejects if `replica` was reopened since it was observed.
     @discardableResult
     func direct(
         _ replica: ObservedReplica, _ action: Directive.Action, epoch: Epoch = 0,

@@ -2,13 +2,14 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// The last step, which lets the members take changes again.
+/// The last step of a reconfiguration, which lets the members accept writes again.
 extension Reconfiguration {
     func activate(
         _ members: [Fenced], leaving: [Fenced], _ mode: VolumeMode, in epoch: Epoch
     ) async throws(StepError) {
         let urls = members.map(\.replica.server.url)
-        // First, or they would go on answering reads while the others take changes.
+        // Put leaving replicas on standby first, or they would serve stale reads once writes
+        // resume.
         _ = await leaving.filter { !urls.contains($0.replica.server.url) }.inParallel {
             old throws(StepError) in
             try await job.direct(
@@ -32,7 +33,7 @@ extension Reconfiguration {
             try await job.direct(
                 member, .activate(activation(member)), epoch: epoch, timeout: .seconds(5))
         }
-        // The commit stands whatever happens here, so only a control job fails over it.
+        // The membership is already committed, so a failed activation fails only a control job.
         if job.job.kind.isControl { for result in results { _ = try result.get() } }
         try await job.awaitReport(within: Reconfiguration.fenceTimeout) { now in
             members.allSatisfy { member in
@@ -46,16 +47,17 @@ extension Reconfiguration {
 
     // MARK: Compatibility mode
 
-    /// Changes the members without a fence, and has those that take directives replicate as SeaweedFS does.
+    /// Changes the membership without a fence, and switches the members to SeaweedFS-style fan-out.
     func enterCompatibility(
         applying change: MemberChange, hasDiverged: Bool = false
     ) async throws(StepError) {
         let added = change.add == nil ? nil : added
         let row = try await job.update { row throws(StepError) in
             try requireSameMembers(row)
-            // Nothing says that the others have all its files, so it is never overwritten.
+            // A dropped member may have unique files, so unlist it to keep it from being
+            // overwritten.
             for directory in change.drop { row[directory] = nil }
-            // An adoption that went on would make it a member again.
+            // End the adoption, which would otherwise admit the dropped member again.
             if !change.drop.isEmpty, row.stage == .adopting { row.stage = .established }
             if let added { row[added.directory] = .member }
             if let replication = change.replication {

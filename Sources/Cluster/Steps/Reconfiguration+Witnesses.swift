@@ -6,17 +6,17 @@ internal import ReplicaControl
 extension Reconfiguration {
     /// Why fenced witnesses differ.
     enum Verdict: Equatable {
-        /// They do not, or only over damage, expiry and changes that reached some of them.
+        /// The witnesses are equal, apart from damage, expiry and partially replicated writes.
         case explained
-        /// One took a change outside its epoch.
+        /// A member accepted a write outside its epoch.
         case unreplicated
-        /// There is no known cause, so nothing says which one is right.
+        /// The difference has no known cause, so the correct content is unknown.
         case diverged
-        /// A failed change cannot be ruled out, for this reason.
+        /// A partially replicated write cannot be ruled out, for the given reason.
         case unknown(String)
     }
 
-    /// Logs the verdicts that end the reconfiguration.
+    /// Compares the fenced witnesses, and logs any verdict that aborts the reconfiguration.
     func compareWitnesses(_ members: [Fenced], in epoch: Epoch) async -> Verdict {
         guard set.row.mode == .epochs, !change.merges else { return .explained }
         if members.contains(where: { $0.replica.status?.hasUnreplicatedChanges == true }) {
@@ -26,7 +26,7 @@ extension Reconfiguration {
         }
         let witnesses = members.filter(\.replica.isWitness)
         guard Set(witnesses.compactMap(\.digest)).count > 1 else { return .explained }
-        // Only its coordinator knows of a change that reached some members, and only until it restarts.
+        // Only the coordinator of a partially replicated write knows of it, and forgets on restart.
         guard witnesses.count == set.row.members.count else {
             return .unknown("a member that is away or restarted may have left a change unfinished")
         }

@@ -2,16 +2,22 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// The one procedure that changes who takes part in a volume: fence, choose, reconcile, commit, activate.
+/// Moves a volume to a new epoch, optionally changing its members.
 ///
-/// It may stop anywhere. Replicas that it leaves fenced are not active, so the checker starts it again.
+/// The steps are: fence the replicas (stop their writes), choose the authoritative content,
+/// reconcile the others to it, commit the members, and activate them. The content comes from a
+/// witness, a member that was not reopened since its activation, or else from a merge.
+///
+/// An interruption is safe at any point: fenced replicas are inactive, so the checker starts over.
 struct Reconfiguration: Sendable {
-    /// How long a member gets to answer a fence while the volume could do without it.
+    /// The fence timeout for a member that the volume can continue without.
     static let fenceTimeout = Duration.seconds(2)
-    /// A member that is further behind, in files, catches up after the pause if the volume can do without it.
+    /// The largest difference in file count to reconcile while writes are paused.
+    ///
+    /// A member that is further behind catches up later, provided the others form a quorum.
     private static let pausedDifferences: UInt64 = 1000
 
-    /// A replica that has stopped in the new epoch.
+    /// A replica that has acknowledged the fence of the new epoch.
     struct Fenced: Sendable {
         var replica: ObservedReplica
         var digest: ReplicaDigest?
@@ -19,7 +25,7 @@ struct Reconfiguration: Sendable {
         var directory: PlaceID { replica.directory }
         var isIncomplete: Bool { replica.status?.isIncomplete == true }
 
-        /// Whether another replica needs nothing from this one.
+        /// Returns whether `other` already matches this replica and needs no reconciliation.
         func hasContent(of other: Fenced) -> Bool {
             other.directory == directory
                 || digest != nil && other.digest == digest && (!other.isIncomplete || isIncomplete)
@@ -28,13 +34,15 @@ struct Reconfiguration: Sendable {
 
     let job: JobRun
     let change: MemberChange
-    /// The volume before the epoch was committed; all directives name these open ids.
+    /// The replica set before the new epoch was committed.
+    ///
+    /// All directives use its open ids.
     let set: ReplicaSet
     let added: ObservedReplica?
 
     var id: VolumeID { self.set.id }
     var replication: ReplicaPlacement { change.replication ?? self.set.row.replication }
-    /// Members that the new epoch needs to take changes.
+    /// The number of members that the new epoch needs to accept writes.
     var quorum: Int {
         self.set.row.mode == .single && added == nil ? 1 : min(2, replication.copies)
     }
@@ -61,7 +69,7 @@ struct Reconfiguration: Sendable {
         var outsiders = [added].compactMap(\.self)
         if let key = change.mergeSource { outsiders.append(try set.require(on: key)) }
         if invited.count + outsiders.count > 1 {
-            // Computing fingerprints takes long, so the volume does not wait for it unless it must.
+            // Computing fingerprints is slow, so leave out members that lack them if possible.
             let ready = invited.filter { $0.status?.hasFingerprints == true }
             if isPlain, suffice(ready) { invited = ready }
             try await job.prepare(invited + outsiders)
@@ -85,7 +93,8 @@ struct Reconfiguration: Sendable {
         let reconciled = try await reconcile(fenced, to: source, isMerged: isMerged, in: epoch)
         let absorbed = await absorb(fenced, into: source, in: epoch)
         let members = reconciled.filter { !change.drop.contains($0.directory) }
-        // Without a witness, a member that was not reconciled may have a version that lost the merge and is not saved.
+        // Without a witness, unlist unreconciled members. They may hold the only copy of a version
+        // that lost the merge.
         let unlisted =
             hasWitness(answered)
             ? []
@@ -97,14 +106,14 @@ struct Reconfiguration: Sendable {
         try await activate(members, leaving: answered + absorbed, mode, in: epoch)
     }
 
-    /// Whether an epoch of these members alone could go on.
+    /// Returns whether these members include a witness and form a quorum after the change.
     private func suffice(_ members: [ObservedReplica]) -> Bool {
         set.row.mode == .epochs && members.contains(where: \.isWitness)
             && members.count { !change.drop.contains($0.directory) } + (added == nil ? 0 : 1)
                 >= quorum
     }
 
-    /// Whether one of these members is known to have the content that all are to get.
+    /// Returns whether a fenced member is a witness whose content is authoritative.
     private func hasWitness(_ fenced: [Fenced]) -> Bool {
         set.row.mode == .epochs && !change.merges
             && fenced.contains { set.row[$0.directory] == .member && $0.replica.isWitness }
@@ -121,7 +130,8 @@ struct Reconfiguration: Sendable {
     private func beginEpoch(_ members: [ObservedReplica]) async throws(StepError) -> Epoch {
         let isFanningOut =
             members.count > 1 && members.contains { $0.status?.phase == .compatibility }
-        // The roles end before any replica stores this epoch, or becomes a witness, and so seems to vouch.
+        // If no member provably has the former members' changes, unlist the former members now.
+        // Once a member stores the new epoch or is activated, it would wrongly appear to have them.
         let hasRoles = set.row.mode != .compatibility && !set.row.formerMembers.isEmpty
         let endsRoles = hasRoles ? try await ReplicaGate(job).hasLostProof(set) : false
         let epoch = try await job.update { row throws(StepError) in
@@ -129,7 +139,8 @@ struct Reconfiguration: Sendable {
             if endsRoles { row.unlistFormerMembers() }
             row.epoch += isFanningOut ? 2 : 1
         }.epoch
-        // Changes without an epoch pass a fence, so first every member stops sending them.
+        // Compatibility-mode writes carry no epoch and bypass a fence. An extra fence first stops
+        // every member from sending them.
         if isFanningOut {
             _ = await members.inParallel { member throws(StepError) in
                 try await job.direct(member, .fence(resetsChanges: false), epoch: epoch - 1)
@@ -145,7 +156,8 @@ struct Reconfiguration: Sendable {
             async throws(StepError) -> Fenced
         {
             let isMember = set.row[replica.directory] == .member
-            // Whatever it took by itself is about to be compared, merged, or is the volume's content.
+            // Clear the unreplicated-changes flag if those changes are about to be compared, merged
+            // or taken as the volume's content.
             let resets = change.merges || isMember && set.row.mode != .epochs
             let reply = try await job.direct(
                 replica, .fence(resetsChanges: resets), epoch: epoch, timeout: timeout)
@@ -185,7 +197,9 @@ struct Reconfiguration: Sendable {
 
     // MARK: 2. Choose the content
 
-    /// Whether members that were never known to be equal are; if not, they stay in compatibility mode.
+    /// Returns whether compatibility-mode members are equal.
+    ///
+    /// If not, reactivates them in that mode.
     private func areAdoptable(_ members: [Fenced], in epoch: Epoch) async throws(StepError) -> Bool
     {
         guard members.count == set.row.members.count,
@@ -196,7 +210,8 @@ struct Reconfiguration: Sendable {
             return false
         }
         var differs = false
-        // Digests also differ over expired and damaged files, which a comparison skips.
+        // Expired and damaged files also change digests, so confirm with a comparison that skips
+        // them.
         for other in members.dropFirst() where other.digest != members[0].digest && !differs {
             for (one, two) in [(members[0], other), (other, members[0])] where !differs {
                 let peers = [two.replica.peer(fence: epoch)].compactMap(\.self)
@@ -214,7 +229,8 @@ struct Reconfiguration: Sendable {
         return false
     }
 
-    /// The replica whose content all will have: a witness, or else one into which the members were merged.
+    /// Returns the replica to reconcile from: a witness, or else a member with the others merged
+    /// in.
     private func chooseContent(
         _ members: [Fenced], _ all: [Fenced], in epoch: Epoch
     ) async throws(StepError) -> (source: Fenced, isMerged: Bool) {
@@ -226,11 +242,11 @@ struct Reconfiguration: Sendable {
             let hasFailed = try job.environment.withState { scheduler, _, _ in
                 scheduler.notes[id]?.errors[.reconfigure] != nil
             }
-            // What a read-only member has refused is undone on the others, not forced on it.
+            // Prefer a read-only witness, so that a write it refused is undone on the others.
             if !hasFailed, equals.contains(where: \.replica.info.isReadOnly) {
                 equals.removeAll { !$0.replica.info.isReadOnly }
             }
-            // In turn, or one that the others cannot reach would be chosen for ever.
+            // Rotate by epoch, so that an unreachable witness is not chosen on every retry.
             return (equals[Int(epoch % UInt64(equals.count))], false)
         }
         let complete =
@@ -262,11 +278,11 @@ struct Reconfiguration: Sendable {
 
     // MARK: 3. Reconcile
 
-    /// Returns the replicas that have the chosen content.
+    /// Reconciles the replicas with `source`, and returns those that now match it.
     private func reconcile(
         _ fenced: [Fenced], to source: Fenced, isMerged: Bool, in epoch: Epoch
     ) async throws(StepError) -> [Fenced] {
-        // After a merge a member that leaves is reconciled too, which saves its versions that have lost.
+        // After a merge, reconcile leaving members too, which saves their losing versions aside.
         let hasWitness = hasWitness(fenced)
         let wanted = fenced.filter {
             (!hasWitness || !change.drop.contains($0.directory))
@@ -287,7 +303,8 @@ struct Reconfiguration: Sendable {
             }
             try await mirror([source] + others, on: target, isMerged: isMerged, in: epoch)
         }
-        // Without a witness a member that has just restarted is awaited, as it would have been before the fence.
+        // Without a witness every member is needed, so start over if one restarted or is
+        // unreachable.
         for case .failure(let error) in results where !hasWitness {
             if error.kind == .unreachable || error.kind == .stale { throw error }
         }
@@ -335,9 +352,10 @@ struct Reconfiguration: Sendable {
         report(try await job.direct(replica, .reconcile(mirror), epoch: epoch), of: target)
     }
 
-    /// Gives a replica that was merged in the result too, and saves its versions that lost.
+    /// Copies the result of a merge to the non-member merge source, saving its losing versions
+    /// aside.
     ///
-    /// They would otherwise count as files that only it has, however often it is merged.
+    /// Otherwise those versions would be reported as unique files after every merge.
     private func absorb(_ fenced: [Fenced], into source: Fenced, in epoch: Epoch) async -> [Fenced]
     {
         guard let outsider = fenced.first(where: { $0.replica.server.key == change.mergeSource })
@@ -353,9 +371,10 @@ struct Reconfiguration: Sendable {
 
     // MARK: 4. Commit
 
-    /// Has the members store the epoch before it is committed, if they may have to vouch after a crash.
+    /// Persists the epoch on the members before a commit that adds a member or leaves former ones.
     ///
-    /// Only a replica that is being added has to succeed: its first activation then needs no room on the disk.
+    /// After a crash, the stored epoch proves that a member has the former members' changes. A disk
+    /// error is fatal only on the added replica, whose first activation must not need disk space.
     private func storeEpoch(on members: [Fenced], excludes: Bool, in epoch: Epoch)
         async throws(StepError)
     {
@@ -385,7 +404,8 @@ struct Reconfiguration: Sendable {
             guard row.epoch == epoch else {
                 throw StepError(.stale, "volume \(id) has a newer epoch")
             }
-            // In compatibility mode no member vouches, so no role outlasts it.
+            // Compatibility mode cannot prove former members stale, so their roles do not carry
+            // over.
             if row.mode == .compatibility { row.unlistFormerMembers() }
             for member in row.members where !directories.contains(member) {
                 row[member] = unlisted.contains(member) ? nil : .excluded

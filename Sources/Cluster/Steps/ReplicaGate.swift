@@ -2,10 +2,11 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// The one check before a replica that is no member is overwritten or deleted, whoever has asked for that.
+/// The safety check that precedes every overwrite or deletion of a non-member replica.
 ///
-/// A replica passes if the catalog proves it stale, or if a comparison finds nothing that the members lack. Only an
-/// operator's force goes around the gate.
+/// A replica passes if the catalog proves it stale, or if a comparison finds nothing that the
+/// members lack. For a former member, the catalog's proof needs a member that vouches: one known to
+/// have every change that former members acknowledged. Only a forced deletion bypasses the gate.
 struct ReplicaGate {
     let job: JobRun
 
@@ -13,9 +14,12 @@ struct ReplicaGate {
 
     init(_ job: JobRun) { self.job = job }
 
-    /// Lets the replica in a directory pass, or throws and leaves it unlisted.
+    /// Fences and checks the replica in a directory.
     ///
-    /// - Returns: the epoch in which it is fenced; `nil` if it is not open or takes no directives.
+    /// If it has unique changes, this throws and leaves it unlisted.
+    ///
+    /// - Returns: The epoch of the fence, or `nil` if the replica is not open or takes no
+    ///   directives.
     @discardableResult
     func pass(_ directory: PlaceID, toDelete: Bool) async throws(StepError) -> Epoch? {
         let set = try job.look()
@@ -46,12 +50,13 @@ struct ReplicaGate {
         }
         try requireMember(in: now)
 
-        // The second fence makes the replica forget its own changes, so the catalog has to know first.
+        // The second fence clears the unreplicated-changes flag, so unlist the replica first.
         epoch = try await beginEpoch(for: directory, unlisting: true)
         try await job.direct(replica, .fence(resetsChanges: true), epoch: epoch)
         try await requireNothingUnique(on: replica)
         guard !toDelete else { return epoch }
-        // A catch-up that is interrupted leaves files which a second comparison would take for its own.
+        // Record that the replica passed. After an interrupted catch-up, a second comparison could
+        // mistake the copied files for unique changes.
         try await job.update { row throws(StepError) in
             guard row.members == set.row.members else {
                 throw StepError(.stale, "the members of volume \(id) have changed")
@@ -61,7 +66,8 @@ struct ReplicaGate {
         return epoch
     }
 
-    /// Returns once a member vouches or none can, because a role that has ended cannot be given back.
+    /// Waits until a member vouches or it is certain that none can, since unlisting is
+    /// irreversible.
     private func awaitVerdictOfMembers() async throws(StepError) {
         let set = try job.look()
         if ReplicaEvidence(set).doesMemberVouch { return }
@@ -77,7 +83,7 @@ struct ReplicaGate {
         throw StepError(.unreachable, "no member of volume \(id) is connected")
     }
 
-    /// Whether no member can vouch for the roles of former members, even after a return or a later heartbeat.
+    /// Returns whether no member can vouch, even after reconnecting or sending another heartbeat.
     func hasLostProof(_ set: ReplicaSet) async throws(StepError) -> Bool {
         let evidence = ReplicaEvidence(set)
         guard set.row.mode != .compatibility else { return true }
@@ -108,7 +114,8 @@ struct ReplicaGate {
                 throw StepError(.stale, "the members of volume \(id) have changed")
             }
             row.epoch += 1
-            // An adoption would make an unlisted replica a member, and it trusts no role.
+            // Keep the role during adoption, which would make an unlisted replica a member and does
+            // not treat roles as proof.
             if unlisting, row.stage != .adopting { row[directory] = nil }
         }.epoch
     }
@@ -133,7 +140,7 @@ struct ReplicaGate {
                 + "volume merge \(isMember ? "" : "-node=\(replica.server.url.shellWord) ")\(id)")
     }
 
-    /// Counts the files and deletes that only one replica has, and remembers that for status.
+    /// Counts the files and deletes unique to `replica`, and caches the result for status.
     ///
     /// Without fingerprints, only a thorough comparison reads the checksums of the files.
     func compare(
@@ -147,7 +154,7 @@ struct ReplicaGate {
             count = try await job.direct(replica, .compare(with: others.compactMap { $0.peer() }))
                 .files
         }
-        // A server of 0.2 does not count its deletes, which its index shows.
+        // Release 0.2 leaves deletes out of its count, so compare its index as well.
         if count == 0, !haveFingerprints || replica.status?.isEarlierRelease == true {
             let audit = LegacyComparison(
                 volume: VolumeName(collection: set.row.collection, id: id),
