@@ -1,16 +1,16 @@
 package import Model
 
-/// Hands out needle keys from windows that were reserved in the log.
+/// Assigns needle keys from windows: key ranges reserved through the Raft log.
 ///
-/// The rest of a window is never used after a restart, because a window lives in memory only: a key
-/// is given out at most once, whatever crashes. A second window is fetched when half of the first
-/// is used, so that handing out keys does not wait for the disk.
+/// Windows are held only in memory, so a restart discards their unused keys and no key is assigned
+/// twice. The next window is reserved once half of the current one is used, so that assigns do not
+/// wait for the disk.
 package struct KeyWindows {
-    /// Keys in a window at least.
+    /// The minimum number of keys in a window.
     package static let smallest: UInt64 = 10_000
-    /// Keys in a window at most.
+    /// The maximum number of keys in a window.
     package static let largest: UInt64 = 10_000_000
-    /// Seconds of the observed rate that a window holds.
+    /// The number of seconds that a window should last at the observed rate.
     package static let seconds = 10.0
 
     private var current: Range<NeedleKey> = 0..<0
@@ -19,22 +19,21 @@ package struct KeyWindows {
     private var isRefilling = false
     private var usedSinceRefill: UInt64 = 0
     private var lastRefill: ContinuousClock.Instant?
-    /// The largest key that a volume has shown.
+    /// The largest key that a volume has reported.
     ///
-    /// Windows that are on their way from the log while a volume shows it may begin below it.
+    /// A window whose reservation was in flight during that report may start below it.
     private var shown: NeedleKey = 0
 
-    /// No keys at hand.
     package init() {}
 
-    /// Keys that can be given out without the log.
+    /// The number of keys available without another reservation.
     package var remaining: UInt64 {
         UInt64(current.count) + UInt64(standby?.count ?? 0)
     }
 
-    /// The next `count` keys, in a row; `nil` when there are not so many at hand.
+    /// Takes `count` consecutive keys and returns the first, or `nil` if no window has enough.
     ///
-    /// What is left of a window too small for the request is skipped.
+    /// If the current window is too small for the request, its remainder is skipped.
     package mutating func take(_ count: UInt64) -> NeedleKey? {
         if UInt64(current.count) < count {
             guard let standby, UInt64(standby.count) >= count else { return nil }
@@ -48,7 +47,9 @@ package struct KeyWindows {
         return first
     }
 
-    /// Whether a window should be fetched now; true once per fetch.
+    /// Returns whether the caller should reserve the next window.
+    ///
+    /// Only one refill runs at a time.
     package mutating func startRefill() -> Bool {
         guard !isRefilling, standby == nil, UInt64(current.count) * 2 <= currentSize else {
             return false
@@ -57,7 +58,7 @@ package struct KeyWindows {
         return true
     }
 
-    /// How many keys to fetch: ten seconds' worth.
+    /// Returns the size of the next window, based on the rate since the last refill.
     package mutating func refillCount(now: ContinuousClock.Instant) -> UInt64 {
         defer {
             lastRefill = now
@@ -69,7 +70,7 @@ package struct KeyWindows {
         return UInt64(min(max(wanted, Double(KeyWindows.smallest)), Double(KeyWindows.largest)))
     }
 
-    /// A window arrived, or could not be had.
+    /// Completes a refill with the reserved window, or with `nil` if the reservation failed.
     package mutating func finishRefill(_ window: Range<NeedleKey>?) {
         isRefilling = false
         guard let window = window.map({ KeyWindows.cut($0, through: shown) }), !window.isEmpty
@@ -82,15 +83,15 @@ package struct KeyWindows {
         }
     }
 
-    /// Whether a key is among those that are still to be given out.
+    /// Returns whether a key is reserved but not yet assigned.
     package func holds(_ key: NeedleKey) -> Bool {
         current.contains(key) || standby?.contains(key) == true
     }
 
-    /// Whether a window that was reserved for one request begins after every key that volumes hold.
+    /// Returns whether a window reserved for a single request starts above every reported key.
     package func isUsable(_ window: Range<NeedleKey>) -> Bool { window.lowerBound > shown }
 
-    /// A volume holds this key: keys up to it are not given out any more.
+    /// Discards all keys up to and including one that a volume has reported.
     package mutating func skip(through key: NeedleKey) {
         shown = max(shown, key)
         current = KeyWindows.cut(current, through: key)

@@ -1,6 +1,6 @@
 import Model
 
-/// Bytes that are no state or command of this version.
+/// An error in decoding a master snapshot or log entry.
 package enum MasterCodingError: Error, Sendable, Hashable, CustomStringConvertible {
     case version(found: UInt8, expected: UInt8)
     case unknownCommand(UInt8)
@@ -32,7 +32,9 @@ package enum MasterCodingError: Error, Sendable, Hashable, CustomStringConvertib
     }
 }
 
-/// The errors of a master's state and log entries; their layout is in `docs/reference/format.md`.
+/// Maps decoding failures to ``MasterCodingError``.
+///
+/// The format is in `docs/reference/format.md`.
 struct MasterFaults: ByteFaults {
     func truncated(at position: Int, wanted: Int, length: Int) -> MasterCodingError {
         .truncated(at: position, wanted: wanted, length: length)
@@ -131,7 +133,7 @@ extension MasterCommand {
 extension MasterState {
     /// Version of the encoding, its first byte.
     package static let version: UInt8 = 3
-    /// The versions without a catalog, and without holders too, which earlier releases read.
+    /// Older versions, written whenever the state allows it so that earlier releases can read it.
     private static let versionWithoutCatalog: UInt8 = 2
     private static let versionWithoutHolders: UInt8 = 1
 
@@ -233,7 +235,8 @@ extension ByteReader where Faults == MasterFaults {
         return marks
     }
 
-    /// Reads what ``MasterState/encoded`` wrote, in that order and nothing else.
+    /// Decodes ``VolumeHolders``, accepting only the canonical form that ``MasterState/encoded``
+    /// writes.
     fileprivate mutating func volumeHolders() throws(MasterCodingError) -> VolumeHolders {
         var holders = VolumeHolders()
         let marks = try volumeMarks()

@@ -1,66 +1,71 @@
 package import Model
 
-/// Names one attempt to allocate volume ids, so that a repeated proposal gets the ids of the first.
+/// The idempotency key of a volume id allocation, so that a retried proposal gets the same ids.
 package struct RequestID: Sendable, Hashable {
     package var high: UInt64
     package var low: UInt64
 
-    /// A name of these bits.
     package init(high: UInt64, low: UInt64) {
         self.high = high
         self.low = low
     }
 }
 
-/// One step of what the masters agree on.
+/// A command of the masters' replicated state machine, stored as one Raft log entry.
 ///
-/// Everything random or timed is decided before it is proposed.
+/// Anything that depends on randomness or time is decided before the command is proposed.
 package enum MasterCommand: Sendable, Hashable {
-    /// Volume servers of another cluster belong to this one, as their masters are lost; the first one counts.
+    /// Takes over the volume servers of the cluster with this topology id, whose masters are lost.
+    ///
+    /// Only the first such command has an effect.
     case succeed(String)
-    /// Takes the next `count` volume ids.
+    /// Allocates the next `count` volume ids.
     ///
     /// The ids are computed when the command is applied.
     case allocateVolumeIDs(count: UInt32, request: RequestID)
-    /// A volume server has a volume with this id.
+    /// Records a volume id that a volume server reported, so that it is never allocated.
     case raiseMaxVolumeID(VolumeID)
-    /// Takes the next `count` needle keys.
+    /// Reserves the next `count` needle keys.
     case reserveKeys(count: UInt64)
-    /// A volume server has a needle with this key.
+    /// Records a needle key that a volume server reported, so that it is never reserved.
     case raiseKeyCeiling(NeedleKey)
-    /// Copies of a volume count on these holders only, or on all if there is none.
+    /// Restricts a volume's valid replicas to these directories.
+    ///
+    /// An empty list lifts the restriction.
     case setHolders(VolumeID, [PlaceID])
-    /// The copies of every volume count on all holders.
+    /// Clears all of ``VolumeHolders``.
     case forgetHolders
-    /// A copy of a volume is being made on this holder, and does not count yet.
+    /// Records that a replica is being copied to these directories and is not valid yet.
     case expectCopy(VolumeID, [PlaceID])
     /// Turns the catalog on, or takes it over after a recovery; see ``Catalog/enable(authority:)``.
     ///
-    /// A master of the first release stops at this command.
+    /// A master of release 0.1 cannot apply this command, and exits.
     case enableCatalog(authority: UInt64)
-    /// Writes to the catalog, each change on its own; ``CatalogChange/batches(_:)`` bounds their size.
+    /// Applies each change to the catalog independently; ``CatalogChange/batches(_:)`` bounds the
+    /// size.
     ///
-    /// A master of the first release stops at this command too, so it is proposed only while the catalog is on.
+    /// A master of release 0.1 cannot apply this either, so it is proposed only while the catalog
+    /// is on.
     case changeCatalog([CatalogChange])
 }
 
-/// What applying a command gave.
+/// The result of applying a ``MasterCommand``.
 package enum MasterResult: Sendable, Hashable {
-    /// The cluster whose volume servers belong to this one.
+    /// The topology id of the cluster whose volume servers were taken over.
     case predecessor(String)
-    /// Ids that are the proposer's alone.
+    /// The ids allocated exclusively to the proposer.
     case volumeIDs(Range<VolumeID>)
     /// The largest volume id in use.
     case maxVolumeID(VolumeID)
-    /// Keys that are the proposer's alone.
+    /// The keys reserved exclusively for the proposer.
     case keys(Range<NeedleKey>)
-    /// The first key in no window yet.
+    /// The lowest key that has not been reserved.
     case keyCeiling(NeedleKey)
-    /// Every master knows the holders.
+    /// The change to ``VolumeHolders`` was applied.
     case holdersSet
     /// The catalog is on, with the proposed authority.
     case catalogEnabled
-    /// What came of each change, in their order.
+    /// The outcome of each change, in order.
     case catalogChanged([CatalogOutcome])
     /// The state did not change.
     case refused(MasterRefusal)

@@ -1,12 +1,11 @@
 package import Model
 
-/// What masters must never get wrong: whose volume servers belong to them, which volume ids and needle keys are
-/// taken, and which copies of a volume count.
+/// The masters' replicated state machine: allocated volume ids and needle keys, and the catalog.
 ///
 /// `apply` is a pure function of the state and the command: no clock, no I/O, no randomness, no
 /// iteration in hash order. Every master that applies the same commands has the same state.
 package struct MasterState: Sendable, Hashable {
-    /// A volume id allocation that may be asked for again.
+    /// A past volume id allocation, kept to deduplicate retries.
     package struct Allocation: Sendable, Hashable {
         package var request: RequestID
         package var first: VolumeID
@@ -14,41 +13,43 @@ package struct MasterState: Sendable, Hashable {
         package var ids: Range<VolumeID> { first..<first + count }
     }
 
-    /// Bytes of a topology id.
+    /// The maximum length of a topology id, in bytes.
     package static let topologyIDBytes = 64
-    /// Allocations remembered so that a repeated proposal is harmless.
+    /// The number of recent allocations kept to deduplicate retried proposals.
     package static let rememberedAllocations = 256
-    /// Volume ids given out at once.
+    /// The maximum number of volume ids in one allocation.
     package static let volumeIDBatch: UInt32 = 1 << 20
-    /// How far a reported volume id may be above the largest known one; a larger step is a damaged
-    /// volume or a mistake, and would eat the 32 bits.
-    package static let volumeIDJump: UInt32 = 1 << 20
-    /// Needle keys given out at once.
-    package static let keyBatch: UInt64 = 1 << 32
-    /// Reported keys from here on do not count: clients may choose keys, and one such key must not
-    /// use up the key space.
+    /// How far a reported volume id may exceed the largest known one.
     ///
-    /// What is above is reached by counting only, which takes for ever.
+    /// A larger jump indicates damage or a mistake, and could exhaust the 32-bit id space.
+    package static let volumeIDJump: UInt32 = 1 << 20
+    /// The maximum number of needle keys in one reservation.
+    package static let keyBatch: UInt64 = 1 << 32
+    /// Reported keys at or above this limit are ignored.
+    ///
+    /// Clients may choose their own keys, and one huge key must not exhaust the key space. The
+    /// range above the limit is too large for sequential allocation to use up.
     package static let reportedKeyLimit: NeedleKey = 1 << 63
 
-    /// Another cluster, whose volume servers belong to this one since its masters are lost.
+    /// The topology id of a cluster that lost its masters, and whose volume servers this one took
+    /// over.
     package private(set) var predecessor: String?
     /// The largest volume id given out or reported; 0 when there is none.
     package private(set) var maxVolumeID: VolumeID = 0
-    /// The first needle key in no window.
+    /// The lowest needle key that has not been reserved.
     ///
-    /// Key 0 is never given out.
+    /// Key 0 is never assigned.
     package private(set) var keyCeiling: NeedleKey = 1
     /// The last allocations, oldest first.
     package private(set) var allocations: [Allocation] = []
-    /// Whose copies count.
+    /// The active drains, and the record of valid replicas that predates the catalog.
     package private(set) var holders = VolumeHolders()
     /// Every volume with its replicas; empty until it is turned on.
     package private(set) var catalog = Catalog()
 
     package init() {}
 
-    /// The state from its parts; `nil` when they contradict each other.
+    /// Creates a state from decoded fields, or returns `nil` if they are inconsistent.
     package init?(
         predecessor: String?, maxVolumeID: VolumeID, keyCeiling: NeedleKey,
         allocations: [Allocation], holders: VolumeHolders = VolumeHolders(),
@@ -70,9 +71,9 @@ package struct MasterState: Sendable, Hashable {
         self.catalog = catalog
     }
 
-    /// Takes one step.
+    /// Applies a committed command.
     ///
-    /// A refusal leaves the state as it was.
+    /// A refused command leaves the state unchanged.
     package mutating func apply(_ command: MasterCommand) -> MasterResult {
         switch command {
         case .succeed(let id): succeed(id)

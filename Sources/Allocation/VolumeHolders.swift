@@ -1,52 +1,58 @@
 package import Model
 internal import ReplicaControl
 
-/// Stands for a data directory of a volume server, or for a server whose directories have no lasting ids.
+/// Identifies a data directory, or a whole server whose directories have no persistent ids.
 ///
-/// A checksum of the id, so that a million of them fit into a snapshot.
+/// It is a 64-bit hash of the id, so that a million of them fit into a snapshot.
 package struct PlaceID: Sendable, Hashable, Comparable {
     package let bits: UInt64
 
     package init(bits: UInt64) { self.bits = bits }
 
-    /// The mark of an id: FNV-1a, 64 bits.
+    /// Hashes a persistent id with 64-bit FNV-1a.
     package init(_ id: String) { bits = id.stableHash }
 
     package static func < (one: PlaceID, other: PlaceID) -> Bool { one.bits < other.bits }
 }
 
-/// Whose copies of a volume count, for volumes that got new copies in place of lost ones.
+/// The record of valid replicas that predates the catalog, kept for volumes that were repaired.
 ///
-/// A server that was replaced may come back with its old disk, and nothing on that disk says that it is
-/// old. So the masters agree on the new holders before the volume takes changes on them.
+/// A replaced server may return with its old disk, and nothing on that disk shows that it is stale.
+/// The masters therefore commit the new replica set before the volume accepts writes on it.
 package struct VolumeHolders: Sendable, Hashable {
-    /// Marks in all; beyond that the volumes with the smallest ids are forgotten.
+    /// The maximum number of directory entries.
+    ///
+    /// Beyond it, the lowest volume ids are evicted.
     package static let limit = 1 << 20
-    /// Volumes that get a copy at a time, of which no more is known than where.
+    /// The maximum number of volumes with a pending copy, and of directories for each.
     package static let expectedLimit = 256
 
-    /// The number under which places are kept that volumes leave for good: no volume has it.
+    /// The reserved volume id under which the active drains are stored.
     ///
-    /// So masters of earlier releases keep them too, who know of volumes and marks only.
+    /// Storing drains as a volume's entry lets masters of earlier releases preserve them.
     package static let drained: VolumeID = .max
 
-    /// Ascending marks by volume, never none.
+    /// The directories with a valid replica of each volume.
+    ///
+    /// Each list is sorted and non-empty.
     package private(set) var marks: [VolumeID: [PlaceID]] = [:]
-    /// Where copies are being made: one that is there does not count before ``set(_:of:)`` names it.
+    /// The targets of pending copies, which are not valid until ``set(_:of:)`` lists them.
     package private(set) var expected: [VolumeID: [PlaceID]] = [:]
     private var count = 0
 
     package init() {}
 
-    /// Whether something is known of a volume.
+    /// Returns whether the volume has an entry.
     package func know(_ id: VolumeID) -> Bool { marks[id] != nil || expected[id] != nil }
 
-    /// Whether a holder with this mark counts; it does where nothing is known of the volume.
+    /// Returns whether the replica in a directory is valid.
+    ///
+    /// Without an entry, every replica is.
     package func include(_ holder: PlaceID, of id: VolumeID) -> Bool {
         marks[id].map { $0.contains(holder) } ?? (expected[id]?.contains(holder) != true)
     }
 
-    /// A copy of a volume is about to be made on the holder with these marks.
+    /// Records that the volume is about to be copied to one of these directories.
     package mutating func expect(_ holder: some Sequence<PlaceID>, of id: VolumeID) {
         let marks = Set(holder).sorted().prefix(VolumeHolders.expectedLimit)
         expected[id] = marks.isEmpty ? nil : Array(marks)
@@ -57,7 +63,9 @@ package struct VolumeHolders: Sendable, Hashable {
         }
     }
 
-    /// From now on these are the holders of a volume; with none, nothing is known of it.
+    /// Replaces the volume's valid directories.
+    ///
+    /// An empty sequence removes its entry.
     package mutating func set(_ holders: some Sequence<PlaceID>, of id: VolumeID) {
         expected[id] = nil
         let all = Set(holders).sorted().prefix(VolumeHolders.limit)

@@ -11,30 +11,33 @@ package enum CatalogChange: Sendable, Hashable {
     case dropDirectory(PlaceID)
 }
 
-/// What came of a ``CatalogChange``.
+/// The result of applying a ``CatalogChange``.
 package enum CatalogOutcome: UInt8, Sendable, Hashable {
     case applied
-    /// The row has another revision.
+    /// The stored row has a different revision.
     case conflict
     /// The catalog has reached a limit.
     case full
 }
 
-/// Every volume with its replicas, and every data directory; nothing is ever evicted.
+/// The masters' replicated record of every volume, its replicas, and every data directory.
+///
+/// Rows are never evicted: a change that would exceed a limit is refused.
 package struct Catalog: Sendable, Hashable {
-    /// Replicas that may exist, in all; retired ones do not count.
+    /// The maximum number of replicas, not counting retired ones.
     package static let replicaLimit = 1 << 24
-    /// Rows of volumes, deleted ones included.
+    /// The maximum number of volume rows, including deleted volumes.
     package static let volumeLimit = 1 << 24
     package static let directoryLimit = 1 << 19
-    /// Bytes of all rows: what a snapshot holds.
+    /// The maximum encoded size of all rows, which must fit into a snapshot.
     package static let byteLimit = 1 << 30
-    /// Volumes lie in pages of 2^8 ids, so that a write after a copy of the catalog copies one small page.
+    /// Each page covers 2^8 volume ids, so that copy-on-write copies only one small page.
     private static let volumePageBits: UInt64 = 8
-    /// Directories lie in 2^10 pages, whose numbers follow those of the volumes.
+    /// Directories are hashed into 2^10 pages, numbered above the volume pages.
     private static let firstDirectoryPage: UInt64 = 1 << 32
 
-    /// Stands for the cluster's id and epoch under which memberships were committed; 0 while the catalog is off.
+    /// A hash of the cluster's id and epoch, which changes with a recovery; 0 while the catalog is
+    /// off.
     package private(set) var authority: UInt64 = 0
     package private(set) var directories: [PlaceID: DirectoryRow] = [:]
     package private(set) var volumeCount = 0
@@ -46,7 +49,9 @@ package struct Catalog: Sendable, Hashable {
 
     package init() {}
 
-    /// Whether Raft holds it; until then each leader keeps one in memory.
+    /// Whether the catalog is replicated by Raft.
+    ///
+    /// Until then, each leader keeps its own in memory.
     package var isEnabled: Bool { authority != 0 }
 
     package subscript(id: VolumeID) -> VolumeRow? {
@@ -85,7 +90,7 @@ package struct Catalog: Sendable, Hashable {
         pages[Catalog.page(of: id)]?.reader(for: UInt64(id)) != nil
     }
 
-    /// Makes one write, or leaves the catalog as it was.
+    /// Applies one change atomically.
     @discardableResult
     package mutating func apply(_ change: CatalogChange) -> CatalogOutcome {
         switch change {
@@ -115,10 +120,10 @@ package struct Catalog: Sendable, Hashable {
         return .applied
     }
 
-    /// Turns the catalog on, or takes it over for masters that were recovered or adopted.
+    /// Enables the catalog, or takes it over after `weed raft recover` or `weed raft adopt`.
     ///
-    /// Their log may lack the last commits. So pending deletions and all roles but membership are void, and
-    /// every volume is adopted again; the former members are what the adoption waits for.
+    /// A recovered log may lack the latest commits. Pending deletions and non-member roles are
+    /// therefore discarded, and every volume is adopted again, waiting for its recorded members.
     package mutating func enable(authority new: UInt64) {
         guard new != 0, new != authority else { return }
         authority = new
@@ -144,7 +149,9 @@ package struct Catalog: Sendable, Hashable {
         max(1, PlaceID("\(cluster)/\(epoch)").bits)
     }
 
-    /// Sets a row as it is; returns false if there is no room.
+    /// Stores or removes a row without checking its revision.
+    ///
+    /// Returns `false` if there is no room.
     @discardableResult
     private mutating func store(
         _ row: VolumeRow?, as id: VolumeID, replacing old: VolumeRow?
@@ -201,7 +208,7 @@ extension Catalog {
         volumePages = encoded.keys.filter { $0 < Catalog.firstDirectoryPage }.sorted()
     }
 
-    /// Counts the next row of a stored page; returns its key.
+    /// Decodes the next row of a page, adds it to the counters or directories, and returns its key.
     private mutating func index(
         _ input: inout RowReader, inPage number: UInt64
     ) throws(MasterCodingError) -> UInt64 {
@@ -220,7 +227,8 @@ extension Catalog {
 }
 
 extension VolumeRow {
-    /// Forgets what may be out of date, so that the replicas are compared before any is trusted.
+    /// Resets the row to the adopting stage, so that its replicas are compared before being
+    /// trusted.
     package mutating func restartAdoption() {
         replicas.removeAll { $0.role != .member && $0.role != .retired }
         (stage, mode, isResizing, hasDiverged) = (.adopting, .compatibility, false, false)

@@ -1,6 +1,7 @@
 /// The catalog's pages by number, in groups of 256.
 ///
-/// The leader keeps a copy of the catalog, so every commit copies the table: one group and the list of groups.
+/// The leader keeps a snapshot of the catalog, so every commit triggers copy-on-write. Grouping
+/// limits that copy to one group and the list of groups.
 struct PageTable: Sendable, Hashable {
     private var groups: [UInt64: [UInt64: RowPage]] = [:]
 
@@ -12,7 +13,7 @@ struct PageTable: Sendable, Hashable {
         }
     }
 
-    /// Changes a page in place; a missing one begins empty.
+    /// Modifies a page in place, creating it if necessary.
     mutating func change<R>(_ number: UInt64, _ body: (inout RowPage) -> R) -> R {
         body(&groups[number >> 8, default: [:]][number, default: RowPage()])
     }

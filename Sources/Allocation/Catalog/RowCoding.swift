@@ -1,7 +1,7 @@
 import Model
 import ReplicaControl
 
-/// Writes rows compactly: small numbers take one byte.
+/// Encodes catalog rows, using variable-length integers.
 ///
 /// The layout is in `docs/reference/format.md`.
 struct RowWriter {
@@ -9,7 +9,7 @@ struct RowWriter {
 
     mutating func put(byte: UInt8) { bytes.append(byte) }
 
-    /// Seven bits a byte, the lowest first.
+    /// Appends an unsigned LEB128 varint.
     mutating func put(_ number: UInt64) {
         var rest = number
         while rest >= 0x80 {
@@ -56,7 +56,7 @@ struct RowWriter {
         put(row.id)
         put(row.lastSeen)
         if row.name.isEmpty || !row.publicURL.isEmpty || row.grpcPort > 0 {
-            // An empty text in place of the name announces these fields.
+            // An empty string in place of the name signals that these optional fields follow.
             put("")
             put(row.publicURL)
             put(UInt64(row.grpcPort))
@@ -85,7 +85,9 @@ struct RowWriter {
     }
 }
 
-/// Reads what ``RowWriter`` wrote; every failure is an error, whatever the bytes are.
+/// Decodes the output of ``RowWriter``.
+///
+/// Malformed input throws and never traps.
 struct RowReader {
     private let bytes: [UInt8]
     private(set) var position: Int
@@ -121,7 +123,7 @@ struct RowReader {
         throw .invalidRow(at: position)
     }
 
-    /// A count of things that follow, each of at least one byte.
+    /// Reads an element count, which cannot exceed the number of remaining bytes.
     private mutating func count() throws(MasterCodingError) -> Int {
         let count = Int(clamping: try number())
         guard count <= bytes.count - position else {
@@ -211,19 +213,19 @@ extension VolumeRow {
 }
 
 extension CatalogChange {
-    /// Bytes of changes in one command, at most.
+    /// The maximum encoded size of the changes in one command.
     ///
-    /// A log entry holds 1 MiB; smaller ones are applied sooner.
+    /// A log entry can hold 1 MiB, but smaller entries are applied sooner.
     package static let batchBytes = 128 << 10
 
-    /// The bytes that it adds to a command.
+    /// The number of bytes that this change adds to a command.
     package var encodedSize: Int {
         var out = RowWriter()
         out.put(self)
         return out.bytes.count
     }
 
-    /// Cuts changes, in their order, into batches for ``MasterCommand/changeCatalog(_:)``.
+    /// Splits changes into batches for ``MasterCommand/changeCatalog(_:)``, preserving their order.
     package static func batches(_ changes: [CatalogChange]) -> [[CatalogChange]] {
         var batches: [[CatalogChange]] = []
         var room = 0

@@ -1,13 +1,13 @@
-/// Encoded rows in the order of their keys.
+/// A page of encoded catalog rows, sorted by key.
 ///
-/// The bytes are those of a snapshot's page, so taking a snapshot encodes and copies nothing.
+/// The bytes are already in snapshot format, so taking a snapshot needs no encoding or copying.
 struct RowPage: Sendable, Hashable {
-    /// Bytes of a page, at most; it travels in one frame.
+    /// The maximum size of a page, which must fit into one network frame.
     static let byteLimit = 8 << 20
 
     private(set) var bytes: [UInt8] = []
     private(set) var keys: [UInt64] = []
-    /// Where each row begins.
+    /// The byte offset of each row.
     private var starts: [UInt32] = []
 
     init() {}
@@ -29,10 +29,11 @@ struct RowPage: Sendable, Hashable {
         }
     }
 
-    /// The position of the first row whose key is not smaller.
+    /// Returns the position of the first row whose key is at least `key`.
     func position(from key: UInt64) -> Int { keys.position(from: key) }
 
-    /// A page of volumes with those rows for which `change` returns true, as it leaves them.
+    /// Returns a copy with `change` applied to each volume row, dropping rows where it returns
+    /// `false`.
     func rewritten(_ change: (inout VolumeRow) -> Bool) -> RowPage {
         var (page, input, out) = (RowPage(), reader(at: 0), RowWriter())
         while !input.isAtEnd, var row = try? input.volume() {
@@ -50,7 +51,8 @@ struct RowPage: Sendable, Hashable {
 
     /// A reader at the beginning of the row with a key.
     func reader(for key: UInt64) -> RowReader? {
-        // Most pages of volumes have no gap, and each step of a search misses the processor's cache.
+        // Most volume pages have no gaps, so try direct indexing first. A binary search costs a
+        // cache miss per step.
         let guess = Int(truncatingIfNeeded: key & 0xFF)
         if guess < keys.count, keys[guess] == key { return reader(at: guess) }
         let position = position(from: key)
@@ -86,7 +88,9 @@ struct RowPage: Sendable, Hashable {
 }
 
 extension [UInt64] {
-    /// The position of the first element that is not smaller; they must be ascending.
+    /// Returns the index of the first element that is at least `key`.
+    ///
+    /// The array must be sorted.
     func position(from key: UInt64) -> Int {
         var (low, high) = (0, count)
         while low < high {

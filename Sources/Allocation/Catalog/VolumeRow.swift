@@ -1,18 +1,18 @@
 package import Model
 package import ReplicaControl
 
-/// What the catalog says of one replica.
+/// The catalog's entry for one replica: its directory and its role.
 package struct CatalogReplica: Sendable, Hashable {
     package enum Role: UInt8, Sendable, CaseIterable {
-        /// It has every acknowledged change.
+        /// An in-sync replica, which has every acknowledged change.
         case member = 0
-        /// It is being created or copied, and has never been a member.
+        /// A replica that is being created or copied, and has never been a member.
         case joining = 1
-        /// It was a member and may have missed changes since.
+        /// A former member that may have missed changes.
         case excluded = 2
-        /// The members were verified, and its deletion has begun.
+        /// A replica that is being deleted after the members were verified.
         case redundant = 3
-        /// It was deleted. If it appears again, as on a restored disk, it is known to be stale.
+        /// A deleted replica, remembered so that it is known to be stale if a restored disk has it.
         case retired = 4
     }
 
@@ -25,40 +25,43 @@ package struct CatalogReplica: Sendable, Hashable {
     }
 }
 
-/// What the masters agree on about one volume.
+/// The catalog's record of one volume: its settings, epochs and replicas.
 package struct VolumeRow: Sendable, Hashable {
     package enum Stage: UInt8, Sendable, CaseIterable {
-        /// Its replicas are being created; it has never taken a write.
+        /// The replicas are being created, and have not accepted any write.
         case creating = 0
-        /// It was found on servers, and every further replica that appears becomes a member.
+        /// The volume was discovered on servers.
+        ///
+        /// Every replica that appears becomes a member.
         case adopting = 1
         case established = 2
-        /// It was deleted. The row stays, so that the volume cannot come back with a server.
+        /// A tombstone, which keeps a returning server from resurrecting the deleted volume.
         case deleted = 3
     }
 
-    /// Retired replicas that a row remembers.
+    /// The maximum number of retired replicas that a row remembers.
     package static let retiredLimit = 4
 
     package var id: VolumeID
-    /// Counts the writes of the row; 0 for one that is not in the catalog.
+    /// The version for compare-and-swap updates; 0 for a row that is not in the catalog.
     package var revision: UInt64 = 0
     package var collection: String
     package var replication: ReplicaPlacement
     package var ttl: TimeToLive
-    /// Empty for `hdd`.
+    /// The disk type, which is empty for `hdd`.
     package var diskType: String
     package var stage: Stage
     package var mode: VolumeMode
-    /// The newest epoch that was begun.
+    /// The newest epoch that a leader has started.
     package var epoch: Epoch = 0
     /// The epoch in which the members were committed.
     package var memberEpoch: Epoch = 0
-    /// The replication was changed: replicas are added or removed without the repair delay.
+    /// Whether the replication setting changed, so that replicas are added without the repair
+    /// delay.
     package var isResizing = false
-    /// Its members were compared and differ, so it stays in compatibility mode until they are merged.
+    /// Whether the members differ, which keeps the volume in compatibility mode until a merge.
     package var hasDiverged = false
-    /// At most one for each directory.
+    /// The listed replicas, at most one per directory.
     package var replicas: [CatalogReplica] = []
 
     /// A row without replicas.
@@ -75,7 +78,7 @@ package struct VolumeRow: Sendable, Hashable {
     /// The directories of the members.
     package var members: [PlaceID] { directories(.member) }
 
-    /// The directories whose replicas have a role.
+    /// Returns the directories whose replicas have the given role.
     package func directories(_ role: CatalogReplica.Role) -> [PlaceID] {
         replicas.compactMap { $0.role == role ? $0.directory : nil }
     }
@@ -97,22 +100,24 @@ package struct VolumeRow: Sendable, Hashable {
     }
 }
 
-/// What the masters remember of a data directory, or of a server whose directories have no lasting ids.
+/// The catalog's record of a data directory, or of a server without persistent directory ids.
 package struct DirectoryRow: Sendable, Hashable {
     package var id: PlaceID
-    /// The lasting id of the directory as its server gives it; `id` is its checksum.
+    /// The directory's persistent id as reported by its server.
+    ///
+    /// `id` is its hash.
     package var name: String
-    /// The lasting id of its server.
+    /// The server's persistent id.
     package var serverID: String
-    /// `host:port` of its server.
+    /// The server's `host:port`.
     package var url: String
-    /// How clients reach its server; empty and 0 in a row that was stored without.
+    /// The server's public URL and gRPC port; empty and 0 if the stored row lacks them.
     package var publicURL = ""
     package var grpcPort: UInt16 = 0
     package var path = ""
     package var dataCenter = ""
     package var rack = ""
-    /// When a leader last saw it, unix seconds; 0 while it is connected.
+    /// When a leader last saw the directory, in Unix seconds; 0 while it is connected.
     package var lastSeen: UInt64 = 0
 
     package init(name: String, serverID: String, url: String) {
