@@ -3,24 +3,23 @@ internal import Glibc
 internal import Platform
 internal import Sockets
 
-/// The address told to clients, and how it was found.
+/// The address that a server advertises to clients and peers.
 struct AdvertisedAddress: Sendable, Equatable {
     /// A host name or an address, without port.
     let host: String
-    /// Why this one, for the start-up lines.
+    /// How the address was chosen, for the start-up report.
     let reason: String
 
-    /// The `-ip` flag, else the one address of `-ip.bind`, else the first address that is up and not
-    /// loopback, else 127.0.0.1.
+    /// Chooses `-ip`, else `-ip.bind`, else the first non-loopback address, else 127.0.0.1.
     static func choose(flag: String?, bind: String? = nil) throws -> AdvertisedAddress {
-        // every address is none that others could use
+        // A wildcard address cannot be advertised, because clients cannot connect to it.
         if let flag, !["0.0.0.0", "::"].contains(flag) {
             guard isHost(flag) else {
                 throw UsageError("-ip=\(flag) is not a host name or IP address")
             }
             return AdvertisedAddress(host: flag, reason: "set by -ip")
         }
-        // Nobody reaches it elsewhere.
+        // A server bound to a specific address is reachable only there.
         if let bind, isHost(bind), !["0.0.0.0", "::"].contains(bind) {
             return AdvertisedAddress(
                 host: bind, reason: "set by -ip.bind; override with -ip=<host>")
@@ -35,13 +34,14 @@ struct AdvertisedAddress: Sendable, Equatable {
             reason: "detected on interface \(found.interface); override with -ip=<host>")
     }
 
-    /// A host without the brackets that an IPv6 address may be written in.
+    /// Strips the brackets from an IPv6 literal.
     static func bare(_ host: String) -> String {
         guard host.hasPrefix("["), host.hasSuffix("]"), host.contains(":") else { return host }
         return String(host.dropFirst().dropLast())
     }
 
-    /// Whether a text can be a host name or an address; what looks like an address has to be one.
+    /// Returns whether the text is a plausible host name or, if it looks numeric, a valid IP
+    /// address.
     private static func isHost(_ text: String) -> Bool {
         guard !text.isEmpty, text.utf8.count <= 253,
             text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7f && $0 != 0x2f && $0 != 0x25 })

@@ -6,23 +6,27 @@ internal import Raft
 internal import Sockets
 internal import Volume
 
-/// Checks of single flags; the errors say which flag it is and what it takes.
+/// Validators for flag values.
+///
+/// Each error names the flag and the values that it accepts.
 enum Checked {
-    /// Most directories of one server.
+    /// The maximum number of data directories per server.
     static let directoryLimit = 64
-    /// Most event loop threads.
+    /// The maximum number of event loop threads.
     static let threadLimit = 256
-    /// Bytes of the largest upload: a record's size is a signed 32-bit number, and includes its metadata.
+    /// The maximum upload size.
+    ///
+    /// A record's size, including metadata, is a signed 32-bit number.
     static let fileSizeLimit: UInt64 = 2047 << 20
 
-    /// The parts of a list with commas, without blanks around them.
+    /// Splits a comma-separated list, trimming whitespace and dropping empty items.
     static func list(_ text: String) -> [String] {
         text.split(separator: ",").map { part in
             String(part.drop { $0.isWhitespace }.reversed().drop { $0.isWhitespace }.reversed())
         }.filter { !$0.isEmpty }
     }
 
-    /// A port; 0 is a free one.
+    /// Validates a port number, which may be 0.
     static func port(_ value: Int, _ flag: String) throws -> Int {
         guard (0...65_535).contains(value) else {
             throw UsageError("-\(flag)=\(value) is not a port, 0 to 65535")
@@ -30,7 +34,7 @@ enum Checked {
         return value
     }
 
-    /// The gRPC port beside an HTTP port: as given, else 10000 above it.
+    /// Returns the given gRPC port, or the HTTP port plus 10000 by default.
     static func grpcPort(_ value: Int?, _ flag: String, beside http: Int) throws -> Int {
         if let value { return try port(value, flag) }
         guard http != 0 else { return 0 }
@@ -42,7 +46,9 @@ enum Checked {
         return http + 10_000
     }
 
-    /// An address that clients can be sent to, without slashes at its end; `nil` for none.
+    /// Validates a public URL and strips its trailing slashes.
+    ///
+    /// Returns `nil` for an empty string.
     static func publicURL(_ text: String, _ flag: String) throws -> String? {
         guard !text.isEmpty else { return nil }
         guard PublicURL(text) != nil else {
@@ -53,7 +59,7 @@ enum Checked {
         return String(text.reversed().drop { $0 == "/" }.reversed())
     }
 
-    /// The entries of a white list.
+    /// Parses a comma-separated list of IP addresses and networks.
     static func whiteList(_ text: String) throws -> [String] {
         let entries = list(text)
         if let bad = entries.first(where: { IPNetwork($0) == nil }) {
@@ -64,7 +70,9 @@ enum Checked {
         return entries
     }
 
-    /// Masters, each `host:port`, or `none`; empty is not given.
+    /// Parses `none` or a list of `host:port`.
+    ///
+    /// An empty string means that the flag is unset.
     static func peers(_ text: String, _ flag: String) throws -> PeerList {
         let peers = PeerList(flag: text.lowercased() == "none" ? "none" : text)
         guard case .list(let addresses) = peers else { return peers }
@@ -80,7 +88,7 @@ enum Checked {
             })
     }
 
-    /// Megabytes in bytes.
+    /// Validates a size in megabytes and converts it to bytes.
     static func megabytes(_ value: Int, _ flag: String) throws -> UInt64 {
         guard (1...8_000_000).contains(value) else {
             throw UsageError("-\(flag)=\(value) is not a number of megabytes, 1 to 8000000")
@@ -88,7 +96,6 @@ enum Checked {
         return UInt64(value) << 20
     }
 
-    /// A number of seconds from a range.
     static func seconds(_ value: Int, _ flag: String, _ range: ClosedRange<Int>) throws -> Int {
         guard range.contains(value) else {
             throw UsageError(
@@ -98,7 +105,7 @@ enum Checked {
         return value
     }
 
-    /// One value for all directories, or one for each.
+    /// Throws unless a flag has either one value or one per directory.
     static func count(_ count: Int, _ flag: String, _ directories: Int) throws {
         guard count == 1 || count == directories else {
             throw UsageError(
@@ -108,7 +115,7 @@ enum Checked {
         }
     }
 
-    /// Ports of which no two may be the same.
+    /// Throws if two flags name the same non-zero port.
     static func distinct(_ ports: [(flag: String, port: Int)]) throws {
         for (index, one) in ports.enumerated() where one.port != 0 {
             if let other = ports[..<index].first(where: { $0.port == one.port }) {

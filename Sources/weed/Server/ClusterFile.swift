@@ -7,30 +7,26 @@ internal import Model
 internal import Platform
 internal import RPC
 
-/// What a volume server remembers of its cluster, in each of its directories: the cluster's id and the
-/// masters it heard of.
+/// Persists the cluster's id and known masters in each data directory of a volume server.
 struct ClusterFile: Sendable {
-    /// The file's name.
     static let name = "cluster.json"
-    /// Most bytes of it.
+    /// The maximum file size in bytes.
     static let limit = 64 << 10
 
-    /// The directories, each of which has the file.
     let directories: [String]
-    /// Where to log.
     let logger: Logger
 
     private struct Content: Codable {
         var topologyID: String
         var masters: [String]
-        /// Is missing in files of earlier releases.
+        /// Absent from files written by earlier releases.
         var epoch: UInt64?
     }
 
-    /// What is remembered.
+    /// Reads and merges the files of all directories, skipping those with I/O errors.
     ///
-    /// A directory whose disk fails is passed over. Throws when directories belong to different clusters, or
-    /// when a file makes no sense and no other names the cluster.
+    /// - Throws: If the directories belong to different clusters, or if a file is malformed and no
+    ///   other file names the cluster.
     func load() throws(CommandFailure) -> ClusterMemory {
         var memory = ClusterMemory()
         var origin = ""
@@ -62,9 +58,9 @@ struct ClusterFile: Sendable {
         return memory
     }
 
-    /// What one file says; `nil` when there is none.
+    /// Reads one file, or returns `nil` if it does not exist.
     ///
-    /// With a logger a disk that fails is told there, and no error.
+    /// If a logger is given, an I/O error is logged and treated as a missing file.
     static func read(
         _ path: String, _ logger: Logger? = nil
     ) throws(CommandFailure) -> ClusterMemory? {
@@ -87,7 +83,7 @@ struct ClusterFile: Sendable {
             masters: content.masters, topologyID: content.topologyID, epoch: content.epoch ?? 0)
     }
 
-    /// What to tell whoever names masters of another cluster than the one that is remembered.
+    /// Returns the error message for a configured master that belongs to a different cluster.
     func refusal(of foreign: ForeignMaster) -> String {
         let files = directories.map { "\($0)/\(ClusterFile.name)".shellWord }
         let masters = foreign.own.masters.compactMap { PeerAddress($0)?.http }.joined(
@@ -103,8 +99,10 @@ struct ClusterFile: Sendable {
             """
     }
 
-    /// Calls ``save(_:)`` for each directory on a thread of its own, and waits for them at most two seconds:
-    /// heartbeats must go on while a disk stalls.
+    /// Returns a function that saves to each directory on its own thread.
+    ///
+    /// The function waits at most two seconds, because heartbeats must continue while a disk
+    /// stalls.
     func makeWriter() -> @Sendable (ClusterMemory) -> Void {
         let writers = directories.map {
             (
@@ -125,7 +123,7 @@ struct ClusterFile: Sendable {
         }
     }
 
-    /// Writes it down; a directory that cannot be written is told, and the others have it.
+    /// Writes the file to every directory, logging and skipping those that fail.
     func save(_ memory: ClusterMemory) {
         let content = Content(
             topologyID: memory.topologyID, masters: memory.masters, epoch: memory.epoch)

@@ -3,14 +3,14 @@ internal import Log
 internal import Master
 internal import Volume
 
-/// What the three server commands run: a master, a volume server, or both in one process.
+/// Starts the services of a server command: a master, a volume server, or both.
 enum ComposedServer {
-    /// How long a start waits for the volume server to join its master.
+    /// How long start-up waits for the volume server to join its master.
     static let joinTime = Duration.seconds(5)
-    /// How long a start waits for a leader.
+    /// How long start-up waits for a leader.
     static let leaderTime = Duration.seconds(2)
 
-    /// Starts what `weed master` is.
+    /// Starts the master of `weed master`.
     static func start(
         _ settings: MasterSettings, _ process: ProcessSettings, _ context: ServerProcess.Context
     ) async throws(CommandFailure) -> ServerProcess.Running {
@@ -27,7 +27,7 @@ enum ComposedServer {
             stops: [{ await master.stop() }])
     }
 
-    /// Starts what `weed server` is.
+    /// Starts the master and the volume server of `weed server`.
     static func start(
         _ configuration: ServerConfiguration, _ context: ServerProcess.Context
     ) async throws(CommandFailure) -> ServerProcess.Running {
@@ -47,11 +47,11 @@ enum ComposedServer {
         }
         var facts = volume.facts(process)
         facts.master = (configuration.master, master.ports)
-        // the master before the volume server, so that nothing new is given out while uploads under way
-        // finish
+        // The master stops before the volume server, so that no new file ids are assigned while
+        // in-flight uploads finish.
         return ServerProcess.Running(
             settle: {
-                // so that the first request after the ready line finds a volume server
+                // Wait, so that the first request after the ready message finds a volume server.
                 guard await master.hasLeader(within: ComposedServer.leaderTime) else { return }
                 if await !volume.joined(within: ComposedServer.joinTime) {
                     context.logger.warning(
@@ -71,7 +71,7 @@ enum ComposedServer {
 }
 
 extension ComposedServer {
-    /// Starts what `weed volume` is.
+    /// Starts the volume server of `weed volume`.
     static func start(
         _ settings: VolumeSettings, _ process: ProcessSettings, _ context: ServerProcess.Context
     ) async throws(CommandFailure) -> ServerProcess.Running {

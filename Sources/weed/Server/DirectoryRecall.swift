@@ -7,9 +7,11 @@ internal import Platform
 internal import Raft
 internal import Sockets
 
-/// Asks masters which volumes the directories of a volume server held.
+/// Asks the masters which volumes this server's directories used to hold.
+///
+/// This lets the server tell an unmounted or wiped disk from a new directory.
 struct DirectoryRecall: Sendable {
-    /// How long a master may take.
+    /// The timeout for each master.
     static let timeout = Duration.seconds(2)
 
     /// `host:port` of the masters.
@@ -18,9 +20,9 @@ struct DirectoryRecall: Sendable {
     let server: HostPort
     let loops: Loops
 
-    /// What all masters remember together; one that is down, refuses or is of another kind adds nothing.
+    /// Returns the combined records of all masters, ignoring any that fail or lack the route.
     func records() async -> [DirectoryRecord] {
-        // a server on a port of the system's choice has no address that lasts
+        // A server on an ephemeral port has no stable address to look up.
         guard server.port != 0 else { return [] }
         var limits = HTTPClient.Limits()
         limits.connect = DirectoryRecall.timeout
@@ -45,7 +47,7 @@ struct DirectoryRecall: Sendable {
         }
     }
 
-    /// The same if one of the directories is missing or new, else nothing.
+    /// Queries the masters only if one of the store's directories is missing or new.
     func records(for store: StoreConfiguration) async -> [DirectoryRecord] {
         let areKnown = store.directories.allSatisfy { store.disk.exists("\($0.path)/vol_dir.uuid") }
         return areKnown ? [] : await records()

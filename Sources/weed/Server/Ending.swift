@@ -2,7 +2,7 @@ internal import ClusterClient
 internal import Raft
 internal import Synchronization
 
-/// Why the parts of a server are to stop: for good, or to start again in the same process.
+/// Signals a server's services to stop, either to exit or to restart within the same process.
 final class Ending: Sendable {
     private struct State {
         var isFinal = false
@@ -13,10 +13,12 @@ final class Ending: Sendable {
 
     private let state = Mutex(State())
 
-    /// Whether the process is to end.
+    /// Whether the process should exit.
     var isFinal: Bool { state.withLock { $0.isFinal } }
 
-    /// Ends the process; of several failures the first counts.
+    /// Requests an exit.
+    ///
+    /// Only the first failure is kept.
     func stop(failure: CommandFailure?) {
         change {
             $0.isFinal = true
@@ -24,15 +26,17 @@ final class Ending: Sendable {
         }
     }
 
-    /// Starts the parts again, unless the process is to end.
+    /// Requests a restart so that the master can join another cluster.
+    ///
+    /// An exit takes precedence.
     func restart(for departure: Departure) { change { $0.departure = departure } }
 
-    /// Returns when a stop or a restart has been asked for.
+    /// Waits until an exit or a restart is requested.
     func wait() async {
         await withCheckedContinuation { waiter in change { $0.waiter = waiter } }
     }
 
-    /// The reason to start again; `nil` after a stop.
+    /// Returns and clears the pending restart, or returns `nil` if the process should exit.
     ///
     /// Throws the failure that ended the process.
     func takeRestart() throws(CommandFailure) -> Departure? {

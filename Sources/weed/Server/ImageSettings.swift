@@ -1,6 +1,6 @@
 internal import Flags
 
-/// The flags of a volume server about images, as given.
+/// The unvalidated image processing flags of a volume server.
 struct ImageFlags: Sendable {
     let workers: Int?
     let fixesOrientation: Bool
@@ -18,14 +18,13 @@ struct ImageFlags: Sendable {
     }
 }
 
-/// What a volume server does with images.
+/// The validated image processing settings of a volume server.
 struct ImageSettings: Sendable, Equatable {
-    /// Most worker processes; 0 disables resizing.
+    /// The maximum number of worker processes; 0 disables resizing.
     var workers: Int
     /// Whether uploaded JPEG files are rotated.
     var fixesOrientation: Bool
 
-    /// Checks the flags.
     init(_ flags: ImageFlags, prefix: String) throws {
         workers = flags.workers ?? max(1, Processors.threads / 2)
         fixesOrientation = flags.fixesOrientation

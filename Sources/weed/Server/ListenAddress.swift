@@ -6,12 +6,12 @@ internal import Sockets
 
 /// The addresses that a server listens on, compared with the one it advertises.
 struct ListenAddress: Sendable, Equatable {
-    /// How long a start waits for its name to resolve and its address to come up.
+    /// How long start-up waits for the host name to resolve and its address to come up.
     static let timeout = Duration.seconds(30)
 
-    /// The name or address that was asked for.
+    /// The configured host name or address.
     let host: String
-    /// Its addresses on this machine.
+    /// The local addresses that the host resolves to.
     let bound: [String]
 
     /// Waits until a host can be listened on; at boot the network and DNS may come up later.
@@ -44,10 +44,10 @@ struct ListenAddress: Sendable, Equatable {
     /// The host, with its addresses if it is a name.
     var text: String { bound == [host] ? host : "\(host) (\(bound.joined(separator: ", ")))" }
 
-    /// Why others cannot reach this server at the host it advertises; `nil` if they may.
+    /// Returns a warning if the server is certainly unreachable at its advertised host.
     ///
-    /// `addresses` are those of the advertised host. One that this machine does not have may be
-    /// forwarded to it, so it is no reason by itself.
+    /// `addresses` are the advertised host's addresses. A non-local address alone causes no
+    /// warning, because its traffic may be forwarded to this machine.
     func warning(
         advertised: String, addresses: [String], isOwn: (String) -> Bool = OwnAddresses.contains
     ) -> String? {
@@ -66,7 +66,8 @@ struct ListenAddress: Sendable, Equatable {
         return prefix + "peers and clients cannot reach it there. Make -ip and -ip.bind agree"
     }
 
-    /// Dials from this address from now on, and warns if the advertised one does not lead here.
+    /// Sets the source address of outgoing connections, and warns of an unreachable advertised
+    /// host.
     func adopt(_ settings: ProcessSettings, logger: Logger) {
         let advertised = settings.address.host
         if !HostPort.isUnspecified(host) {
@@ -74,7 +75,7 @@ struct ListenAddress: Sendable, Equatable {
         } else if settings.isAddressGiven {
             SourceAddress.use(advertised)
         }
-        // In the background: only this warning depends on the lookup.
+        // Resolve in the background, since only the warning depends on the result.
         Resolver.shared.lookUp(advertised) { answer in
             let addresses = (try? answer.get()) ?? []
             if let text = warning(advertised: advertised, addresses: addresses) {

@@ -20,7 +20,8 @@ struct MasterCommand: Runnable, ServesBlobs {
 
     init(_ flags: FlagReader) {
         flags.table("master", ["mdir": "dir"])
-        // as in `weed server`, unless an earlier start left the state in the default place
+        // Default to the first data directory, as `weed server` does, unless an earlier run left
+        // its state in the temporary directory.
         flags.derive("mdir", from: ["dir"]) { values in
             StoreFiles.holdsMaster(PosixDisk.temporaryDirectory)
                 ? nil : values[0].flatMap { Checked.list($0).first }
@@ -31,7 +32,7 @@ struct MasterCommand: Runnable, ServesBlobs {
 
     func check() throws { _ = try settings() }
 
-    /// The flags, checked.
+    /// Validates the flags.
     func settings() throws -> (ProcessSettings, MasterSettings) {
         let process = try ProcessSettings(process, idleTimeout: 30)
         let directory = master.dir ?? PosixDisk.temporaryDirectory

@@ -7,22 +7,21 @@ internal import Raft
 internal import RaftLog
 internal import Sockets
 
-/// A master inside a process: its HTTP server, its gRPC service, its state.
+/// The running master of a server process, with its event loops and background tasks.
 struct MasterPart: Sendable {
-    /// The master.
     let service: MasterService
     private let settings: MasterSettings
     private let process: ProcessSettings
-    /// Answers over HTTP, half as many as the process has.
+    /// The event loops for HTTP, half as many as the process has.
     ///
-    /// An answer takes microseconds: a loop that is busy gives more of them than two that sleep in between.
+    /// A response takes microseconds, so one busy loop outperforms two that keep going to sleep.
     private let loops: Loops
     /// Sends metrics to a gateway.
     private let push: Task<Void, Never>?
     /// Waits for this master's entry in `-peers` to resolve.
     private let sourceSearch: Task<Void, Never>?
 
-    /// Starts it; returns when it answers.
+    /// Starts the master, and returns once it is serving requests.
     static func start(
         _ settings: MasterSettings, _ process: ProcessSettings, _ context: ServerProcess.Context,
         flag: String, hasVolumeServer: Bool = false
@@ -67,7 +66,7 @@ struct MasterPart: Sendable {
         }
     }
 
-    /// Moves the log of a cluster that was never used aside, so that the master joins another.
+    /// Moves the Raft log of an unused cluster aside, so that the master can join another cluster.
     private static func leaveOwnCluster(
         for departure: Departure, _ configuration: inout MasterConfiguration, _ logger: Logger
     ) throws(CommandFailure) {
@@ -82,9 +81,10 @@ struct MasterPart: Sendable {
         configuration.peers = .list([departure.address] + others.prefix(PeerList.limit - 1))
     }
 
-    /// Other masters admit this one by its entry in `-peers`, so connections must come from there.
+    /// Uses this master's entry in `-peers` as the source address, since peers admit it by that
+    /// address.
     ///
-    /// Returns the task that waits for names to resolve, unless the source is settled.
+    /// - Returns: A task that waits for host names to resolve, or `nil` if no lookup is needed.
     private static func dialFromListedAddress(
         _ settings: MasterSettings, _ process: ProcessSettings
     ) -> Task<Void, Never>? {
@@ -97,7 +97,7 @@ struct MasterPart: Sendable {
         else { return nil }
         for host in hosts { Resolver.shared.lookUp(host) }
         return Task {
-            // Bootstrap repeats the lookups; this master's record may appear late.
+            // Poll the resolver's cache, which bootstrap refreshes. Our DNS record may appear late.
             var pause = Duration.milliseconds(5)
             while (try? await Task.sleep(for: pause)) != nil {
                 if useOwnEntry(of: hosts, unlessAt: given) { return }
@@ -106,9 +106,10 @@ struct MasterPart: Sendable {
         }
     }
 
-    /// Dials from a host that has an address of this machine, unless `-ip` is such an address.
+    /// Uses the first local host in `hosts` as the source address, unless `-ip` already matches
+    /// one.
     ///
-    /// Returns whether there is such a host.
+    /// - Returns: Whether any of the hosts resolves to this machine.
     private static func useOwnEntry(of hosts: [String], unlessAt given: String?) -> Bool {
         func own(_ host: String) -> [String] {
             Resolver.shared.known(host).filter {
@@ -122,13 +123,13 @@ struct MasterPart: Sendable {
         return true
     }
 
-    /// The ports it listens on.
+    /// The ports that the master listens on.
     var ports: StartFacts.Ports {
         StartFacts.Ports(
             http: service.port, grpc: service.grpcPort ?? service.port + PeerAddress.grpcOffset)
     }
 
-    /// Where volume servers of this process find a leader: here first, then at the others.
+    /// The masters for this process's volume server to contact, the local one first.
     var masters: MasterList {
         let own = PeerAddress(
             host: process.address.host, port: ports.http, grpcPort: ports.grpc)
@@ -138,12 +139,12 @@ struct MasterPart: Sendable {
         return MasterList(masters: [own] + others.filter { $0 != own }, isGiven: false)
     }
 
-    /// Waits until there is a leader, at most so long.
+    /// Waits up to `limit` for a leader, and returns whether there is one.
     func hasLeader(within limit: Duration) async -> Bool {
         await service.hasLeader(within: limit)
     }
 
-    /// Stops it: no more file ids are given out.
+    /// Shuts the master down gracefully.
     func stop() async {
         push?.cancel()
         sourceSearch?.cancel()
@@ -153,7 +154,6 @@ struct MasterPart: Sendable {
 }
 
 extension MasterConfiguration {
-    /// What a master was told.
     init(_ settings: MasterSettings, _ process: ProcessSettings) {
         self.init(directory: settings.directory)
         host = process.bind

@@ -4,14 +4,13 @@ internal import HTTPServer
 internal import Log
 internal import Sockets
 
-/// Answers `/metrics` on a port of its own, in the text that Prometheus reads.
+/// Serves `/metrics` in the Prometheus text format on a dedicated port.
 struct MetricsPort: Sendable {
-    /// Where to listen.
     let host: String
-    /// The port; 0 is none.
+    /// The port to listen on; 0 disables the server.
     let port: Int
 
-    /// Begins to answer; `nil` when no port was asked for.
+    /// Starts the server, or returns `nil` if it is disabled.
     func start(
         _ sources: MetricsSources, on loops: Loops, logger: Logger
     ) async throws(CommandFailure) -> HTTPServer? {

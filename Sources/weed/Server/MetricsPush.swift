@@ -5,22 +5,22 @@ internal import Log
 internal import Model
 internal import Sockets
 
-/// Sends the metrics of one part of a process to a Prometheus push gateway, again and again.
+/// Periodically pushes the metrics of a master or volume server to a Prometheus push gateway.
 struct MetricsPush: Sendable {
-    /// Seconds between two looks whether a master names a gateway.
+    /// The polling interval while no gateway is configured.
     static let lookSeconds = 5
-    /// How long a gateway may take.
+    /// The timeout for one push.
     static let timeout = Duration.seconds(10)
 
     private let part: String
     private let instance: String
     private let sources: MetricsSources
-    /// The cluster's certificates mean nothing to a gateway, so it has an endpoint of its own.
+    /// A separate TLS endpoint, because the gateway does not use the cluster's certificates.
     private let endpoint = TLSEndpoint("metrics_client", .client)
     private let client: HTTPClient
     private let logger: Logger
 
-    /// Sends what `part` says of itself, as the job of that name and this `instance`.
+    /// `part` selects the metrics, and is also the job name at the gateway.
     init(part: String, instance: String, _ context: ServerProcess.Context) {
         self.part = part
         self.instance = instance
@@ -29,7 +29,9 @@ struct MetricsPush: Sendable {
         logger = context.logger
     }
 
-    /// Sends until it is cancelled, while `gateway` names one; failures in a row are one line of the log.
+    /// Pushes to the current `gateway` until cancelled.
+    ///
+    /// Consecutive failures are logged only once.
     func start(_ gateway: @escaping @Sendable () -> MetricsGateway?) -> Task<Void, Never> {
         Task {
             var wasFailure = false
@@ -55,7 +57,7 @@ struct MetricsPush: Sendable {
         }
     }
 
-    /// Replaces what the gateway has of this instance; returns why that failed.
+    /// Replaces this instance's metrics at the gateway, and returns an error message on failure.
     private func send(to gateway: MetricsGateway) async -> String? {
         if gateway.isSecure == endpoint.policy.allowsPlaintext {
             var options = TLSOptions(side: .client, identity: nil, trust: .system)

@@ -18,7 +18,7 @@ enum Processors {
         return max(1, groups.flatMap { quotas(of: $0, read) }.reduce(allowed, min))
     }
 
-    /// Counts a list such as `0-3,8`.
+    /// Counts the CPUs in the affinity list of `/proc/self/status`, such as `0-3,8`.
     private static func affinity(_ status: String) -> Int? {
         let line = status.split(separator: "\n").first { $0.hasPrefix("Cpus_allowed_list:") }
         guard let list = line?.split(whereSeparator: \.isWhitespace).dropFirst().first else {

@@ -1,7 +1,7 @@
 internal import Flags
 internal import Raft
 
-/// The flags for the times of elections, and for the format of the masters' state.
+/// The flags for Raft timing, and for delaying the upgrade of the masters' state format.
 struct RaftFlags {
     let prefix: String
     let electionTimeout: String?
@@ -25,9 +25,9 @@ struct RaftFlags {
 }
 
 extension RaftSettings {
-    /// The times that `-electionTimeout` and `-heartbeatInterval` ask for.
+    /// Validates the flags and derives the election timeout and heartbeat interval.
     ///
-    /// At least three heartbeats fit into the timeout, or one late packet would start an election.
+    /// The interval is at most a third of the timeout, so one late packet cannot cause an election.
     init(_ flags: RaftFlags) throws {
         self.init()
         holdsUpgrade = flags.holdsUpgrade
@@ -48,7 +48,7 @@ extension RaftSettings {
         heartbeat = min(interval ?? heartbeat, electionTimeout / 3)
     }
 
-    /// Reads a duration as SeaweedFS's flags write it: `300ms`, `1.5s`, `1m30s`.
+    /// Parses a duration in SeaweedFS's flag syntax, such as `300ms`, `1.5s` or `1m30s`.
     private static func milliseconds(_ text: String) -> Double? {
         let units: [Substring: Double] = [
             "ns": 1e-6, "us": 1e-3, "µs": 1e-3, "ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000,

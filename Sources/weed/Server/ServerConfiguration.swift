@@ -3,19 +3,16 @@ internal import Model
 internal import Platform
 internal import RaftLog
 
-/// What `weed server` was asked to do, checked.
+/// The validated settings of `weed server`.
 struct ServerConfiguration: Sendable {
-    /// What both servers were told.
     var process: ProcessSettings
-    /// What the master was told.
     var master: MasterSettings
-    /// What the volume server was told.
     var volume: VolumeSettings
 
-    /// Checks the flags; the errors say which one and what it takes.
+    /// Validates the flags.
     init(_ flags: ServerCommand) throws {
         process = try ProcessSettings(flags.process, idleTimeout: flags.store.idleTimeout)
-        // the master's own address is put in its place when its port is known
+        // The master list is replaced once the local master's port is known.
         volume = try VolumeSettings(flags.volume, flags.store, masters: .standard)
         master = try MasterSettings(
             flags.master, process,
@@ -34,7 +31,7 @@ struct ServerConfiguration: Sendable {
         ])
     }
 
-    /// The data directory that has the master's state, whatever the order of `-dir`; at the first start, the first one.
+    /// Returns the data directory that holds the master's state, or the first one on a first start.
     private static func masterDirectory(among directories: [String], isAlone: Bool)
         throws(CommandFailure)
         -> String
@@ -47,7 +44,8 @@ struct ServerConfiguration: Sendable {
             )
         }
         if let directory = found.first { return directory }
-        // A new master would take over the other directories, which could then not go back to their cluster.
+        // The master's disk may just be unmounted. A new master would take over the other
+        // directories, which could then not return to their cluster.
         let known = directories.filter { PosixDisk().exists("\($0)/\(ClusterFile.name)") }
         guard isAlone, let other = known.first, other != directories[0] else {
             return directories[0]

@@ -21,7 +21,7 @@ struct ProcessFlags {
             The address advertised to clients and peers. Default: the value of -ip.bind, else the \
             first non-loopback IPv4 address, else 127.0.0.1.
             """)
-        // an empty address would mean every address
+        // Treat an empty value as unset, or it would bind to all addresses.
         bind = flags.optional(
             "ip.bind", as: String.self,
             "The address to listen on. Default: the value of -ip, else all addresses."
@@ -61,7 +61,7 @@ struct ProcessFlags {
     }
 }
 
-/// Flags of everything that keeps volumes.
+/// The volume server flags that have no prefix in `weed server`.
 struct StoreFlags {
     let dir: String?
     let dataCenter: String
@@ -87,9 +87,9 @@ struct StoreFlags {
     }
 }
 
-/// Flags of a master, which `weed server` has with a prefix.
+/// The flags of a master.
 struct MasterFlags {
-    /// What stands before their names, `master.` or nothing.
+    /// The prefix of the flag names: `master.` in `weed server`, otherwise empty.
     let prefix: String
     let port: Int
     let grpcPort: Int?
@@ -173,9 +173,9 @@ struct MasterFlags {
     }
 }
 
-/// Flags of a volume server, which `weed server` has with a prefix.
+/// The flags of a volume server.
 struct VolumeFlags {
-    /// What stands before their names, `volume.` or nothing.
+    /// The prefix of the flag names: `volume.` in `weed server`, otherwise empty.
     let prefix: String
     let port: Int
     let grpcPort: Int?

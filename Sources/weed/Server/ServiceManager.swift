@@ -1,11 +1,11 @@
 internal import Glibc
 
-/// The service manager that started this process, if it wants to be told how far it is: systemd's `Type=notify`.
+/// Sends state notifications to systemd, for services with `Type=notify`.
 enum ServiceManager {
-    /// Tells it that the server answers.
+    /// Reports that the server is serving requests.
     static func ready() { tell("READY=1") }
 
-    /// Tells it that the server is about to end.
+    /// Reports that the server is shutting down.
     static func stopping() { tell("STOPPING=1") }
 
     private static func tell(_ state: String) {
@@ -15,7 +15,7 @@ enum ServiceManager {
         guard path.count > 1, path.count < MemoryLayout.size(ofValue: address.sun_path) else {
             return
         }
-        // a name of Linux's own, without a file
+        // A leading `@` denotes a socket in Linux's abstract namespace.
         if path[0] == UInt8(ascii: "@") { path[0] = 0 }
         address.sun_family = sa_family_t(AF_UNIX)
         unsafe withUnsafeMutableBytes(of: &address.sun_path) { unsafe $0.copyBytes(from: path) }
@@ -24,7 +24,7 @@ enum ServiceManager {
         defer { close(socket) }
         let length = socklen_t(MemoryLayout<sa_family_t>.size + path.count)
         let text = Array(state.utf8)
-        // nobody to tell is no fault of the server
+        // Notification is best effort, so errors are ignored.
         _ = unsafe withUnsafePointer(to: &address) { address in
             unsafe address.withMemoryRebound(to: sockaddr.self, capacity: 1) {
                 unsafe sendto(socket, text, text.count, 0, $0, length)

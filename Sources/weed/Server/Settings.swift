@@ -6,30 +6,27 @@ internal import Platform
 internal import Raft
 internal import Security
 
-/// What every server was told, checked.
+/// The validated settings common to all server commands.
 struct ProcessSettings: Sendable {
-    /// The address told to clients, and why that one.
     var address: AdvertisedAddress
-    /// Whether somebody said so.
+    /// Whether `-ip` was set explicitly.
     var isAddressGiven: Bool
     /// The address to listen on.
     var bind: String
-    /// Who may do what.
     var access: AccessSettings
     /// Seconds a connection may stay idle.
     var idleSeconds: Int
-    /// Event loops.
+    /// The number of event loop threads.
     var threads: Int
-    /// Where `/metrics` is answered.
     var metrics: MetricsPort
 
-    /// Checks the flags; the errors say which one and what it takes.
+    /// Validates the flags.
     init(_ flags: ProcessFlags, idleTimeout: Int) throws {
         let ip = flags.ip.map(AdvertisedAddress.bare)
         let listen = flags.bind.map(AdvertisedAddress.bare)
         address = try AdvertisedAddress.choose(flag: ip, bind: listen)
         isAddressGiven = flags.ip != nil
-        // A guessed address is not all that this machine has: others say localhost.
+        // Without either flag, listen on all addresses, so that localhost works too.
         bind = listen ?? ip ?? (address.host.contains(":") ? "::" : "0.0.0.0")
         access = try AccessSettings(
             flags, ownAddress: address.host, security: SecurityFile.monitor().current)
@@ -44,40 +41,39 @@ struct ProcessSettings: Sendable {
     }
 }
 
-/// What a master was told, checked.
+/// The validated settings of a master.
 struct MasterSettings: Sendable {
-    /// Where its state lives.
+    /// The directory of the master's state.
     var directory: String
-    /// Its ports.
     var ports: (http: Int, grpc: Int)
-    /// Bytes above which a volume takes no new files.
+    /// The size in bytes above which a volume is assigned no new files.
     var volumeSizeLimit: UInt64
-    /// Copies when a request does not say.
+    /// The replication for requests that specify none.
     var defaultReplication: ReplicaPlacement
-    /// The share of garbage from which a volume is compacted.
+    /// The garbage ratio above which a volume is vacuumed.
     var garbageThreshold: Double
-    /// Seconds between two looks for garbage; 0 is never.
+    /// The interval between vacuum checks; 0 disables them.
     var vacuumIntervalSeconds: Int
-    /// Seconds that a volume may lack a copy; 0 for ever.
+    /// How long a replica may be missing before it is replaced; 0 disables repair.
     var repairAfterSeconds: Int
-    /// Seconds between two looks whether servers differ; 0 is never.
+    /// The interval between balance checks; 0 disables them.
     var balanceIntervalSeconds: Int
-    /// Seconds between comparisons of replicas; 0 is never.
+    /// The interval between comparisons of a volume's replicas; 0 disables them.
     var auditIntervalSeconds: Int
-    /// Whether it answers only health and cluster paths.
+    /// Whether HTTP serves only the health and cluster routes.
     var isHTTPDisabled: Bool
-    /// Largest file that it passes on, in bytes; `nil` leaves it to the volume servers.
+    /// The maximum file size for `/submit`, in bytes; `nil` leaves the limit to the volume servers.
     var fileSizeLimit: UInt64?
-    /// Where it and its volume servers send metrics.
+    /// The push gateway for the master and its volume servers.
     var metricsGateway: MetricsGateway?
-    /// The other masters it looks for.
+    /// The masters listed in `-peers`.
     var peers: PeerList
     /// The election timeout and heartbeat interval to start from.
     var raft: RaftSettings
-    /// Those of them whose gRPC port is not the usual one.
+    /// The peers whose gRPC port is not the default.
     var unusualPeers: [PeerAddress]
 
-    /// Checks the flags; the errors say which one and what it takes.
+    /// Validates the flags.
     init(_ flags: MasterFlags, _ process: ProcessSettings, directory: String) throws {
         let prefix = flags.prefix
         self.directory = directory
@@ -135,59 +131,57 @@ struct MasterSettings: Sendable {
     }
 }
 
-/// What a volume server was told, checked.
+/// The validated settings of a volume server.
 struct VolumeSettings: Sendable {
-    /// Where volumes live.
     var directories: [Directory]
-    /// Where indexes live; `nil` is beside the data files.
+    /// The directory for indexes, or `nil` to keep them with the data files.
     var indexDirectory: String?
     /// Whether no `-dir` was given.
     var directoriesAreDefault: Bool
-    /// Its ports; `readOnly` 0 is none.
+    /// The ports to listen on.
+    ///
+    /// A `readOnly` port of 0 is disabled.
     var ports: (http: Int, grpc: Int, readOnly: Int)
-    /// `host:port` as clients reach it; `nil` is address and port.
+    /// The address given to clients, or `nil` for the advertised host and port.
     var publicURL: String?
-    /// Its name in the cluster; `nil` is address and port.
+    /// The server's id from `-id`, or `nil` for the default.
     var id: String?
-    /// Largest file taken, in bytes.
+    /// The maximum upload size in bytes.
     var fileSizeLimit: UInt64
-    /// Bytes a second that compaction may copy; 0 is no limit.
+    /// The rate limit for compaction; 0 is unlimited.
     var compactionBytesPerSecond: Int
-    /// The same for all maintenance together.
+    /// The combined rate limit for all maintenance; 0 is unlimited.
     var maintenanceBytesPerSecond: Int
-    /// Seconds within which every record is verified; 0 is never.
+    /// The period within which every record is verified; 0 disables the scrub.
     var scrubPeriodSeconds: Int
-    /// Bytes a second above which large uploads are written past the page cache; 0 is no limit.
+    /// The write rate above which large uploads bypass the page cache; 0 is unlimited.
     var cachedBytesPerSecond: Int
-    /// What happens to reads of volumes elsewhere.
+    /// How to serve reads of volumes on other servers.
     var readMode: ReadModeChoice
-    /// When answers may leave.
+    /// The fsync policy.
     var sync: SyncChoice
-    /// Where it stands.
     var dataCenter: String
-    /// Where it stands.
     var rack: String
-    /// The masters it joins.
     var masters: MasterList
-    /// Seconds it goes on serving after it has left the cluster.
+    /// How long to keep serving after leaving the cluster at shutdown.
     var preStopSeconds: Int
     /// Free space below which a directory takes no writes; `nil` leaves room to vacuum.
     var minFreeSpace: FreeSpaceChoice?
-    /// What it does with images.
     var images: ImageSettings
 
     /// A directory of volumes.
     struct Directory: Sendable, Equatable {
-        /// Where it is.
         var path: String
-        /// Most volumes it takes; 0 goes by the free space, ``Needles/StoreConfiguration/Directory/asNeeded``
-        /// by nothing but the need.
+        /// The maximum number of volumes.
+        ///
+        /// 0 derives it from the free space, and ``Needles/StoreConfiguration/Directory/asNeeded``
+        /// raises it on demand.
         var maxVolumes: Int
         /// `hdd`, `ssd` or a tag; empty for `hdd`.
         var diskType: String
     }
 
-    /// Checks the flags; the errors say which one and what it takes.
+    /// Validates the flags.
     init(_ flags: VolumeFlags, _ store: StoreFlags, masters: MasterList) throws {
         let prefix = flags.prefix
         directoriesAreDefault = store.dir == nil

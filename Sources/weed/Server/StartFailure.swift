@@ -5,14 +5,16 @@ internal import Needles
 internal import RPC
 internal import Sockets
 
-/// Why a server did not start.
+/// Converts start-up errors into messages and exit codes.
 enum StartFailure {
-    /// Whether a failure to listen may pass by itself, so that a service manager should start again.
+    /// Returns whether a failure to listen may be transient, so that a retry can succeed.
     static func isTemporary(_ error: SocketError) -> Bool {
         error.isLookupFailure || error.code == EADDRNOTAVAIL
     }
 
-    /// One line that says what to do about it.
+    /// Returns a one-line failure that suggests a fix.
+    ///
+    /// `flag` is the name of the port's flag.
     static func make(
         _ error: any Error, bind: String, port: Int?, _ flag: String
     ) -> CommandFailure {

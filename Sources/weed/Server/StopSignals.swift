@@ -2,12 +2,13 @@ internal import Dispatch
 internal import Glibc
 internal import Synchronization
 
-/// SIGTERM and SIGINT: the first one asks for a graceful stop, the second one ends the process at once.
+/// Handles a server's signals.
 ///
-/// SIGHUP ends nothing: it asks to read again what may have changed, or says that a terminal was closed.
+/// The first SIGTERM or SIGINT requests a graceful stop, and the second exits immediately. SIGHUP
+/// requests a reload and never exits, even when it comes from a closed terminal.
 ///
-/// The signals are blocked in every thread and taken by one that waits for them, so that a second one
-/// works even when everything else is stuck.
+/// The signals are blocked in all threads and received by a dedicated one, so the second signal
+/// works even if everything else is stuck.
 final class StopSignals: Sendable {
     private struct State {
         var received = 0
@@ -17,22 +18,24 @@ final class StopSignals: Sendable {
     private let state = Mutex(State())
     private let queue = DispatchQueue(label: "weed.signals")
 
-    /// Blocks the signals; call it before the first thread is made, so that all inherit it.
+    /// Blocks the signals.
+    ///
+    /// Call this before starting any thread, so that all inherit the mask.
     init() {
         var signals = StopSignals.set
         unsafe pthread_sigmask(SIG_BLOCK, &signals, nil)
         queue.async { self.wait() }
     }
 
-    /// Says what the first signal does from now on.
+    /// Sets the handler for the first SIGTERM or SIGINT.
     ///
-    /// Before, the first one ends the process: nothing is being served yet, and a start that was cut short is
-    /// repeated by the next one.
+    /// Until then the signal exits immediately, which is safe: nothing is being served, and the
+    /// next start redoes any interrupted work.
     func onFirst(_ body: @escaping @Sendable (CInt) -> Void) {
         state.withLock { $0.onFirst = body }
     }
 
-    /// Says what SIGHUP does from now on; before, nothing.
+    /// Sets the handler for SIGHUP, which is ignored until then.
     func onReload(_ body: @escaping @Sendable () -> Void) {
         state.withLock { $0.onReload = body }
     }

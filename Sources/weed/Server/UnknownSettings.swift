@@ -3,8 +3,8 @@ internal import Security
 
 /// Security settings that neither weed nor a SeaweedFS program reads.
 ///
-/// SeaweedFS ignores them, so files may have some. One that may be meant to turn on a protection is an
-/// error, the others are warnings.
+/// SeaweedFS ignores unknown settings, so existing files may contain some. A name that looks like a
+/// failed attempt to enable a protection is an error. Any other is a warning.
 struct UnknownSettings {
     private var errors: [SecurityError] = []
     /// One line for each name that is ignored.
@@ -12,7 +12,7 @@ struct UnknownSettings {
     private let settings: SecuritySettings
 
     private static let known = AccessSettings.names + TLSConfiguration.names
-    /// Beginnings of names that only SeaweedFS reads, in the form of ``words(of:)``.
+    /// The prefixes of settings that only SeaweedFS reads, split by ``words(of:)``.
     private static let foreign =
         (["cors", "filer", "admin", "s3", "jwt.filer_signing", "tls.cert_refresh_interval"]
         + [
@@ -42,7 +42,7 @@ struct UnknownSettings {
         }
     }
 
-    /// Throws the first name that must not be ignored.
+    /// Throws an error for the first unknown setting that is unsafe to ignore.
     func check() throws(SecurityError) {
         if let first = errors.first { throw first }
     }
@@ -64,7 +64,7 @@ struct UnknownSettings {
         settings[name] == nil || name.hasSuffix(".enabled") && (try? settings.flag(name)) != true
     }
 
-    /// The settings that turn on what an unknown name may be meant to turn on.
+    /// Returns the real settings for the protection that an unknown name appears to refer to.
     private func switches(_ words: [String], _ value: String) -> [String] {
         if words.contains(where: ["jwt", "signing"].contains) {
             guard words.contains(where: ["key", "keys", "secret"].contains) else { return [] }
@@ -83,7 +83,7 @@ struct UnknownSettings {
         return namesFile || words.contains(where: Self.tlsWords.contains) ? ["grpc.ca"] + https : []
     }
 
-    /// The known name that differs in at most two letters, separators aside.
+    /// Returns the closest known name within an edit distance of two, ignoring separators.
     private static func nearest(to words: [String]) -> String? {
         known.map { (Spelling.distance(words.joined(), Self.words(of: $0).joined()), $0) }
             .filter { $0.0 <= 2 }.min { $0.0 < $1.0 }?.1

@@ -32,7 +32,7 @@ struct VolumeCommand: Runnable, ServesBlobs {
         volume = VolumeFlags(flags, prefix: "")
     }
 
-    /// The masters that the `[master]` table of a shared file describes.
+    /// Derives the default for `-master` from the `[master]` table of a shared options file.
     private static func masters(_ values: [String?]) -> String? {
         let (peers, port, host) = (values[0], values[1], values[3] ?? values[4])
         if let peers, MasterList(argument: peers) != nil { return peers }
@@ -46,7 +46,7 @@ struct VolumeCommand: Runnable, ServesBlobs {
 
     func check() throws { _ = try settings() }
 
-    /// The flags, checked.
+    /// Validates the flags.
     func settings() throws -> (ProcessSettings, VolumeSettings) {
         let process = try ProcessSettings(process, idleTimeout: store.idleTimeout)
         return (process, try VolumeSettings(volume, store, masters: masters))

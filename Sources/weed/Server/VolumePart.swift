@@ -8,9 +8,8 @@ internal import Needles
 internal import RPC
 internal import Volume
 
-/// A volume server inside a process: its HTTP server, its gRPC service, its volumes.
+/// The running volume server of a process, with its gRPC server, master link and background tasks.
 struct VolumePart: Sendable {
-    /// The volume server.
     let service: VolumeService
     /// Seconds that recovery of the volumes took.
     let recoverySeconds: Double
@@ -20,15 +19,18 @@ struct VolumePart: Sendable {
     private let channels: PeerChannels
     /// Sends metrics to a gateway, as soon as a master names one.
     private let push: Task<Void, Never>
-    /// Finds out for which build of the original a stop is to leave indexes.
+    /// Detects the offset width of the cluster's SeaweedFS build, for `.idx` files written at
+    /// shutdown.
     private let question: Task<Void, Never>
-    /// Asks what the directories held once a master is there: none may have been at the start.
+    /// Repeats the directory query after joining, in case no master was reachable at start-up.
     private let recall: Task<Void, Never>
 
-    /// Most lines about recovery that a start prints; all of them are in the log.
+    /// The maximum number of recovery lines in the start-up report.
+    ///
+    /// The debug log has them all.
     static let recoveryLineLimit = 10
 
-    /// Starts it; returns when it answers.
+    /// Starts the volume server, and returns once it is serving requests.
     static func start(
         _ settings: VolumeSettings, _ process: ProcessSettings, _ context: ServerProcess.Context,
         prefix: String, volumeSizeLimit: UInt64? = nil
@@ -99,12 +101,14 @@ struct VolumePart: Sendable {
         return MasterLink(RemoteMaster(heartbeat, channels: channels, logger: context.logger))
     }
 
-    /// Answers gRPC; on a failure nothing runs any more.
+    /// Starts the gRPC server.
+    ///
+    /// On failure, shuts the volume service down.
     private static func serve(
         _ service: VolumeService, _ link: MasterLink, _ channels: PeerChannels,
         _ settings: VolumeSettings, _ process: ProcessSettings, _ context: ServerProcess.Context
     ) async throws -> RPCServer {
-        // a free port for one means a free port for the other
+        // An ephemeral HTTP port implies an ephemeral gRPC port.
         let usual = settings.ports.http == 0 ? 0 : service.port + PeerAddress.grpcOffset
         do {
             return try await VolumeRPC.start(
@@ -117,7 +121,7 @@ struct VolumePart: Sendable {
         }
     }
 
-    /// What there is to say of its start.
+    /// Returns the data for the start-up report.
     func facts(_ process: ProcessSettings) -> StartFacts {
         StartFacts(
             process: process, volume: (settings, .init(http: service.port, grpc: remote.port)),
@@ -134,20 +138,22 @@ struct VolumePart: Sendable {
         return lines
     }
 
-    /// Waits until a master takes its reports, at most so long.
+    /// Waits up to `limit` for a master to accept heartbeats, and returns whether one has.
     func joined(within limit: Duration) async -> Bool { await link.joined(within: limit) }
 
-    /// Leaves the cluster, and goes on serving; health checks fail from here on.
+    /// Leaves the cluster but keeps serving requests.
+    ///
+    /// Health checks fail from now on.
     @discardableResult
     func leave() async -> Bool {
         service.drain()
-        // what it leaves for the original's servers depends on their build; later nobody can be asked
+        // This is the last chance to ask the cluster which offset width the `.idx` files need.
         await service.learnOffsetWidth()
         return await link.leave()
     }
 
-    /// Stops it: it leaves the cluster and goes on serving for a while, then requests under way finish
-    /// and indexes are checkpointed.
+    /// Leaves the cluster, serves for `-preStopSeconds`, drains requests and checkpoints the
+    /// indexes.
     func stop() async {
         push.cancel()
         question.cancel()
@@ -177,7 +183,6 @@ struct VolumePart: Sendable {
 }
 
 extension StoreConfiguration {
-    /// The store of a volume server.
     init(_ settings: VolumeSettings) {
         let floors = settings.minFreeSpace?.values.compactMap(FreeSpaceFloor.init) ?? []
         self.init(
@@ -201,7 +206,6 @@ extension StoreConfiguration {
 }
 
 extension VolumeConfiguration {
-    /// What a volume server was told.
     init(_ settings: VolumeSettings, _ process: ProcessSettings) {
         self.init(store: StoreConfiguration(settings))
         isMeasured = process.metrics.port > 0
