@@ -5,7 +5,7 @@ internal import Model
 internal import Raft
 internal import RaftLog
 
-/// `weed raft`: looks at, and mends, how masters form a cluster.
+/// `weed raft`: inspects, changes and recovers the masters' Raft cluster.
 enum RaftCommand {
     static let command = Command(
         "raft", "Inspect, change and recover the masters' Raft cluster.",
@@ -32,7 +32,7 @@ enum RaftCommand {
                 "The master's directory: -mdir of weed master, or -dir of weed server.")
         }
 
-        /// Where its log lies.
+        /// The path of the Raft log's directory.
         var raft: String { directory + "/raft" }
     }
 }
@@ -151,9 +151,10 @@ extension RaftCommand {
                 """)
         }
 
-        /// Fails when the cluster has a leader: then most of its masters live, and need no rescue.
+        /// Throws if the cluster has a leader, since it then has a quorum and needs no recovery.
         ///
-        /// One of a later epoch is what an earlier recovery made; this directory is to follow it.
+        /// A leader with a newer epoch is ignored: it was recovered first, and this master is to
+        /// join it.
         private func refuseLiving(_ log: OfflineStatus.Contents?) throws {
             guard let log, let identity = log.standing.identity else { return }
             let addresses =
@@ -222,7 +223,7 @@ extension RaftCommand {
                 throw CommandFailure.state("\(file): no such file")
             }
             guard let cluster = ClusterID(memory.topologyID),
-                // Nobody knows of other adoptions: chance decides which one is higher.
+                // Independent adoptions cannot coordinate, so a random part orders their epochs.
                 let identity = ClusterIdentity(cluster: cluster, epoch: memory.epoch)
                     .next(mark: .random(in: 0 ... .max))
             else {
@@ -242,7 +243,7 @@ extension RaftCommand {
                     + "empty -mdir and -peers=\(address). Drains are lost: start them again")
         }
 
-        /// Fails when a master of the cluster answers, at the new address or a remembered one.
+        /// Throws if a master of the cluster responds at the new address or at a remembered one.
         private func refuseLiving(_ memory: ClusterMemory) throws(CommandFailure) {
             let found = try MasterStatus.first(of: [address] + memory.masters) {
                 $0.topologyID == memory.topologyID
@@ -290,7 +291,9 @@ struct NodeNames: RequiredFlagValue {
 }
 
 extension CommandFailure {
-    /// Runs what works on a log; what has to be changed on disk first exits with 78.
+    /// Runs an offline log operation.
+    ///
+    /// Errors that require a fix on disk get exit code 78.
     static func passing<R>(
         _ body: () throws(RaftLogError) -> R
     ) throws(CommandFailure) -> R {

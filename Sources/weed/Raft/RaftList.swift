@@ -14,7 +14,7 @@ extension RaftCommand {
 
         /// How long an election may last before the cluster is reported to have no leader.
         private static let electionWait = Duration.seconds(3)
-        /// Time for each member to answer when there is no leader.
+        /// The timeout for probing each member when there is no leader.
         private static let probeTimeout = Duration.seconds(2)
 
         let master: MasterOnline
@@ -38,7 +38,7 @@ extension RaftCommand {
             show(members.map { ($0, nil) })
         }
 
-        /// Prints members, each with what is wrong with it.
+        /// Prints the members, each with its problem if it has one.
         private func show(_ members: [(found: AdminMember, problem: String?)]) {
             let rows = members.map { List.row($0.found) + ($0.problem.map { "  \($0)" } ?? "") }
             format.print(rows.joined(separator: "\n")) { json in
@@ -58,7 +58,7 @@ extension RaftCommand {
             }
         }
 
-        /// Lists the members with who of them answers; returns what to fail with.
+        /// Probes and prints the members, and returns an error that explains the lack of a leader.
         private func noLeader(_ members: [AdminMember]) throws(CommandFailure) -> CommandFailure {
             let addresses = members.compactMap { PeerAddress($0.member.address) }
             let found = try MasterStatus.ask(
@@ -67,7 +67,8 @@ extension RaftCommand {
             var rows: [(found: AdminMember, problem: String?)] = []
             for one in members {
                 let status = PeerAddress(one.member.address).flatMap { found[$0.http] }
-                // A master with an emptied directory answers at the address, but is another node.
+                // Compare node ids: a master with a wiped directory has the same address but a new
+                // id.
                 let isThere = status?.node == Hexadecimal.text(one.member.id)
                 if !isThere { missing.append(one.member) }
                 let note = status == nil ? "no answer" : "another master answers"

@@ -5,17 +5,17 @@ internal import Raft
 internal import RaftNode
 
 extension RaftCommand {
-    /// Where a running master is.
+    /// Sends Raft admin requests to the running masters named by `-master`.
     struct MasterOnline {
         let masters: MasterList
 
         init(_ flags: FlagReader) { masters = MasterList(flags, "; any member works") }
 
-        /// How often a request is sent while leadership changes hands, and the pause in between.
+        /// The maximum number of attempts during a leader change, and the pause between them.
         static let attempts = 15
         static let pause = Duration.milliseconds(200)
 
-        /// Asks the leader.
+        /// Sends a request to the leader through the first reachable master.
         func ask(_ request: AdminRequest) throws(CommandFailure) -> AdminAnswer {
             let masters = masters.addresses
             return try Work.run { () async throws(CommandFailure) in
@@ -46,8 +46,8 @@ extension RaftCommand {
                 case .ok: return .ok
                 case .members(let members): return .members(members)
                 }
-                // Masters ask the leader themselves. They name one only when that has just
-                // ceased to lead; whom they name, perhaps themselves, may not lead yet.
+                // Masters forward requests to the leader, and redirect only when it has just
+                // stepped down. The target may not have been elected yet, so pause before retrying.
                 try await Task.sleep(for: pause)
             }
             throw CommandFailure(
@@ -69,7 +69,7 @@ extension RaftCommand {
             return members
         }
 
-        /// The member with an id, or at an address.
+        /// Returns the member with the given id or address.
         func member(_ text: String) throws(CommandFailure) -> AdminMember {
             let members = try members()
             let id = Hexadecimal.parse(text)

@@ -54,7 +54,7 @@ extension RaftCommand {
     }
 }
 
-/// What `weed raft status` says of a log that is whole.
+/// Formats an intact Raft log for `weed raft status`.
 enum RaftStatusText {
     static func lines(_ log: OfflineStatus.Contents) -> [String] {
         let vote = log.hardState.vote
@@ -87,7 +87,7 @@ enum RaftStatusText {
         return lines
     }
 
-    /// The same as fields of a JSON object.
+    /// Writes the log's status as fields of a JSON object.
     static func write(_ log: OfflineStatus.Contents, to json: inout JSONWriter) {
         json.field("epoch", log.standing.identity?.epoch ?? 0)
         json.field("phase", "\(log.standing.phase)")
@@ -123,15 +123,15 @@ enum RaftStatusText {
     }
 }
 
-/// Members in lines of text.
+/// Formats Raft members for command output.
 enum MemberText {
-    /// `0123456789abcdef voter 10.0.0.1:9333`.
+    /// Returns a line such as `0123456789abcdef voter 10.0.0.1:9333`.
     static func line(_ member: Member) -> String {
         let address = member.address.isEmpty ? "(no address yet)" : member.address
         return "\(Hexadecimal.text(member.id)) \(member.role) \(address)"
     }
 
-    /// The same as fields of a JSON object.
+    /// Writes a member as fields of a JSON object.
     static func write(_ member: Member, to json: inout JSONWriter) {
         json.field("id", Hexadecimal.text(member.id))
         json.field("address", member.address)
