@@ -61,11 +61,11 @@ struct BenchmarkCommand: Runnable {
         output = flags.value("o", default: .text, "Output format.")
     }
 
-    /// Most connections at once.
+    /// The maximum number of concurrent connections.
     static let concurrencyLimit = 4096
-    /// Largest file, in bytes: it is held in memory to be compared.
+    /// The maximum file size in bytes, since each file is verified in memory.
     static let sizeLimit = 256 << 20
-    /// Most files of one run: their ids are held in memory.
+    /// The maximum number of files in a run, since their ids are kept in memory.
     static let countLimit = 100_000_000
 
     func check() throws {

@@ -4,27 +4,27 @@ internal import HTTPClient
 internal import Model
 internal import Sockets
 
-/// The requests of the benchmark as bytes.
+/// Serializes the benchmark's HTTP requests.
 enum Requests {
-    /// A GET.
     static func get(_ target: String, _ endpoint: PeerAddress, token: String? = nil) -> ByteBuffer {
         ByteBuffer(string: "GET \(target) HTTP/1.1\r\n\(headers(endpoint, token))\r\n\r\n")
     }
 
-    /// A DELETE.
     static func delete(_ target: String, _ endpoint: PeerAddress, token: String? = nil)
         -> ByteBuffer
     {
         ByteBuffer(string: "DELETE \(target) HTTP/1.1\r\n\(headers(endpoint, token))\r\n\r\n")
     }
 
-    /// The lines that every request has; `token` is the master's `Authorization` header.
+    /// Returns the common headers.
+    ///
+    /// `token` is the `Authorization` value issued by the master.
     private static func headers(_ endpoint: PeerAddress, _ token: String?) -> String {
         guard let token else { return "Host: \(endpoint.http)" }
         return "Host: \(endpoint.http)\r\nAuthorization: \(token)"
     }
 
-    /// An upload as forms send it.
+    /// Returns a `multipart/form-data` upload of the file's generated content.
     static func upload(
         _ file: FileID, to endpoint: PeerAddress, _ plan: BenchmarkPlan, token: String? = nil
     ) -> ByteBuffer {
@@ -55,9 +55,9 @@ enum Requests {
     }
 }
 
-/// What the answers of the servers say.
+/// Parses and validates the servers' responses.
 enum Answers {
-    /// Checks the status.
+    /// Throws unless the response has one of the given statuses.
     static func expect(
         _ statuses: [Int], _ answer: ClientAnswer, _ what: String
     ) throws(BenchmarkError) {
@@ -68,7 +68,7 @@ enum Answers {
         throw .answer("\(what): status \(answer.status) \(excerpt(answer.body))")
     }
 
-    /// The file id and the volume server of an assign.
+    /// Returns the file id and volume server from an assign response.
     static func assigned(
         _ answer: ClientAnswer
     ) throws(BenchmarkError) -> (FileID, PeerAddress) {
@@ -83,7 +83,7 @@ enum Answers {
         }
     }
 
-    /// Where a volume is.
+    /// Returns the first volume server in a lookup response.
     static func location(
         _ answer: ClientAnswer, _ volume: VolumeID
     ) throws(BenchmarkError) -> PeerAddress {
@@ -94,10 +94,9 @@ enum Answers {
         return endpoint
     }
 
-    /// The first string field of that name, wherever it is nested.
+    /// Returns the first JSON string field with this name, at any depth.
     ///
-    /// The masters' answers to assign and
-    /// lookup have no strings in which a quote or a backslash could stand.
+    /// Escapes are not handled, because assign and lookup responses contain none.
     static func field(_ name: String, _ body: ByteBuffer) -> String? {
         let bytes = body.readableBytesUInt8Span
         let key = Array("\"\(name)\":".utf8)
@@ -121,11 +120,11 @@ enum Answers {
     }
 }
 
-/// Why a request of the benchmark has not the answer that was hoped for.
+/// The failure of a benchmark request.
 enum BenchmarkError: Error, CustomStringConvertible {
-    /// There is none.
+    /// No response was received.
     case request(ClientError)
-    /// It is another one.
+    /// The response had an unexpected status or content.
     case answer(String)
 
     var description: String {

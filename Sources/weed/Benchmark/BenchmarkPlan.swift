@@ -3,28 +3,28 @@ internal import ClusterClient
 internal import Model
 internal import Synchronization
 
-/// What every request of a benchmark has in common.
+/// The parameters shared by all requests of a benchmark.
 struct BenchmarkPlan: Sendable {
-    /// Where files are assigned and looked up first.
+    /// The first master to use for assigns and lookups.
     var master: PeerAddress
-    /// Bytes of a file.
+    /// The file size in bytes.
     var size: Int
     /// The collection to write to.
     var collection: String
-    /// Copies of a file; empty for the master's default.
+    /// The replication setting, or empty for the master's default.
     var replication: String
-    /// Whether writes ask to be on disk.
+    /// Whether uploads request an fsync.
     var forcesSync: Bool
-    /// What contents and order follow from.
+    /// The seed for file contents and read order.
     var seed: UInt64
 
-    /// Which of several masters is asked.
+    /// The failover state, if several masters were given.
     var choice: MasterChoice?
 
-    /// Where files are assigned and looked up now.
+    /// The master currently used for assigns and lookups.
     var currentMaster: PeerAddress { choice?.current ?? master }
 
-    /// The request line's target of an assign.
+    /// The path and query of an assign request.
     var assignTarget: String {
         var target = "/dir/assign?count=1"
         if !collection.isEmpty { target += "&collection=\(collection.queryEscaped)" }
@@ -33,18 +33,16 @@ struct BenchmarkPlan: Sendable {
     }
 }
 
-/// Of several masters the one that is asked, by all connections.
+/// Round-robin failover between masters, shared by all connections.
 final class MasterChoice: Sendable {
     private let masters: [PeerAddress]
     private let index = Atomic(0)
 
-    /// The first of some masters, to begin with.
     init(_ masters: [PeerAddress]) { self.masters = masters }
 
-    /// The one to ask.
     var current: PeerAddress { masters[index.load(ordering: .relaxed) % masters.count] }
 
-    /// One did not answer: the next one is asked, unless another connection has seen to that.
+    /// Advances to the next master, unless another connection has already done so.
     func failed(_ master: PeerAddress) {
         let at = index.load(ordering: .relaxed)
         guard masters[at % masters.count] == master else { return }
@@ -52,55 +50,52 @@ final class MasterChoice: Sendable {
     }
 }
 
-/// What one phase does.
+/// The operation that a benchmark phase measures.
 enum PhaseKind: String, Sendable {
     case write, read, delete
 }
 
-/// A file that was written, and where.
+/// A file that the benchmark has written.
 struct UploadedFile: Sendable, Hashable {
-    /// Its id.
     let id: FileID
 }
 
-/// The work of one phase, shared by all connections.
+/// Distributes a phase's requests among all connections, and counts the results.
 final class PhaseProgress: Sendable {
-    /// How many requests there are in all.
+    /// The total number of requests.
     let total: Int
     private let taken = Atomic<Int>(0)
     private let finished = Atomic<Int>(0)
     private let failures = Atomic<Int>(0)
     private let stopped = Atomic<Bool>(false)
 
-    /// A phase of `total` requests.
     init(total: Int) { self.total = total }
 
-    /// The number of the next request to make; `nil` when all are taken.
+    /// Claims the index of the next request, or returns `nil` if the phase is exhausted or aborted.
     func take() -> Int? {
         guard !stopped.load(ordering: .relaxed) else { return nil }
         let number = taken.wrappingAdd(1, ordering: .relaxed).oldValue
         return number < total ? number : nil
     }
 
-    /// One request is done.
+    /// Records a completed request.
     func completed(ok: Bool) {
         if !ok { failures.wrappingAdd(1, ordering: .relaxed) }
         finished.wrappingAdd(1, ordering: .relaxed)
     }
 
-    /// No more requests will be taken: the servers do not answer.
+    /// Aborts the phase, so that no further requests start.
     func stop() { stopped.store(true, ordering: .relaxed) }
 
-    /// Requests done so far.
+    /// The number of completed requests, including failures.
     var done: Int { finished.load(ordering: .relaxed) }
-    /// Of those, how many failed.
     var failed: Int { failures.load(ordering: .relaxed) }
-    /// Whether the phase was given up.
+    /// Whether the phase was aborted.
     var wasStopped: Bool { stopped.load(ordering: .relaxed) }
 }
 
-/// The bytes of a benchmark file: they follow from its id, so that a reader can tell them from any other
-/// file's without keeping them.
+/// Generates file contents from the file id and seed, so reads can be verified without storing
+/// them.
 enum Payload {
     /// Appends the `size` bytes of `file` to `buffer`.
     static func append(_ size: Int, of file: FileID, seed: UInt64, to buffer: inout ByteBuffer) {
@@ -115,7 +110,7 @@ enum Payload {
         }
     }
 
-    /// The first byte of `body` that is not `file`'s; `nil` when all `size` bytes are right.
+    /// Returns the offset of the first mismatch, to within 8 bytes, or `nil` if `body` is correct.
     static func firstDifference(
         in body: ByteBuffer, size: Int, of file: FileID, seed: UInt64
     ) -> Int? {
@@ -142,7 +137,7 @@ enum Payload {
         return next(&state)
     }
 
-    /// SplitMix64: every start gives another sequence, at a nanosecond a word.
+    /// Advances a SplitMix64 generator and returns its next value.
     static func next(_ state: inout UInt64) -> UInt64 {
         state &+= 0x9e37_79b9_7f4a_7c15
         var z = state

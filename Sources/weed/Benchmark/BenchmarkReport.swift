@@ -3,18 +3,17 @@ internal import Glibc
 internal import Model
 internal import Wire
 
-/// The result of a benchmark, for people and for programs.
+/// Formats the results of a benchmark as text or JSON.
 struct BenchmarkReport {
     /// The phases in order.
     let results: [PhaseResult]
-    /// How many connections there were.
+    /// The number of concurrent connections.
     let concurrency: Int
-    /// Bytes of a file.
+    /// The file size in bytes.
     let size: Int
 
     private static let percentiles: [Double] = [50, 75, 90, 95, 98, 99, 99.9, 100]
 
-    /// For people.
     var text: String {
         results.map(text).joined(separator: "\n")
     }
@@ -61,7 +60,7 @@ struct BenchmarkReport {
         }
     }
 
-    /// For programs; times in microseconds.
+    /// The report as JSON, with latencies in microseconds.
     var json: String {
         var json = JSONWriter(pretty: true)
         json.object {
@@ -111,9 +110,8 @@ struct BenchmarkReport {
     }
 }
 
-/// A file with one file id a line.
+/// Reads and writes the `-list` file, which has one file id per line.
 enum FileList {
-    /// Writes the ids.
     static func write(_ files: [UploadedFile], to path: String) throws(CommandFailure) {
         guard let stream = unsafe fopen(path, "w") else { throw failure("write", path) }
         for file in files {
@@ -122,7 +120,9 @@ enum FileList {
         guard unsafe fclose(stream) == 0 else { throw failure("write", path) }
     }
 
-    /// Reads the ids; a line that is none is an error.
+    /// Reads the ids.
+    ///
+    /// Throws if a line is malformed or the file has no ids.
     static func read(_ path: String) throws(CommandFailure) -> [UploadedFile] {
         guard let stream = unsafe fopen(path, "r") else { throw failure("read", path) }
         defer { unsafe fclose(stream) }

@@ -5,35 +5,31 @@ internal import Model
 internal import Sockets
 internal import Synchronization
 
-/// What one phase measured.
+/// The measurements of one benchmark phase.
 struct PhaseResult: Sendable {
-    /// What it did.
     var kind: PhaseKind
-    /// Requests made.
+    /// The number of completed requests, including failures.
     var completed: Int
-    /// Of those, how many failed.
     var failed: Int
-    /// How long it took.
+    /// The duration of the phase.
     var seconds: Double
-    /// What the connections measured.
+    /// The merged measurements of all event loops.
     var measured: WorkerResult
 
-    /// Files written.
+    /// The files that the phase wrote.
     var files: [UploadedFile] { measured.files }
 }
 
 /// Runs the phases of a benchmark, one after the other.
 struct BenchmarkRunner {
-    /// What the requests have in common.
     let plan: BenchmarkPlan
-    /// Sends the requests.
     let http: HTTPClient
     /// The client's event loops.
     let loops: Loops
-    /// How many connections.
+    /// The number of concurrent connections.
     let concurrency: Int
 
-    /// Makes sure that the master answers at all, so that the mistake is told once and not a million times.
+    /// Checks that a master responds, so that a wrong address fails once instead of per request.
     func checkMaster() throws(CommandFailure) {
         var failure: (any Error)?
         var tried: [PeerAddress] = []
@@ -70,9 +66,10 @@ struct BenchmarkRunner {
         if let error = outcome.withLock({ $0 }) { throw BenchmarkError.request(error) }
     }
 
-    /// Runs one phase; returns when its last request was answered.
+    /// Runs one phase and waits for its last response.
     ///
-    /// When it is given up, what was written until then is listed at `list`: it has to be there, whatever happened.
+    /// If the phase aborts, the acknowledged file ids are still saved to `list` for later
+    /// verification.
     func run(
         _ kind: PhaseKind, total: Int, files: [UploadedFile], list: String = ""
     ) throws(CommandFailure) -> PhaseResult {

@@ -3,9 +3,9 @@ internal import HTTPClient
 internal import Model
 internal import Sockets
 
-/// The connections of one event loop, and what they measured.
+/// Runs one event loop's share of the benchmark's connections.
 ///
-/// Lives on its event loop.
+/// Confined to that event loop.
 final class BenchmarkWorkers {
     private let plan: BenchmarkPlan
     private let kind: PhaseKind
@@ -18,7 +18,7 @@ final class BenchmarkWorkers {
     private var running = 0
     private var failuresInARow = 0
     private var random: UInt64
-    /// Where volumes are, for requests that need no token.
+    /// The cached volume locations, for requests that need no token.
     private var locations: [Lookup: PeerAddress] = [:]
 
     private struct Lookup: Hashable {
@@ -26,14 +26,13 @@ final class BenchmarkWorkers {
         let isForReading: Bool
     }
 
-    /// After so many failures without one success the phase is given up.
+    /// The number of consecutive failures that aborts the phase.
     static let failureLimit = 200
-    /// How often an assign is asked for while the master makes volumes, ten times a second.
+    /// The maximum number of attempts per assign, 100 ms apart.
     static let assignAttempts = 100
-    /// How many failures are told in words.
+    /// The maximum number of error messages to print.
     static let messageLimit = 5
 
-    /// Workers for `kind`; start them with ``run(_:)``.
     init(
         plan: BenchmarkPlan, kind: PhaseKind, progress: PhaseProgress, files: [UploadedFile],
         http: HTTPClient, loop: Loop, done: @escaping (WorkerResult) -> Void
@@ -48,8 +47,7 @@ final class BenchmarkWorkers {
         random = plan.seed &+ UInt64(truncatingIfNeeded: ObjectIdentifier(loop).hashValue)
     }
 
-    /// Starts `count` workers, which do one request after the other; what they measured is told when all are
-    /// done.
+    /// Starts `count` workers with one request in flight each, and calls `done` when all finish.
     func run(_ count: Int) {
         running = count
         for _ in 0..<count { next() }
@@ -132,7 +130,7 @@ final class BenchmarkWorkers {
         }
     }
 
-    /// The master says 503 while it makes volumes; that is a wait and no failure.
+    /// Schedules the retry of an assign, as when the master responds 503 while creating volumes.
     private func later(_ body: @escaping () -> Void) {
         _ = loop.after(.milliseconds(100), body)
     }
@@ -219,14 +217,14 @@ final class BenchmarkWorkers {
     }
 }
 
-/// What the connections of one event loop measured.
+/// The measurements of one event loop's connections.
 struct WorkerResult: Sendable {
-    /// Microseconds of each request that succeeded.
+    /// The latencies of successful requests, in microseconds.
     var latencies = Histogram()
-    /// Bytes of files moved.
+    /// The number of payload bytes transferred.
     var bytes = 0
-    /// Files written.
+    /// The files that were written.
     var files: [UploadedFile] = []
-    /// The first failures in words.
+    /// The messages of the first few failures.
     var messages: [String] = []
 }

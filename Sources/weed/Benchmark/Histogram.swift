@@ -1,20 +1,17 @@
-/// How often which value was seen, to three digits.
+/// A log-linear histogram with about three significant digits of precision.
 ///
-/// Values up to 2047 have a counter each; from there on every power of two is divided into 1024 steps.
+/// Values up to 2047 have a bucket each. Above that, each power of two has 1024 buckets.
 struct Histogram: Sendable {
     private static let steps = 1024
 
     private var counts: [Int] = []
-    /// How many values were recorded.
+    /// The number of recorded values.
     private(set) var count = 0
-    /// The least of them.
     private(set) var min = UInt64.max
-    /// The largest of them.
     private(set) var max: UInt64 = 0
     private var sum = 0.0
     private var squares = 0.0
 
-    /// Counts a value.
     mutating func record(_ value: UInt64) {
         let place = Histogram.place(of: value)
         if place >= counts.count {
@@ -28,7 +25,7 @@ struct Histogram: Sendable {
         squares += Double(value) * Double(value)
     }
 
-    /// Counts what another one has counted.
+    /// Merges another histogram into this one.
     mutating func add(_ other: Histogram) {
         if other.counts.count > counts.count {
             counts += [Int](repeating: 0, count: other.counts.count - counts.count)
@@ -44,12 +41,12 @@ struct Histogram: Sendable {
     /// The mean of all values.
     var mean: Double { sum / Double(Swift.max(count, 1)) }
 
-    /// How far values are from the mean.
+    /// The standard deviation.
     var deviation: Double {
         Swift.max(0, squares / Double(Swift.max(count, 1)) - mean * mean).squareRoot()
     }
 
-    /// The value that so many percent of all do not exceed.
+    /// Returns the value at a percentile from 0 to 100.
     func value(atPercentile percentile: Double) -> UInt64 {
         let wanted = Swift.max(1, Int((percentile / 100 * Double(count)).rounded()))
         var seen = 0
@@ -61,12 +58,12 @@ struct Histogram: Sendable {
     }
 
     private static func place(of value: UInt64) -> Int {
-        // 11 digits of the binary number count
+        // Keep the 11 most significant bits.
         let dropped = Swift.max(0, 53 - value.leadingZeroBitCount)
         return steps * dropped + Int(value >> UInt64(dropped))
     }
 
-    /// The largest value that is counted at a place.
+    /// Returns the largest value in a bucket.
     private static func last(at place: Int) -> UInt64 {
         let dropped = Swift.max(0, place / steps - 1)
         return (UInt64(place - steps * dropped + 1) << UInt64(dropped)) &- 1
