@@ -1,16 +1,16 @@
 internal import ClusterClient
 internal import Glibc
 
-/// Why a command that was understood did not succeed.
+/// A runtime failure of a command, as opposed to a usage error.
 ///
 /// Commands pass the libraries' failures on unchanged.
 typealias CommandFailure = ClientFailure
 
 extension CommandFailure {
-    /// 1, or 78 when a configuration or state on disk has to be changed first.
+    /// The exit code: 78 if the configuration or on-disk state must be fixed first, otherwise 1.
     var exitCode: CInt { isPermanent ? 78 : 1 }
 
-    /// Standard output could not be written, with this `errno`.
+    /// Creates the failure for a write to standard output that failed with this `errno`.
     init(outputError code: CInt) {
         let reason = unsafe String(cString: strerror(code))
         self.init("cannot write to standard output: \(reason)")

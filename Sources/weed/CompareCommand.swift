@@ -6,7 +6,7 @@ internal import RPC
 internal import Sockets
 internal import Wire
 
-/// `weed compare`: whether two servers, or two directories, have the same files.
+/// `weed compare`: checks whether two servers or directories have the same files.
 struct CompareCommand: Runnable {
     static let command = Command(
         "compare", "Compare the files of two volume servers or directories by checksum.",
@@ -132,7 +132,7 @@ struct CompareCommand: Runnable {
 }
 
 extension ComparisonProgress {
-    /// Prints differences on standard output, or on standard error beside JSON.
+    /// Prints differences to standard output, or to standard error if the output format is JSON.
     convenience init(_ name: String = "compare", total: UInt64, format: OutputFormat = .text) {
         self.init(name, total: total, console: .terminal) { text in
             format == .text ? Terminal.out(text) : Terminal.error(text)

@@ -25,7 +25,7 @@ struct FixCommand: Runnable {
 
     init(_ flags: FlagReader) {
         selection = VolumeSelection(flags)
-        // SeaweedFS's value for all volumes
+        // In SeaweedFS, volume id 0 selects all volumes.
         if selection.volumeID == 0 { selection.volumeID = nil }
         ignoresErrors = flags.isOn(
             "ignoreError",

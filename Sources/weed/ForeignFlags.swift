@@ -1,11 +1,11 @@
 internal import Flags
 
-/// Flags that the Go original's `weed` takes and this one does not need or does not have.
+/// SeaweedFS flags that weed does not implement.
 ///
-/// A command line written for the original keeps working where that loses nothing; where it would, the
-/// error says what to do instead.
+/// Flags that are safe to ignore are accepted, so that existing command lines keep working. The
+/// others are refused with an explanation.
 extension FlagReader {
-    /// What a master of the original is told beside the flags it has here.
+    /// Accepts and ignores SeaweedFS's additional master flags.
     func takeForeignMasterFlags(prefix: String) {
         let noneSent = "no telemetry is sent"
         ignored(prefix + "telemetry", isSwitch: true, noneSent)
@@ -21,7 +21,7 @@ extension FlagReader {
             "empty volumes are deleted when their TTL expires")
     }
 
-    /// What a volume server of the original is told beside the flags it has here.
+    /// Accepts and ignores SeaweedFS's additional volume server flags.
     func takeForeignVolumeFlags(prefix: String) {
         let smallIndex = "the index is always on disk and uses little memory"
         let bounded = "bodies are streamed through bounded buffers"
@@ -35,13 +35,13 @@ extension FlagReader {
         ignored(prefix + "inflightUploadDataTimeout", bounded)
         ignored(prefix + "inflightDownloadDataTimeout", bounded)
         ignored(prefix + "tags", "placement uses disk types, not tags")
-        // the original writes this one the same way in both commands
+        // SeaweedFS prefixes this flag in both `weed server` and `weed volume`.
         ignored(
             "volume.allowUntrustedRemoteEndpoints", isSwitch: true,
             "files are never fetched from remote storage")
     }
 
-    /// What every server of the original is told of its log, and of looks into the process.
+    /// Accepts and ignores SeaweedFS's logging and profiling flags.
     func takeForeignServerFlags() {
         let profiles = "use perf for profiling"
         for name in ["debug", "pprof"] { ignored(name, isSwitch: true, profiles) }
@@ -56,7 +56,7 @@ extension FlagReader {
         ] { ignored(name, toStderr) }
     }
 
-    /// What else the original starts with its `weed server`.
+    /// Refuses the flags that start other services in SeaweedFS's `weed server`.
     func takeForeignParts() {
         refused("filer", "this server has no filer")
         refused("s3", "this server has no S3 gateway")

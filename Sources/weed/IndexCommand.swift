@@ -5,7 +5,7 @@ internal import Needles
 internal import Platform
 internal import Wire
 
-/// `weed index`: looks into the index of a volume, also while its server runs.
+/// `weed index`: inspects the index of a volume, even while its server is running.
 enum IndexCommand {
     static let command = Command(
         "index", "Inspect the index of a volume without modifying it, even while its server runs.",
@@ -13,7 +13,7 @@ enum IndexCommand {
             Stats.command, IndexList.command, Get.command, Verify.command, IndexExport.command,
         ])
 
-    /// The failure of a command that met problems; `nil` for none.
+    /// Returns the failure to report for `count` index problems, or `nil` if there are none.
     static func failure(problems count: Int, _ volume: VolumeOnDisk) -> CommandFailure? {
         guard count > 0 else { return nil }
         return CommandFailure(
@@ -192,7 +192,9 @@ enum IndexCommand {
 }
 
 extension VolumeSelection {
-    /// The key that a file id, a decimal or a hexadecimal number names; a file id also selects its volume.
+    /// Parses a needle key from a number or a file id.
+    ///
+    /// A file id also selects its volume.
     mutating func key(_ text: String) throws -> NeedleKey {
         if text.contains(","), let id = try? FileID(text) {
             if let volumeID, id.volume != volumeID {

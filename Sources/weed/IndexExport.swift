@@ -80,7 +80,7 @@ struct IndexExport: Runnable {
         width == .four ? "the standard build" : "the large_disk build"
     }
 
-    /// A stop leaves them: so does this one.
+    /// Writes every volume's `.idx` by opening the store and shutting it down cleanly.
     private func exportAll() throws(CommandFailure) {
         let indexDirectory = selection.indexDirectory
         let owners = OwnershipKeeper(directories: directories, indexDirectory: indexDirectory)
@@ -88,14 +88,15 @@ struct IndexExport: Runnable {
             directories: directories.map {
                 .init(path: $0, maxVolumes: 0, indexPath: indexDirectory)
             })
-        // as long as it takes
+        // Disable the time limits that a server applies to opening volumes and writing `.idx`
+        // files.
         configuration.openWaitSeconds = 1e9
         configuration.legacyIndexSeconds = 1e9
         let store: VolumeStore
         do {
             store = try VolumeStore(configuration, logger: Logger(label: "weed"))
         } catch {
-            // a running server's files are its own
+            // Leave file ownership alone if a running server is using the directory.
             if case .inUse = error {} else { owners.restore() }
             throw CommandFailure(error)
         }

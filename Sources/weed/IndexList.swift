@@ -98,7 +98,7 @@ struct IndexList: Runnable {
         return json.text
     }
 
-    /// Fixed widths, because rows are printed before the widest is known.
+    /// Formats a row with fixed column widths, because rows are printed as they are read.
     private static func columns(
         _ key: String, _ fid: String, _ offset: String, _ size: String, _ state: String
     ) -> String {

@@ -4,14 +4,16 @@ internal import Platform
 
 /// Removes a command's temporary files when SIGINT, SIGTERM or SIGHUP ends it.
 enum InterruptCleanup {
-    /// Call it before the first thread starts, so that all threads inherit the blocked signals.
+    /// Installs the handler.
+    ///
+    /// Call this before starting any thread, so all inherit the signal mask.
     static func install() {
         var signals = sigset_t()
         unsafe sigemptyset(&signals)
         for number in [SIGINT, SIGTERM, SIGHUP] {
             var action = sigaction()
             unsafe sigaction(number, nil, &action)
-            // A command under `nohup` has to go on ignoring its signal.
+            // Leave ignored signals alone, such as SIGHUP under `nohup`.
             let isDefault = unsafe action.__sigaction_handler.sa_handler == nil
             if isDefault { unsafe sigaddset(&signals, number) }
         }
@@ -20,7 +22,7 @@ enum InterruptCleanup {
             var (signals, received) = (signals, CInt(0))
             while unsafe sigwait(&signals, &received) != 0 {}
             TemporaryFiles.removeAll {
-                // The parent is to see that the signal has ended the process.
+                // Raise the signal again, so that the parent sees it as the cause of the exit.
                 unsafe pthread_sigmask(SIG_UNBLOCK, &signals, nil)
                 raise(received)
             }

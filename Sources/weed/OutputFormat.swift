@@ -1,14 +1,14 @@
 internal import Flags
 internal import Wire
 
-/// How a command prints what it found.
+/// The output format of a command.
 enum OutputFormat: String, CaseIterable, FlagValue {
-    /// For people.
+    /// Human-readable text.
     case text
-    /// For programs: names of fields stay as they are.
+    /// JSON with stable field names.
     case json
 
-    /// The flag that chooses.
+    /// Reads the `-o` flag.
     init(_ flags: FlagReader, default format: OutputFormat = .text) {
         self = flags.value("o", default: format, "Output format. JSON field names are stable.")
     }

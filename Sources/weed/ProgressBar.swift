@@ -8,14 +8,14 @@ internal import Synchronization
 /// It is drawn only on a terminal, five times a second however often it is advanced. Lines printed through
 /// `Terminal` or `StandardOutput` erase it first. Any thread may call it.
 final class ProgressBar: ProgressMeter {
-    /// Everything that the line shows.
+    /// The values shown in the progress line.
     struct Snapshot {
         var label: String
         var unit = ProgressUnit.bytes
         var done: UInt64 = 0
-        /// `nil` while it is not known.
+        /// The total amount, or `nil` while it is unknown.
         var total: UInt64?
-        /// Units a second; `nil` before there are two samples.
+        /// The rate in units per second, or `nil` until there are two samples.
         var rate: Double?
         var note = ""
     }
@@ -27,9 +27,9 @@ final class ProgressBar: ProgressMeter {
     }
 
     private static let intervalMilliseconds = 200
-    /// Samples that the rate is taken over: ten seconds.
+    /// The number of samples that the rate is averaged over, which covers ten seconds.
     private static let window = 50
-    /// The total of a bar that counts a share.
+    /// The total that represents 100% when progress is given as a fraction.
     private static let whole: UInt64 = 1_000_000
     private static let queue = DispatchQueue(label: "weed.progress")
 
@@ -65,7 +65,7 @@ final class ProgressBar: ProgressMeter {
     /// Sets the text at the end of the line.
     func note(_ text: String) { state.withLock { $0.shown.note = text } }
 
-    /// Erases the line for good.
+    /// Erases the line and stops drawing.
     func finish() {
         state.withLock { state in
             if !state.isFinished { Terminal.showStatus(nil) }
@@ -97,7 +97,7 @@ final class ProgressBar: ProgressMeter {
 }
 
 extension ProgressBar.Snapshot {
-    /// The line, shorter than `columns`.
+    /// Renders the line, truncated to fewer than `columns` characters.
     func line(columns: Int) -> String {
         var facts: [String] = []
         if let amount { facts.append(amount) }

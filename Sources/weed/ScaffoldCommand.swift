@@ -3,7 +3,7 @@ internal import ClusterClient
 internal import Flags
 internal import Platform
 
-/// `weed scaffold`: a file of settings to begin with.
+/// `weed scaffold`: prints a template configuration file.
 struct ScaffoldCommand: Runnable {
     static let command = Command(
         "scaffold", "Print a configuration file with every server setting and its default.",
@@ -15,7 +15,9 @@ struct ScaffoldCommand: Runnable {
             config` shows the effective configuration.
             """, ScaffoldCommand.init)
 
-    /// Which file to print; those of the original that are not here say so.
+    /// The file to print.
+    ///
+    /// SeaweedFS's other files are listed so that they get a specific error.
     enum Kind: String, CaseIterable, FlagValue {
         case weed, master, volume, security
         case filer, notification, replication, shell, credential, admin

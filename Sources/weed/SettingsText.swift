@@ -4,10 +4,10 @@ internal import Synchronization
 
 /// Reads settings files, which may be pipes or other files that report no length.
 enum SettingsText {
-    /// Bytes of the largest settings file.
+    /// The maximum file size in bytes.
     static let limit = 1 << 20
 
-    /// A pipe can be read once; without this a reload would take it for an empty file.
+    /// The cached contents of pipes, which can be read only once and would be empty on a reload.
     private static let pipes = Mutex<[String: String]>([:])
 
     /// The whole text of a file.
@@ -36,7 +36,7 @@ enum SettingsText {
         return text
     }
 
-    /// UTF-8, or UTF-16 behind its byte order mark, as Windows PowerShell writes it.
+    /// Decodes UTF-8, or UTF-16 with a byte order mark, as written by Windows PowerShell.
     static func decode(_ bytes: [UInt8]) -> String {
         let isLittleEndian = bytes.starts(with: [0xFF, 0xFE])
         guard isLittleEndian || bytes.starts(with: [0xFE, 0xFF]) else {

@@ -4,7 +4,7 @@ internal import Platform
 
 /// Buffered standard output, for long listings.
 struct StandardOutput {
-    /// Bytes that are gathered before they are written.
+    /// The buffer size at which output is flushed.
     private static let capacity = 64 << 10
 
     private var buffer: [UInt8] = []
@@ -24,7 +24,9 @@ struct StandardOutput {
         buffer.removeAll(keepingCapacity: true)
     }
 
-    /// Writes the rest; throws if output was lost, except to a reader that stopped early, as `head` does.
+    /// Flushes, and throws if a write failed.
+    ///
+    /// A pipe closed early, as by `head`, is not an error.
     mutating func finish() throws(CommandFailure) {
         flush()
         if let failure, failure != EPIPE { throw CommandFailure(outputError: failure) }

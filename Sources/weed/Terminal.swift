@@ -4,25 +4,27 @@ internal import Log
 internal import Platform
 internal import Synchronization
 
-/// Lines to the standard streams, without buffering surprises.
+/// Unbuffered output to standard output and standard error.
 enum Terminal {
-    /// Columns of a line when nobody tells.
+    /// The line width to use if the terminal's is unknown.
     private static let usualColumns = 80
 
-    /// A line to standard output; if it cannot be written, the command ends with exit status 1.
+    /// Prints a line to standard output.
+    ///
+    /// If that fails, the command later exits with status 1.
     static func out(_ text: String) {
         guard let code = write(text + "\n", to: STDOUT_FILENO) else { return }
         _ = outputError.compareExchange(expected: 0, desired: code, ordering: .relaxed)
     }
 
-    /// Why a line to standard output was lost; `nil` while none was.
+    /// The first failure to write to standard output, if any.
     static var outputFailure: CommandFailure? {
         let code = outputError.load(ordering: .relaxed)
         return code == 0 ? nil : CommandFailure(outputError: code)
     }
     private static let outputError = Atomic<CInt>(0)
 
-    /// A line to standard error, or a JSON object that says the same.
+    /// Prints a line to standard error, as a JSON log record after ``writeJSON()``.
     static func error(_ text: String, _ level: Logger.Level = .info) {
         guard isJSON.load(ordering: .relaxed) else { return draw(text + "\n") }
         let words = text.drop { $0 == " " }
@@ -30,15 +32,15 @@ enum Terminal {
             level, String(words.hasPrefix("weed: ") ? words.dropFirst(6) : words))
     }
 
-    /// Makes every line to standard error a JSON object from here on, as the log of a server is.
+    /// Switches standard error to JSON log records, to match a server's `-log_json`.
     static func writeJSON() { isJSON.store(true, ordering: .relaxed) }
     private static let isJSON = Atomic(false)
 
-    /// Text as it is to standard error, for a prompt.
+    /// Writes text to standard error without a newline, as for a prompt.
     static func draw(_ text: String) { _ = write(text, to: STDERR_FILENO) }
 
-    /// What others wrote, as it stands in a line: characters that would end the line or steer the terminal are
-    /// blanks.
+    /// Replaces control characters with spaces, so that untrusted text is safe to print on one
+    /// line.
     static func line(_ text: String) -> String {
         guard text.utf8.contains(where: { !(0x20..<0x7f).contains($0) }) else { return text }
         var line = String.UnicodeScalarView()
@@ -51,7 +53,7 @@ enum Terminal {
     /// Whether standard error is a terminal.
     static var errorIsTerminal: Bool { isatty(STDERR_FILENO) == 1 }
 
-    /// Columns of the terminal: what `COLUMNS` says, else its own word, else 80.
+    /// The line width: `COLUMNS` if set, else the terminal's width, else 80.
     static var columns: Int {
         if let told = unsafe getenv("COLUMNS"), let columns = Int(unsafe String(cString: told)),
             columns > 0
@@ -69,9 +71,10 @@ enum Terminal {
         return Int(size.ws_col)
     }
 
-    /// Makes writes to a closed pipe or a closed standard stream fail; call it before any file is opened.
+    /// Makes writes to a closed pipe or standard stream return errors.
     ///
-    /// Otherwise the first would kill the process, and the second would go to whichever file took the descriptor.
+    /// Call this before opening any file. Otherwise SIGPIPE would kill the process, and output to a
+    /// closed stream would go to the next file that reuses its descriptor.
     static func prepare() {
         signal(SIGPIPE, SIG_IGN)
         for descriptor in [STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO]
@@ -87,16 +90,16 @@ extension Terminal {
     private static let isStatusShown = Mutex(false)
     private static let erase = "\r\u{1b}[K"
 
-    /// Whether standard error can show a line that is drawn over.
+    /// Whether standard error is a terminal that can redraw a status line.
     static var showsStatus: Bool { errorIsTerminal && Weed.variable("TERM") != "dumb" }
 
-    /// Columns for the status line.
+    /// The width of the status line.
     static var statusColumns: Int { columns(of: STDERR_FILENO) }
 
     /// Replaces the status line, or erases it.
     static func showStatus(_ line: String?) {
         isStatusShown.withLock { isShown in
-            // Wrapping is off meanwhile: wide characters can make a line longer than it counts.
+            // Disable line wrapping while drawing, since wide characters can overflow the line.
             let text = line.map { "\r\u{1b}[?7l\(PathText.shown($0))\u{1b}[K\u{1b}[?7h" } ?? erase
             if isShown || line != nil {
                 _ = Descriptor.writeAll(Array(text.utf8), to: STDERR_FILENO)
@@ -109,9 +112,11 @@ extension Terminal {
         write(Array(PathText.shown(text).utf8), to: descriptor)
     }
 
-    /// Writes bytes to a standard stream, in place of the status line; returns the error code if that fails.
+    /// Erases the status line and writes to a standard stream.
+    ///
+    /// Returns `errno` on failure.
     static func write(_ bytes: [UInt8], to descriptor: CInt) -> CInt? {
-        // A pipe can block for long, and must not hold up the other stream.
+        // Skip the lock for a pipe, which can block and must not hold up the other stream.
         guard isatty(descriptor) == 1 else { return Descriptor.writeAll(bytes, to: descriptor) }
         return isStatusShown.withLock { isShown in
             if isShown { _ = Descriptor.writeAll(Array(erase.utf8), to: STDERR_FILENO) }

@@ -17,9 +17,8 @@ struct VersionCommand: Runnable {
     }
 }
 
-/// What this build is.
+/// The version and platform of this build.
 enum Version {
-    /// The version of this program.
     static let text = "0.2.0"
 
     /// Operating system and processor.

@@ -6,7 +6,7 @@ internal import Platform
 internal import Wire
 
 extension VolumeOnDisk {
-    /// Writes the fields that identify it.
+    /// Writes the JSON fields that identify the volume.
     func identify(in json: inout JSONWriter) {
         json.field("volume", name.id)
         json.field("collection", PathText.shown(name.collection))
@@ -14,11 +14,11 @@ extension VolumeOnDisk {
     }
 }
 
-/// The flags that choose one volume on disk, or all of some directories.
+/// The flags by which offline commands select one volume, or all volumes in some directories.
 struct VolumeSelection {
     private let dir: String?
     let indexDirectory: String?
-    /// `nil` without the flag.
+    /// The value of `-collection`, or `nil` if the flag is absent.
     var givenCollection: String?
     var volumeID: VolumeID?
 
@@ -33,7 +33,7 @@ struct VolumeSelection {
         volumeID = flags.optional("volumeId", "The id of the volume. Default: \(withoutID).")
     }
 
-    /// Directories that are named by other means than `-dir`.
+    /// Directories that override `-dir`, such as those given as positional arguments.
     var namedDirectories: [String]?
 
     var collection: String { givenCollection ?? "" }
@@ -42,7 +42,7 @@ struct VolumeSelection {
     var directories: [String] {
         if let namedDirectories { return namedDirectories }
         guard let dir else { return ["."] }
-        // a directory may have a comma in its name
+        // Try the whole value first, since a directory name may contain a comma.
         let list = PosixDisk().exists(dir) ? [dir] : Checked.list(dir)
         return list.isEmpty ? [dir] : list
     }
@@ -58,9 +58,9 @@ struct VolumeSelection {
         }
     }
 
-    /// The chosen volumes, by id; with `-volumeId` exactly one.
+    /// Returns the selected volumes sorted by id, exactly one if `-volumeId` is set.
     ///
-    /// `missing` makes the error for an id that is in none of the directories.
+    /// `missing` builds the error for an id that is in none of the directories.
     func volumes(
         missing: (String) -> CommandFailure = { CommandFailure($0) }
     ) throws(CommandFailure) -> [VolumeOnDisk] {
@@ -95,14 +95,14 @@ struct VolumeSelection {
     }
 }
 
-/// What a command found or did for one volume.
+/// A command's result for one volume.
 struct VolumeResult {
     var text: String
     /// Writes the fields of its JSON object.
     var fields: (inout JSONWriter) -> Void
     /// Lines for standard error.
     var notes: [String] = []
-    /// Why the command fails although it has a result.
+    /// A failure to report in addition to the result.
     var failure: CommandFailure?
 }
 
@@ -151,7 +151,7 @@ extension VolumeSelection {
         try failures.check(of: volumes.count)
     }
 
-    /// Like ``report(on:as:_:)``, for a command that changes volumes: no server may use their directories.
+    /// Like ``report(on:as:_:)``, but locks the directories so that `body` can modify the volumes.
     func reportLocked(
         on volumes: [VolumeOnDisk], as format: OutputFormat,
         _ body: (VolumeOnDisk, OfflineDirectory) throws(NeedleError) -> VolumeResult
@@ -159,7 +159,7 @@ extension VolumeSelection {
         if let indexDirectory, !PosixDisk().exists(indexDirectory) {
             throw CommandFailure.state("-dir.idx=\(indexDirectory) does not exist")
         }
-        // all locks first: no server can start between two volumes
+        // Take all locks first, so that no server can start between two volumes.
         var locks: [String: OfflineDirectory] = [:]
         for volume in volumes where locks[volume.directory] == nil {
             do throws(NeedleError) {
@@ -183,7 +183,7 @@ extension VolumeSelection {
 
 /// The failures of a command that goes through several volumes.
 struct VolumeFailures {
-    /// Whether one volume was named: its failure is then the command's, exit code included.
+    /// Whether a single volume was selected, whose failure and exit code then become the command's.
     let isSingle: Bool
     var all: [CommandFailure] = []
 

@@ -9,7 +9,7 @@ internal import Platform
 /// The `weed` command: the servers of a blob store, and their tools.
 @main
 enum Weed {
-    /// Every command there is.
+    /// The root of the command tree.
     static let command = Command(
         "weed", "A distributed blob store compatible with SeaweedFS.",
         details: """
@@ -54,7 +54,7 @@ enum Weed {
     static var arguments: [String] {
         unsafe UnsafeBufferPointer(start: CommandLine.unsafeArgv, count: Int(CommandLine.argc))
             .dropFirst().map { argument in
-                // names of files among them need not be UTF-8
+                // Decode losslessly, because file names need not be valid UTF-8.
                 guard let text = unsafe argument else { return "" }
                 return PathText.text(
                     unsafe Array(UnsafeRawBufferPointer(start: text, count: strlen(text))))
@@ -66,7 +66,9 @@ enum Weed {
         unsafe getenv(name).map { unsafe String(cString: $0) }
     }
 
-    /// The home directory of a user; an empty name is the current one.
+    /// Returns a user's home directory.
+    ///
+    /// An empty name means the current user.
     @Sendable static func home(of user: String) -> String? {
         if user.isEmpty, let home = variable("HOME"), !home.isEmpty { return home }
         let entry = unsafe user.isEmpty ? getpwuid(getuid()) : getpwnam(user)
@@ -74,7 +76,7 @@ enum Weed {
         return unsafe String(cString: directory)
     }
 
-    /// Reads a command line, and the environment and the file of flags beside it.
+    /// Parses a command line, taking unset flags from the environment and the `-options` file.
     static func read(_ arguments: [String]) throws -> Command.Request {
         var arguments = arguments
         if ["--version", "-version"].contains(arguments.first) { arguments[0] = "version" }
@@ -87,8 +89,8 @@ enum Weed {
                 shared: [ServerCommand.command, MasterCommand.command, VolumeCommand.command]))
     }
 
-    /// Variables of the environment that look like settings of the original; not those by which Kubernetes tells of
-    /// services.
+    /// The names of `WEED_*` environment variables, except security and Kubernetes service
+    /// variables.
     private static var settings: [String] {
         ProcessInfo.processInfo.environment.keys.filter { name in
             name.hasPrefix("WEED_") && !name.contains("_SERVICE_") && !name.contains("_PORT_")
