@@ -1,5 +1,7 @@
 extension Bootstrap {
-    /// Chooses a cluster, for ever.
+    /// Persists the decision to join a cluster.
+    ///
+    /// The choice of cluster is permanent.
     mutating func join(_ identity: ClusterIdentity, at address: String) {
         guard persisting == nil else { return }
         persisting = .joining
@@ -9,7 +11,7 @@ extension Bootstrap {
             if joiningVia.count > PeerList.limit { joiningVia.removeFirst() }
         }
         actions.append(.persistJoining(identity, via: joiningVia))
-        // whoever was found may be gone when this node needs it again
+        // Keep the addresses of all members, because the one that was found may go down.
         let known = hints
         for hello in hellos where hello.identity?.cluster == identity.cluster {
             for member in hello.members where member.id != me && hints.count < PeerList.limit {
@@ -20,7 +22,7 @@ extension Bootstrap {
         if hints != known { actions.append(.persistHints(hints)) }
     }
 
-    /// Asks a member to make this node one.
+    /// Sends a join request to a member of the chosen cluster, if one is due.
     mutating func askToJoin(_ now: Milliseconds) {
         guard persisting == nil, let identity, membership[me] == nil || status?.leader == nil,
             joining.isDue(now, timeout: settings.requestTimeout),
@@ -33,7 +35,7 @@ extension Bootstrap {
         actions.append(.join(at: target, request))
     }
 
-    /// Tells the leader that this node is reached elsewhere than the log says.
+    /// Asks the leader to record this node's address if it differs from the one in the log.
     mutating func announce(_ now: Milliseconds) {
         guard phase == .member, let identity, let status, let record = membership[me],
             record.address != advertise, probe == nil
@@ -57,7 +59,7 @@ extension Bootstrap {
         actions.append(.readdress(at: target, request))
     }
 
-    /// The answer to ``Action/join(at:_:)``.
+    /// Handles the response to ``Action/join(at:_:)``.
     public mutating func joinAnswered(
         _ answer: JoinAnswer, from address: String, now: Milliseconds
     ) {
@@ -66,7 +68,7 @@ extension Bootstrap {
         settle(now)
     }
 
-    /// The answer to ``Action/readdress(at:_:)``.
+    /// Handles the response to ``Action/readdress(at:_:)``.
     public mutating func readdressAnswered(
         _ answer: JoinAnswer, from address: String, now: Milliseconds
     ) {
@@ -83,7 +85,7 @@ extension Bootstrap {
         asking.asked = nil
         switch answer {
         case .accepted:
-            // the log will show it; if the entry is lost, it is asked for again
+            // The request is repeated unless the change appears in this node's log.
             asking.hops = 0
             asking.obstacle = nil
             asking.nextAt = now + settings.requestTimeout
@@ -112,7 +114,8 @@ extension Bootstrap {
         self[keyPath: path] = asking
     }
 
-    /// Whom to ask: where a redirect pointed, else a leader, else each member in turn.
+    /// Returns the address for the next attempt: the redirect target, else the leader, else each
+    /// member in turn.
     private func target(of asking: Asking) -> String? {
         if let redirect = asking.redirect { return redirect }
         let all = answering.filter { $0.hello.phase == .member && $0.hello.identity == identity }

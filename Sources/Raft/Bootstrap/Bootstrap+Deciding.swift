@@ -1,7 +1,7 @@
 import Model
 
 extension Bootstrap {
-    /// What the start has to say, and what needs no answer of anybody.
+    /// Logs the startup messages, and stops a node that was removed or has lost its log.
     mutating func begin(_ stored: StoredPhase, now: Milliseconds) {
         if stored.isLogLost {
             stop(Texts.lostLog(me, name))
@@ -30,7 +30,7 @@ extension Bootstrap {
             : membership[me] != nil ? .recorded(date: "") : .flags
     }
 
-    /// Takes the next step of the phase, if it is due.
+    /// Takes the next step of the current phase, if it is due.
     mutating func decide(_ now: Milliseconds) {
         switch phase {
         case .blank:
@@ -55,8 +55,8 @@ extension Bootstrap {
         if met != lastMet.nodes { lastMet = (met, now) }
         if foundClusters.count > 1 { return }
         if let found = foundCluster {
-            // A lone master may be about to leave for the cluster of a peer that is still being dialed;
-            // once joined, it could not.
+            // A lone master may be about to move to the cluster of a peer that is still being
+            // dialed. It could no longer move once this node has joined it, so wait.
             let isLone = answeringListed.contains {
                 $0.hello.members.count == 1 && !$0.hello.peers.isEmpty
             }
@@ -73,21 +73,25 @@ extension Bootstrap {
         }
     }
 
-    /// Every address of `-peers` is this node and nobody else, or there is none.
+    /// Whether `-peers` is empty or leads only to this node.
     private var isAlone: Bool {
         missingPeers.isEmpty && answeringListed.isEmpty && !isUnsureAlone
     }
 
-    /// Two masters have met behind a name whose other records may be about to appear.
+    /// Returns whether to wait for a third master, because two have met through a name that may
+    /// soon resolve to more.
     ///
-    /// Three need no such wait: two groups of three are more masters than a cluster usually has.
+    /// Three masters do not wait: forming two such groups would take six, more than a cluster
+    /// usually has.
     func isPairUnsettled(_ now: Milliseconds) -> Bool {
         lastMet.nodes.count == 2 && now < lastMet.since + settings.pairDelay
             && (names.contains { $0.isGroup } || isUnsureAlone)
     }
 
-    /// Whether every address of `-peers` answers, blank, and all have met the same nodes, of which
-    /// this is the one that makes the cluster: that with the smallest id.
+    /// Whether this node may create the cluster.
+    ///
+    /// Every master in `-peers` must respond, be blank and have met the same nodes, and this node
+    /// must have the smallest id.
     private var isUnanimous: Bool {
         let met = met
         guard met.first == me, (2...Membership.limit).contains(met.count), missingPeers.isEmpty,
@@ -98,12 +102,13 @@ extension Bootstrap {
         }
     }
 
-    /// Whether nobody else with that node's id answers.
+    /// Returns whether no other process responds with the same node id.
     private func isOneProcess(_ hello: Hello) -> Bool {
         answering.allSatisfy { $0.hello.node != hello.node || $0.hello.boot == hello.boot }
     }
 
-    /// Nodes without a cluster that answer at `-peers`, and this one if it is in `-peers`; sorted.
+    /// The sorted ids of the blank or pledged nodes in `-peers`, including this node if it is
+    /// listed.
     var met: [NodeID] {
         var met = answeringListed.filter {
             $0.hello.phase == .blank || $0.hello.phase == .pledged
@@ -116,13 +121,13 @@ extension Bootstrap {
     /// Whether `-peers` contains this node.
     var isListed: Bool { contacts.contains { $0.isListed && $0.isSelf } }
 
-    /// A new cluster of those who have been met.
+    /// The first log entry of a new cluster made of this node and the peers it has met.
     private var minted: Genesis {
         var members = [Member(id: me, role: .voter, address: advertise)]
         let listed = answeringListed.filter { !mayBeShared($0.contact.address) } + answeringListed
         for (contact, hello) in listed where !members.contains(where: { $0.id == hello.node }) {
-            // what everybody was told to dial, rather than what the other has guessed, unless that is
-            // localhost
+            // Prefer the address from `-peers` to one that the peer may have guessed, unless the
+            // address from `-peers` works only on this machine.
             let isKnown =
                 settings.peers.addresses.contains(hello.advertise)
                 || names.contains { $0.isGroup } && !HostPort.isOnlyHere(hello.advertise)
@@ -141,7 +146,7 @@ extension Bootstrap {
         actions.append(.persistPledge(genesis))
     }
 
-    /// Clusters whose members answer at `-peers`.
+    /// The clusters that have a responding member in `-peers`.
     var foundClusters: [ClusterID] {
         var found: [ClusterID] = []
         for (_, hello) in answeringListed where hello.phase == .member {
@@ -152,7 +157,8 @@ extension Bootstrap {
         return found
     }
 
-    /// A cluster to join: its member answers at `-peers`, or one that counts this node as a member.
+    /// The cluster to join: one with a member in `-peers`, else one that lists this node as a
+    /// member.
     private var foundCluster: (identity: ClusterIdentity, address: String, leader: Member?)? {
         var found: (identity: ClusterIdentity, address: String, leader: Member?)?
         func consider(_ hello: Hello, _ address: String) {

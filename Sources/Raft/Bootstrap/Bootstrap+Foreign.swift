@@ -1,39 +1,41 @@
-/// Something about another master that an operator has to put right.
+/// A problem with another master that an operator has to fix.
 public struct PeerIssue: Sendable, Hashable {
-    /// What is wrong.
+    /// The kinds of problems.
     public enum Kind: Sendable, Hashable {
         /// A master that should be in this cluster is in another.
         case otherCluster
-        /// A running master is not reached at the address it advertises.
+        /// A running master is unreachable at the address it advertises.
         case unreachableAddress
     }
 
-    /// What is wrong.
+    /// The kind of problem.
     public var kind: Kind
-    /// With whom; one line.
+    /// A one-line description that names the other master.
     public var text: String
 }
 
-/// A cluster that a lone master should join in place of its own.
+/// The cluster that a lone master (the only member of its own cluster) should move to.
 public struct Departure: Sendable, Hashable {
     /// The other cluster.
     public var cluster: ClusterID
-    /// Where one of its members answers.
+    /// The address of one of its members.
     public var address: String
-    /// Whether `-peers` leads there.
+    /// Whether that member was found through `-peers`.
     public var isListed: Bool
 }
 
 extension Bootstrap {
-    /// Time that a master of another cluster must have answered for.
+    /// How long a master of another cluster must be connected before this node moves there.
     private static let departureDelay: Milliseconds = 1000
-    /// Of two lone masters that list each other, the one with the smaller id waits this long for the other
-    /// to come over.
+    /// The longer delay that applies when the other master is also alone and may move here.
+    ///
+    /// If two lone masters list each other, the one with the smaller id waits.
     private static let departureGrace: Milliseconds = 5000
 
-    /// The cluster that this node should join if it has allocated nothing, which the driver knows.
+    /// Returns the cluster that this lone master should move to, if any.
     ///
-    /// The driver then ends this node, and its directory starts again as a blank one.
+    /// The driver must check that no volume id has been allocated. It then stops this node and
+    /// restarts with a blank directory.
     public func departure(now: Milliseconds) -> Departure? {
         guard mayDepart, ending == nil, phase == .member, membership.members.count == 1,
             !hellos.contains(where: { $0.identity?.cluster == identity?.cluster })
@@ -48,7 +50,7 @@ extension Bootstrap {
         for visitor in visitors {
             let hello = visitor.hello
             guard hello.phase == .member, let cluster = hello.identity?.cluster else { continue }
-            // a lone master that lists this one comes here by itself, if it can
+            // A lone master that lists this node may move here itself, so give it time.
             let delay =
                 hello.members.count == 1 ? 2 * Bootstrap.departureGrace : Bootstrap.departureDelay
             let isExpected = hello.peers.contains(hello.dialedAs) && now >= visitor.since + delay
@@ -58,10 +60,10 @@ extension Bootstrap {
         return nil
     }
 
-    /// `-peers=none` asks for a master that stays alone.
+    /// Whether this master may move to another cluster, which `-peers=none` forbids.
     var mayDepart: Bool { settings.peers != .none }
 
-    /// Masters of other clusters that answer at `-peers`; sorted.
+    /// The sorted ids of the masters in `-peers` that belong to other clusters.
     var foreignPeers: [NodeID] {
         var found: [NodeID] = []
         for contact in contacts where contact.isListed {
@@ -74,7 +76,7 @@ extension Bootstrap {
         return found.count > 1 ? found.sorted() : found
     }
 
-    /// Masters in `-peers` that are no members and keep rejecting this member, so their cluster is unknown.
+    /// The non-members in `-peers` that keep rejecting connections, so their cluster is unknown.
     private var rejectingPeers: [(address: String, node: NodeID)] {
         contacts.compactMap { contact in
             guard let rejection = contact.rejection, contact.isListed, phase == .member,
@@ -85,7 +87,7 @@ extension Bootstrap {
         }
     }
 
-    /// Drops the rejections and the twin that have not been seen again.
+    /// Expires rejections and address conflicts that have not recurred.
     mutating func forgetOldFindings(_ now: Milliseconds) {
         if let twin, now >= twin.until { self.twin = nil }
         for position in contacts.indices {
@@ -94,7 +96,7 @@ extension Bootstrap {
         }
     }
 
-    /// Another master has the same `-ip`, and a load balancer passes connections to both.
+    /// The error for another master that has the same `-ip`, as happens behind a load balancer.
     private var twinLines: [StandingLine] {
         guard let twin, membership[twin.node] == nil else { return [] }
         let text =
@@ -105,7 +107,7 @@ extension Bootstrap {
         ]
     }
 
-    /// Nodes of other clusters, or of this one before a recovery.
+    /// The warnings about nodes of other clusters, or of an earlier epoch of this cluster.
     var foreignLines: [StandingLine] {
         var lines: [StandingLine] = []
         var named: [NodeID] = []
@@ -146,7 +148,8 @@ extension Bootstrap {
         return lines + twinLines + reportedForeignLines(besides: named)
     }
 
-    /// On the leader: what other members have found at their `-peers`, which may differ from its own.
+    /// Returns, on the leader, warnings about other clusters that members have found through their
+    /// own `-peers`.
     private func reportedForeignLines(besides named: [NodeID]) -> [StandingLine] {
         guard status?.leader == me else { return [] }
         let hellos = hellos.filter { $0.phase == .member && $0.identity == identity }

@@ -1,7 +1,7 @@
 extension Bootstrap {
-    /// A ``Hello`` arrived, the first or a later one of a connection.
+    /// Handles a ``Hello``, either a connection's handshake or a later update.
     ///
-    /// `address` is what was dialed for it, `nil` on an accepted connection.
+    /// `address` is the dialed address, or `nil` for an inbound connection.
     public mutating func heard(
         _ hello: Hello, address: String?, connection: ConnectionEnds, now: Milliseconds
     ) {
@@ -19,7 +19,8 @@ extension Bootstrap {
         settle(now)
     }
 
-    /// Whoever answers at an address does not know this node's machine as that of a master, and says who it is.
+    /// Records that the node at `address` rejected a connection because it does not know this host
+    /// as a master.
     public mutating func refused(
         by node: NodeID, boot: UInt64, at address: String, now: Milliseconds
     ) {
@@ -33,15 +34,16 @@ extension Bootstrap {
         settle(now)
     }
 
-    /// A master of an unknown machine called, and was refused.
+    /// Records that this node rejected a connection from a master on an unknown host.
     public mutating func turnedAway(_ host: String, now: Milliseconds) {
         guard ending == nil else { return }
         stranger = (host, now + Bootstrap.strangerMemory)
         settle(now)
     }
 
-    /// An address could not be dialed ("refused", "timed out", "no such host"), or the connection
-    /// dialed there ended ("disconnected").
+    /// Records that dialing `address` failed or that the connection to it closed.
+    ///
+    /// `reason` is, for example, "refused", "timed out", "no such host" or "disconnected".
     public mutating func unreachable(_ address: String, reason: String, now: Milliseconds) {
         for position in contacts.indices where contacts[position].address == address {
             contacts[position].hello = nil
@@ -57,12 +59,14 @@ extension Bootstrap {
         settle(now)
     }
 
-    /// A connection to or from this very node; or a process with a copy of its directory.
+    /// Handles a peer with this node's id: either this process, or one that runs on a copy of its
+    /// directory.
     private mutating func heardMyself(
         _ boot: UInt64, dialedAs: String, address: String?
     ) {
         guard let address else {
-            // an accepted one proves a copy only if it is no left-over of the last start
+            // Another boot id proves nothing on an inbound connection, which may be left over from
+            // this node's previous run.
             if boot == self.boot { isMe(dialedAs) }
             return
         }
@@ -104,13 +108,13 @@ extension Bootstrap {
         if visitors.count > Visitor.limit { visitors.removeFirst() }
         guard isNew else { return }
         refreshContacts()
-        // whoever has just started is not left waiting for the end of a pause
+        // The peer has just come up, so dial it without waiting for the reconnect backoff.
         let missing = contacts.filter { !$0.isSelf && $0.hello == nil }.map(\.address)
         let known = addresses(of: hello.node).filter(missing.contains)
         for address in known.isEmpty ? missing : known { actions.append(.dialNow(address)) }
     }
 
-    /// What others say about this node's place in its cluster.
+    /// Reacts to a peer of another cluster, or of a newer epoch of this cluster.
     private mutating func heed(_ hello: Hello, at address: String) {
         guard let identity, let theirs = hello.identity, persisting == nil else { return }
         if theirs.cluster != identity.cluster {
@@ -124,10 +128,10 @@ extension Bootstrap {
         }
     }
 
-    /// A leader says that this node was removed.
+    /// Stops serving if a leader's ``Hello`` says that this node was removed.
     ///
-    /// Its word may be older than this node's joining: on another connection, or of a leader that
-    /// was deposed. Then its index is one that this node knows, or its term is over.
+    /// The notice may predate this node's joining, if it came on another connection or from a
+    /// deposed leader. It is ignored if its index is already committed here or its term is stale.
     mutating func heedRemoval() {
         guard phase == .member, let status else { return }
         for hello in hellos where hello.phase == .member && hello.identity == identity {
@@ -138,9 +142,9 @@ extension Bootstrap {
         }
     }
 
-    /// The core was told that this node was removed, and the leader does not count it.
+    /// Stops serving if the core reports this node's removal and the leader confirms it.
     ///
-    /// While it asks to be a member again both may be older than the answer.
+    /// Both may be stale while a join request is in progress, so the check waits for the request.
     mutating func heedOwnRemoval(_ now: Milliseconds) {
         guard let status, let index = status.removedAt, isCounted(in: status.term) == false,
             phase != .joining || (joining.asked == nil && now >= joining.nextAt)
@@ -148,10 +152,11 @@ extension Bootstrap {
         removed(at: index)
     }
 
-    /// Whether the leader has this node for a member; `nil` while no leader has said anything.
+    /// Returns whether the leader lists this node as a member, or `nil` if no leader of `term` or
+    /// later is connected.
     ///
-    /// The log alone does not tell: a node that was removed before it knew that it had joined asks
-    /// again, and while it catches up it reads of the removal first and of its return later.
+    /// The log alone cannot tell. A node that was removed before it learned that it had joined asks
+    /// to join again, and replays the removal before the second addition.
     func isCounted(in term: Term) -> Bool? {
         hellos.first { hello in
             hello.phase == .member && hello.identity == identity && hello.term >= term
@@ -159,7 +164,8 @@ extension Bootstrap {
         }.map { hello in hello.members.contains { $0.id == me } }
     }
 
-    /// A cluster dials this node's address to find a member of its own there.
+    /// Stops serving if another cluster expects a member at this address, and this node is an
+    /// unused lone master that may not move there.
     private mutating func heedClaim(_ hello: Hello) {
         guard phase == .member || phase == .pledged, membership.members.count == 1,
             !hasAllocated, !mayDepart, let claim = Bootstrap.claim(in: hello, against: me)
@@ -167,7 +173,7 @@ extension Bootstrap {
         fallSilent(Texts.claimed(claim, hello, mine: name, isFenced: true))
     }
 
-    /// The member that the speaker expected at the address it dialed.
+    /// Returns the member, other than `node`, that the sender expected at the address it dialed.
     static func claim(in hello: Hello, against node: NodeID) -> Member? {
         guard hello.phase == .member, !hello.dialedAs.isEmpty else { return nil }
         return hello.members.first { $0.address == hello.dialedAs && $0.id != node }

@@ -1,12 +1,12 @@
 extension Bootstrap {
-    /// What the reason of a failure begins with when the other side gave one.
+    /// The prefix of a connection failure whose reason came from the peer.
     public static let saying = "remote error: "
-    /// What the reason of a failure begins with when a name could not be resolved.
+    /// The prefix of a connection failure caused by a failed name lookup.
     public static let lookupFailure = "name lookup: "
-    /// The reason of a failure when nothing listens at the address.
+    /// The connection failure for an address where no process listens.
     public static let refusal = "refused"
 
-    /// What keeps this node from working, or will.
+    /// Returns the status messages that explain why this node is waiting or needs attention.
     func currentLines(_ now: Milliseconds) -> [StandingLine] {
         switch phase {
         case .blank: isListed ? formingLines(now) : seekingLines
@@ -17,15 +17,15 @@ extension Bootstrap {
         }
     }
 
-    /// Why it works no more.
+    /// The status message of a node that has stopped serving.
     var endingLines: [StandingLine] {
         [StandingLine(subject: "ending", text: ending ?? "", severity: .error)]
     }
 
-    /// Listed in its own `-peers`.
+    /// Returns the status messages of a blank node that is listed in its own `-peers`.
     private func formingLines(_ now: Milliseconds) -> [StandingLine] {
         if let line = severalClustersLine { return [line] }
-        // a name is counted by its addresses
+        // A name that was expanded counts once for each of its addresses.
         let expanded = names.filter { !$0.addresses.isEmpty }.map(\.entry)
         let listed = contacts.filter { $0.isListed && !expanded.contains($0.address) }
         let missing = missingPeers.filter { !expanded.contains($0.address) }
@@ -65,7 +65,7 @@ extension Bootstrap {
         return [StandingLine(subject: "forming", text: text)]
     }
 
-    /// Why the names in `-peers` do not allow a new cluster yet.
+    /// Returns a message if the host names in `-peers` delay the creation of a cluster.
     private func namesLine(_ now: Milliseconds) -> StandingLine? {
         let reason: String
         if let entry = nameAdvertisedTwice {
@@ -85,7 +85,7 @@ extension Bootstrap {
         return StandingLine(subject: "forming", text: "waiting to form a new cluster: \(reason)")
     }
 
-    /// Not listed in its own `-peers`, as far as known.
+    /// The status messages of a blank node that has not found itself in `-peers`.
     private var seekingLines: [StandingLine] {
         if let line = severalClustersLine { return [line] }
         var lines: [StandingLine] = []
@@ -102,7 +102,7 @@ extension Bootstrap {
                 }
             } else {
                 let reason = contact.failure ?? "no response yet"
-                // Whoever refuses this master is there: a new cluster would be a second one.
+                // A peer that rejects this master is running, so do not advise a second cluster.
                 let isRefusal = reason.hasPrefix(Bootstrap.saying)
                 let advice =
                     "For a NEW cluster omit -peers or include this master's address \(advertise)"
@@ -128,7 +128,7 @@ extension Bootstrap {
         return StandingLine(subject: "clusters", text: text, severity: .error)
     }
 
-    /// A peer that is neither blank nor a member of a cluster that could be joined.
+    /// Returns a message about a peer that is neither blank nor a member.
     private func otherwiseEngaged(_ hello: Hello, _ address: String) -> StandingLine? {
         let cluster = hello.identity?.cluster.description ?? ""
         let text: String
@@ -143,7 +143,8 @@ extension Bootstrap {
         return StandingLine(subject: "peer \(address)", text: text)
     }
 
-    /// Pledged: nothing happens before most of the others have pledged too.
+    /// The status messages of a pledged node, which waits for a quorum to pledge and elect a
+    /// leader.
     private var pledgedLines: [StandingLine] {
         guard status?.leader == nil else { return [] }
         let missing = membership.members.map(\.id).filter { $0 != me && !isReachable($0) }

@@ -1,10 +1,10 @@
 extension Bootstrap {
-    /// Whether a member is connected, one way or the other.
+    /// Returns whether there is an inbound or outbound connection to a node of this cluster.
     func isReachable(_ node: NodeID) -> Bool {
         hellos.contains { $0.node == node && $0.identity == identity }
     }
 
-    /// What a member has to complain about.
+    /// Returns the status messages of a member.
     func memberLines(_ now: Milliseconds) -> [StandingLine] {
         var lines: [StandingLine] = []
         if let line = noQuorumLine { lines.append(line) }
@@ -32,7 +32,7 @@ extension Bootstrap {
         return lines
     }
 
-    /// `no quorum: 1/3 reachable (<a>: refused)…`, while nobody leads.
+    /// The message that says how many voters are reachable while there is no leader.
     private var noQuorumLine: StandingLine? {
         guard status?.leader == nil else { return nil }
         let voters = membership.voters
@@ -51,7 +51,7 @@ extension Bootstrap {
                 isOther ? "a different node responded" : contact?.failure ?? "no response yet"
             return "\(address): \(reason)"
         }
-        // Whether they run cannot be told while their names do not resolve.
+        // Do not suggest recovery while name lookups fail, because the others may be running.
         let isLookup = contacts.contains { $0.failure?.hasPrefix(Bootstrap.lookupFailure) == true }
         let text =
             "no quorum: \(reachable)/\(voters.count) reachable "
@@ -60,7 +60,7 @@ extension Bootstrap {
         return StandingLine(subject: "quorum", text: text)
     }
 
-    /// Members recorded at an address that is this node.
+    /// The errors about unreachable members whose recorded address leads to this node.
     private var sharedAddressLines: [StandingLine] {
         membership.members.filter { $0.id != me && isOwn($0.address) && !isReachable($0.id) }.map {
             StandingLine(
@@ -69,7 +69,7 @@ extension Bootstrap {
         }
     }
 
-    /// Members that run, and that cannot connect to this node's address or the other way round.
+    /// The warnings about running members that are reachable in only one direction.
     private var oneWayLines: [StandingLine] {
         membership.members.compactMap { member in
             guard member.id != me, isReachable(member.id) else { return nil }
@@ -92,7 +92,7 @@ extension Bootstrap {
         }
     }
 
-    /// Says once how many failures an even number of voters stands.
+    /// Warns once per membership if the number of voters is even.
     mutating func noticeVoters(_ now: Milliseconds) {
         let voters = membership.voters
         if voters != saidVoters {

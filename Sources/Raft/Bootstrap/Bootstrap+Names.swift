@@ -1,33 +1,36 @@
 import Model
 
-/// An entry of `-peers` that is a host name, and what its lookups gave.
+/// A host name in `-peers`, with the results of its lookups.
 struct ListedName: Sendable, Hashable {
     /// `name:port`.
     let entry: String
-    /// Whether a lookup has ended, with or without addresses.
+    /// Whether a lookup has finished, successfully or not.
     var isLookedUp = false
-    /// Whether a lookup has given addresses.
+    /// Whether a lookup has succeeded.
     var isResolved = false
-    /// It has had several addresses of one family, so it may stand for several masters.
+    /// Whether the name has ever had several addresses of one family, and so may stand for several
+    /// masters.
     var isGroup = false
-    /// Its addresses as `host:port`, if they are dialed one by one.
+    /// The resolved addresses as `host:port`; empty unless they are dialed individually.
     var addresses: [String] = []
     var dueAt: Milliseconds = 0
 }
 
-// An entry of `-peers` may stand for several masters: a name with an address for each, or a load balancer
-// that passes each connection to any of them. Reaching oneself there does not prove that one is alone.
+// An entry of `-peers` may stand for several masters: a name with one address for each, or a load
+// balancer. A node that reaches itself through an entry is therefore not necessarily alone. It
+// dials every address of a name, and samples a possible load balancer, which means opening new
+// connections to see which master responds.
 extension Bootstrap {
-    /// Contacts that `-peers` may take up; the rest are kept for members.
+    /// The maximum number of contacts for `-peers`; the rest are reserved for members.
     private static let listedLimit = 48
-    /// Time between two new connections to an entry that may be a load balancer.
+    /// The interval between samples of an entry that may be a load balancer.
     private static let sampleInterval: Milliseconds = 500
-    /// The same for the address that a lone member advertises.
+    /// The interval between samples of the address that a lone member advertises.
     private static let ownSampleInterval: Milliseconds = 2000
-    /// How long another master that responded at this one's address is reported.
+    /// How long to keep reporting another master that responded at this node's address.
     private static let twinMemory: Milliseconds = 30_000
 
-    /// The names to look up now; answer each with ``resolved(_:to:now:)``.
+    /// Returns the names to look up now; pass each result to ``resolved(_:to:now:)``.
     public mutating func takeDueLookups(now: Milliseconds) -> [String] {
         var due: [String] = []
         for position in names.indices where ending == nil && now >= names[position].dueAt {
@@ -37,7 +40,7 @@ extension Bootstrap {
         return due
     }
 
-    /// The numeric hosts of a name in `-peers`; none if the lookup failed.
+    /// Records the IP addresses of a name in `-peers`; `hosts` is empty if the lookup failed.
     public mutating func resolved(_ entry: String, to hosts: [String], now: Milliseconds) {
         guard let position = names.firstIndex(where: { $0.entry == entry }),
             let port = HostPort(entry)?.port
@@ -59,10 +62,11 @@ extension Bootstrap {
         settle(now)
     }
 
-    /// The entries to ask now, on a new connection, who answers; tell ``sampled(_:now:)``.
+    /// Returns the entries to sample with a new connection; pass each result to
+    /// ``sampled(_:now:)``.
     ///
-    /// A standing connection through a load balancer stays with one master, which may be this one or
-    /// another without a cluster.
+    /// A persistent connection through a load balancer stays with one master, which may be this
+    /// node or another blank one.
     public mutating func takeDueSamples(now: Milliseconds) -> [String] {
         guard ending == nil, now >= sampleAt else { return [] }
         sampleAt = now + Bootstrap.sampleInterval
@@ -71,14 +75,15 @@ extension Bootstrap {
         }
         if mayShareOwnAddress {
             sampleAt = now + Bootstrap.ownSampleInterval
-            // Twice, because masters that sample in step could each reach themselves by round robin.
+            // Sample twice: with round robin, masters that sample in lockstep could each keep
+            // reaching themselves.
             return [advertise, advertise]
         }
         guard phase == .blank, !isListed else { return [] }
         return settings.peers.addresses.filter { contact(at: $0)?.hello != nil }
     }
 
-    /// Somebody answered at an entry of ``takeDueSamples(now:)``.
+    /// Handles the ``Hello`` received from an entry of ``takeDueSamples(now:)``.
     public mutating func sampled(_ hello: Hello, now: Milliseconds) {
         if mayShareOwnAddress, hello.advertise == advertise {
             if hello.node != me { foundTwin(hello.node, now: now) }
@@ -92,11 +97,11 @@ extension Bootstrap {
         settle(now)
     }
 
-    /// A node rejected the connection to an entry of ``takeDueSamples(now:)``.
+    /// Records that a node rejected the connection to an entry of ``takeDueSamples(now:)``.
     public mutating func sampleRejected(by node: NodeID, at entry: String, now: Milliseconds) {
         guard mayShareOwnAddress, entry == advertise else { return }
         guard node == me else { return foundTwin(node, now: now) }
-        // The rejected master was this one, seen through address translation.
+        // This node rejected its own connection, which arrived through address translation.
         stranger = nil
         settle(now)
     }
@@ -137,7 +142,8 @@ extension Bootstrap {
 
     func contact(at address: String) -> Contact? { contacts.first { $0.address == address } }
 
-    /// Whether an entry that reaches this process names this process or its machine.
+    /// Returns whether an entry names this process or its machine, and so cannot lead to other
+    /// masters.
     func isCertainlyMe(_ entry: String) -> Bool {
         let own = settings.advertise.address
         if (settings.ownAddresses + [own]).contains(where: { $0.lowercased() == entry.lowercased() }
@@ -150,48 +156,49 @@ extension Bootstrap {
         return isMachineHost(place.host)
     }
 
-    /// Every entry of `-peers` has led to this process, but one of them may lead to others too.
+    /// Whether every entry of `-peers` has led to this process, but some may also lead to others.
     var isUnsureAlone: Bool {
         let entries = settings.peers.addresses
         return entries.allSatisfy { contact(at: $0)?.isSelf == true }
             && !entries.allSatisfy(isCertainlyMe)
     }
 
-    /// Whether an address may stand for other masters than the one that answered there.
+    /// Returns whether an address may lead to more than one master.
     func mayBeShared(_ address: String) -> Bool {
         names.contains { $0.entry == address && $0.isGroup }
             || settings.peers.addresses.contains(address) && isUnsureAlone
     }
 
-    /// Names of which it is not known yet how many masters they stand for.
+    /// The names that stand for a still unknown number of masters.
     var unresolvedNames: [String] {
         names.filter { name in
             !name.isResolved && !(name.isLookedUp && contact(at: name.entry)?.isSelf == true)
         }.map(\.entry)
     }
 
-    /// Addresses of `-peers` that must answer before a cluster is founded, and do not.
+    /// The addresses in `-peers` that have yet to respond before a cluster can be created.
     var missingPeers: [Contact] {
         contacts.filter { $0.isListed && !$0.isSelf && $0.hello == nil && !isOptional($0) }
     }
 
-    /// Whether a silent address is only a further address of a master that answers elsewhere.
+    /// Returns whether an unresponsive address can be ignored as a secondary address of a listed
+    /// master.
     private func isOptional(_ silent: Contact) -> Bool {
         let entries = settings.peers.addresses
         guard !entries.contains(silent.address), !discovered.contains(silent.address) else {
             return false
         }
         return names.filter { $0.addresses.contains(silent.address) }.allSatisfy { name in
-            // a list that names each master by itself, on machines with several addresses
+            // The list names each master individually, and this host has several addresses.
             let isHostName =
                 name.entry == advertise || contact(at: name.entry)?.hello?.advertise == name.entry
             if entries.count > 1, isHostName { return true }
-            // each entry must still respond itself
+            // Ignoring the address is safe in a longer list, where each entry must still respond.
             if entries.count > 2, silent.failure == Bootstrap.refusal { return true }
             if entries.count > 2, silent.failure != nil, masters(at: name).count == 1 {
                 return true
             }
-            // /etc/hosts maps this machine's name to 127.0.1.1 as well
+            // `/etc/hosts` may also map this machine's name to 127.0.1.1.
             if isCertainlyMe(name.entry), silent.failure == Bootstrap.refusal,
                 HostPort.isOnlyHere(silent.address), !name.addresses.allSatisfy(HostPort.isOnlyHere)
             {

@@ -1,25 +1,28 @@
 import Model
 
-/// How masters find each other: a new cluster, joining one, coming back, moving.
+/// The state machine by which a master finds its peers and creates, joins or resumes a cluster.
 ///
-/// Decides and never acts: the driver reports what it hears and does what ``takeActions()`` says.
-/// Two clusters never come of one: a new one needs an answer of *every* address in `-peers`, all
-/// blank and all having met the same nodes; a directory pledges itself to one ``Genesis`` for ever;
-/// and a majority of its members must have pledged before it can do anything.
+/// It performs no I/O. The driver reports events and carries out the result of ``takeActions()``.
+/// ``Phase`` describes the stages.
+///
+/// Three rules prevent one set of masters from forming two clusters:
+///
+/// - Every address in `-peers` must respond, be blank and have met the same nodes.
+/// - A node pledges to (durably accepts) at most one ``Genesis``, the cluster's first log entry.
+/// - The cluster can do nothing until a majority of its members have pledged.
 public struct Bootstrap: Sendable {
-    /// This node.
     let me: NodeID
-    /// This process.
+    /// The boot id, a random number that identifies this process.
     let boot: UInt64
-    /// The identity of a cluster this node would make.
+    /// The cluster id to use if this node creates a cluster.
     let fresh: ClusterID
     var settings: BootstrapSettings
 
-    /// How far this node has come, durably.
+    /// The node's progress towards membership.
     public internal(set) var phase: Phase
-    /// The cluster it chose, durably.
+    /// The cluster that this node has durably chosen.
     public internal(set) var identity: ClusterIdentity?
-    /// What it pledged to; set before it is durable, told to others after.
+    /// The first entry that this node pledged to, which is sent to peers only once it is durable.
     var genesis: Genesis?
     var membership: Membership
     var status: RaftStatus?
@@ -27,29 +30,29 @@ public struct Bootstrap: Sendable {
 
     var contacts: [Contact] = []
     var visitors: [Visitor] = []
-    /// Addresses found to be this process, besides those of the settings.
+    /// The addresses found to lead to this process, in addition to those in the settings.
     var ownNames: [String] = []
     var names: [ListedName]
-    /// Addresses of members that answered behind an entry of `-peers`.
+    /// The addresses of members found by sampling an entry of `-peers`.
     var discovered: [String] = []
     var sampleAt: Milliseconds = 0
-    /// Who has been met at `-peers`, and since when.
+    /// The nodes met through `-peers`, and when that set last changed.
     var lastMet: (nodes: [NodeID], since: Milliseconds) = ([], 0)
     var hints: [AddressHint]
     var joiningVia: [String]
-    /// This node's recorded address, until it is clear that no copy of it answers there.
+    /// This node's recorded address, while it is probed for a process with a copy of the directory.
     var probe: String?
     var probeUntil: Milliseconds
 
-    /// Being made durable.
+    /// The write in progress.
     var persisting: Persisted?
     var joiningAs: ClusterIdentity?
     var isCoreStarted = false
     var joining = Asking()
     var announcing = Asking()
-    /// The machine of the last master that was refused because nobody had named it.
+    /// The most recent unknown host whose master was rejected.
     var stranger: (host: String, until: Milliseconds)?
-    /// For how long that is told.
+    /// How long to keep reporting a rejected host.
     static let strangerMemory: Milliseconds = 10_000
     /// Another master that responded at the address this one advertises.
     var twin: (node: NodeID, until: Milliseconds)?
@@ -57,13 +60,13 @@ public struct Bootstrap: Sendable {
     var saidVoters: [NodeID] = []
     var votersSince: Milliseconds = 0
     var actions: [Action] = []
-    /// Why this node stopped or fell silent.
+    /// The reason why this node stopped serving.
     var ending: String?
 
-    /// A node that starts with what its directory says.
+    /// Creates the state machine from the node's stored state.
     ///
-    /// `boot` is random, made for this process; `fresh` the identity of a cluster that this node
-    /// would make, random too.
+    /// `boot` is a random id for this process. `fresh` is the random cluster id to use if this node
+    /// creates a cluster.
     public init(
         _ stored: StoredPhase, settings: BootstrapSettings, boot: UInt64, fresh: ClusterID,
         now: Milliseconds
@@ -91,25 +94,26 @@ public struct Bootstrap: Sendable {
         settle(now)
     }
 
-    /// Whether this node has stopped, or fallen silent: removed, left behind, copied.
+    /// Whether this node has stopped serving, for example because it was removed or is a duplicate.
     public var isEnded: Bool { ending != nil }
 
-    /// What to do, in order; empties the list.
+    /// Returns and clears the pending actions, which must be carried out in order.
     public mutating func takeActions() -> [Action] {
         defer { actions.removeAll() }
         return actions
     }
 
-    /// Time passes; call it every 50 to 100 ms.
+    /// Advances the timers; call it every 50 to 100 ms.
     public mutating func tick(now: Milliseconds) { settle(now) }
 
-    /// An accepted connection of a node ended.
+    /// Records that an inbound connection from a node has closed.
     public mutating func left(_ node: NodeID, boot: UInt64, now: Milliseconds) {
         visitors.removeAll { $0.hello.node == node && $0.hello.boot == boot }
         settle(now)
     }
 
-    /// What ``Action/persistPledge(_:)`` or ``Action/persistJoining(_:via:)`` asked for is durable.
+    /// Records that ``Action/persistPledge(_:)`` or ``Action/persistJoining(_:via:)`` has
+    /// completed.
     public mutating func persisted(_ what: Persisted, now: Milliseconds) {
         guard persisting == what, ending == nil else { return }
         persisting = nil
@@ -130,9 +134,9 @@ public struct Bootstrap: Sendable {
         settle(now)
     }
 
-    /// The core's state; give it whenever that changes.
+    /// Records the Raft core's status; call it on every change.
     ///
-    /// `hasAllocated` tells whether the state machine has given out anything yet.
+    /// `hasAllocated` is whether the replicated state has allocated any ids.
     public mutating func core(_ status: RaftStatus, hasAllocated: Bool, now: Milliseconds) {
         self.status = status
         self.hasAllocated = self.hasAllocated || hasAllocated
@@ -152,8 +156,10 @@ public struct Bootstrap: Sendable {
         settle(now)
     }
 
-    /// What this node says of itself; to a `node` if known, on a connection that was dialed to
-    /// the address `dialedAs`, which is empty on an accepted one.
+    /// Returns the ``Hello`` to send to a peer.
+    ///
+    /// `node` is the peer's id, if known. `dialedAs` is the dialed address, or empty for an inbound
+    /// connection.
     public func hello(to node: NodeID?, dialedAs: String) -> Hello {
         var hello = Hello(node: me, boot: boot, phase: phase, advertise: advertise)
         hello.identity = identity
@@ -181,8 +187,8 @@ public struct Bootstrap: Sendable {
         return hello
     }
 
-    /// Whether this node knows for certain who is a member: it leads, has committed in its term,
-    /// and the newest members are committed.
+    /// Whether this node's membership is authoritative: it is the leader, has committed an entry in
+    /// its term, and has no membership change pending.
     private var isAuthority: Bool {
         guard let status, phase == .member else { return false }
         return status.role == .leader && status.hasCommittedInTerm
@@ -193,13 +199,14 @@ public struct Bootstrap: Sendable {
 }
 
 extension Bootstrap {
-    /// The name of this node's cluster.
+    /// The cluster id, for messages.
     var name: String { identity?.cluster.description ?? "none" }
 
-    /// The address this node gives to others: flags before the record before the guess, and before
-    /// a guess one of `-peers` that is this node.
+    /// The address that this node advertises.
     ///
-    /// What means something on this machine alone comes last.
+    /// In order of preference: the flags, the recorded address, this node's entry in `-peers`, and
+    /// the autodetected address. Unless set explicitly, an address that works only on this machine
+    /// comes last.
     public var advertise: String {
         let own = settings.advertise
         if own.source.isFirm { return own.address }
@@ -213,7 +220,7 @@ extension Bootstrap {
         return listed.first { $0.isSelf && counts($0.address) }?.address ?? own.address
     }
 
-    /// This machine has a better address than the one that was guessed.
+    /// Replaces the autodetected address with a better one.
     public mutating func guessed(_ address: String, now: Milliseconds) {
         guard ending == nil,
             !settings.advertise.source.isFirm || settings.advertise.source == .guessedAnew
@@ -224,7 +231,7 @@ extension Bootstrap {
         settle(now)
     }
 
-    /// The version of ``advertise``: one more than the record's if that is another.
+    /// The version of ``advertise``: the recorded version, plus one if the address has changed.
     public var addressVersion: UInt64 {
         guard let record = membership[me] else { return 0 }
         return record.address == advertise ? record.addressVersion : record.nextAddressVersion
@@ -264,7 +271,7 @@ extension Bootstrap {
         fallSilent(Texts.removed(index))
     }
 
-    /// Everything that may have become due.
+    /// Re-evaluates the state after an event and queues the actions that are due.
     mutating func settle(_ now: Milliseconds) {
         if ending == nil {
             forgetOldFindings(now)
@@ -277,9 +284,9 @@ extension Bootstrap {
         actions += lines.due(now, settings).map { .say($0) }
     }
 
-    /// Why nothing goes on, one line each; empty when all is well.
+    /// The current status messages, one line each; empty if the node is healthy.
     public var waiting: [String] { lines.texts }
 
-    /// Those of ``waiting`` that are about another master and need an operator.
+    /// The messages in ``waiting`` that concern another master and need an operator.
     public var peerIssues: [PeerIssue] { lines.issues }
 }

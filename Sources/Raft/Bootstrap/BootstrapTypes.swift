@@ -1,37 +1,38 @@
-/// What a start is given by flags, and the times of ``Bootstrap``.
+/// The flags and timeouts of ``Bootstrap``.
 public struct BootstrapSettings: Sendable, Hashable {
-    /// `-peers`.
+    /// The value of `-peers`.
     public var peers: PeerList
-    /// The address to give to others.
+    /// The address to advertise to other masters.
     public var advertise: Advertise
-    /// Addresses that are this process for certain: what it is bound to, as `host:port`; with a
-    /// wildcard also `localhost:port` and `127.0.0.1:port`.
+    /// The addresses that this process is bound to, as `host:port`.
     ///
-    /// More are found by dialing.
+    /// A wildcard bind includes `localhost:port` and `127.0.0.1:port`. Other addresses of this
+    /// process are discovered by dialing.
     public var ownAddresses: [String]
     /// The entries of ``peers`` that the driver looks up; see ``Bootstrap/takeDueLookups(now:)``.
     public var names: [String] = []
     /// The addresses and the short host name of this machine, in lower case.
     public var machineHosts: [String] = []
-    /// Two masters behind one name found a cluster only when no third has appeared for this long.
+    /// How long two masters behind one name wait for a third before they create a cluster.
     public var pairDelay: Milliseconds = 5000
     /// The directory's name, for messages.
     public var directory: String
-    /// Waiting lines are said this often.
+    /// The interval at which a status message is logged again.
     public var lineInterval: Milliseconds = 5000
-    /// A waiting line is said first when it has been true for this long.
+    /// How long a condition must last before its status message is first logged.
     public var lineDelay: Milliseconds = 1000
-    /// A request without an answer is given up after this.
+    /// The timeout of a join or readdress request.
     public var requestTimeout: Milliseconds = 2000
-    /// Pause before a request is sent again that was answered with `retry`.
+    /// The delay before a request is resent after a `retry` response.
     public var retryPause: Milliseconds = 200
-    /// A node that is a member waits this long for an answer at its own recorded address, which
-    /// would be a copy of its directory, before its core starts.
+    /// How long a member probes its own recorded address before starting its core.
+    ///
+    /// The probe detects another process that runs on a copy of the directory.
     public var probeWait: Milliseconds = 300
-    /// Redirects that are followed in a row.
+    /// The maximum number of consecutive redirects.
     public var redirectLimit = 5
 
-    /// Settings with the usual times.
+    /// Creates settings with the default timeouts.
     public init(
         peers: PeerList, advertise: Advertise, ownAddresses: [String] = [],
         directory: String = "mdir"
@@ -43,44 +44,44 @@ public struct BootstrapSettings: Sendable, Hashable {
     }
 }
 
-/// An address at which a node was once reached, or that somebody gave for it.
+/// An address at which a node was once reached or reported.
 public struct AddressHint: Sendable, Hashable {
-    /// Whose it is.
+    /// The node's id.
     public var node: NodeID
     /// `host:port`.
     public var address: String
 
-    /// A hint.
+    /// Creates a hint.
     public init(node: NodeID, address: String) {
         self.node = node
         self.address = address
     }
 }
 
-/// What a directory says at start.
+/// The bootstrap state read from a node's directory at startup.
 public struct StoredPhase: Sendable, Hashable {
-    /// Whose directory it is.
+    /// The node's id.
     public var node: NodeID
-    /// How far it came.
+    /// The last persisted phase.
     public var phase: Phase
     /// The cluster chosen; `nil` while blank.
     public var identity: ClusterIdentity?
-    /// What was pledged to, from phase pledged on, if this node was there at genesis.
+    /// The first entry that this node pledged to, if it is a founding member.
     public var genesis: Genesis?
-    /// The newest members in the log.
+    /// The latest membership in the log.
     public var membership: Membership
     /// Addresses of a cluster that is being joined.
     public var joiningVia: [String]
-    /// The `addr` table.
+    /// The address hints from the `addr` table.
     public var hints: [AddressHint]
-    /// The index that removed this node, in phase removed.
+    /// The index of the entry that removed this node, in ``Phase/removed``.
     public var removedAt: LogIndex
-    /// There is an identity, but the log is gone.
+    /// Whether the directory has an identity but no log.
     public var isLogLost: Bool
-    /// Whether the log holds more than this start made: something was allocated.
+    /// Whether the replicated state has allocated any ids.
     public var hasAllocated: Bool
 
-    /// What a directory says.
+    /// Creates a stored state.
     public init(
         node: NodeID, phase: Phase = .blank, identity: ClusterIdentity? = nil,
         genesis: Genesis? = nil, membership: Membership = Membership(), joiningVia: [String] = [],
@@ -100,26 +101,26 @@ public struct StoredPhase: Sendable, Hashable {
     }
 }
 
-/// A line for the log, and while it `isWaiting` for `/cluster/status` and the web page too.
+/// A log message, also shown in `/cluster/status` and on the web page if `isWaiting` is set.
 public struct BootstrapLine: Sendable, Hashable {
-    /// How bad it is.
+    /// The log level of a message.
     public enum Severity: Sendable, Hashable {
-        /// Good to know.
+        /// Informational.
         case notice
-        /// Somebody should look.
+        /// May need an operator's attention.
         case warning
-        /// Somebody must do something.
+        /// Requires an operator's action.
         case error
     }
 
-    /// How bad it is.
+    /// The log level.
     public var severity: Severity
-    /// What to say; one line.
+    /// The message, on one line.
     public var text: String
-    /// Said again and again until it is no longer true.
+    /// Whether the message is repeated for as long as its condition lasts.
     public var isWaiting: Bool
 
-    /// A line.
+    /// Creates a message.
     public init(_ text: String, _ severity: Severity = .notice, isWaiting: Bool = false) {
         self.text = text
         self.severity = severity
@@ -128,45 +129,46 @@ public struct BootstrapLine: Sendable, Hashable {
 }
 
 extension Bootstrap {
-    /// What the driver has to do.
+    /// An action for the driver to carry out.
     public enum Action: Sendable, Hashable {
-        /// Make durable: phase ``Phase/pledged``, the identity, entry 1 of term 1 (and hard state
-        /// term 1); then ``Bootstrap/persisted(_:now:)`` with `.pledge`.
+        /// Persist ``Phase/pledged``, the identity, entry 1 and term 1, then call
+        /// ``Bootstrap/persisted(_:now:)`` with `.pledge`.
         ///
-        /// Never anything else afterwards: a directory pledges once.
+        /// A directory pledges at most once.
         case persistPledge(Genesis)
-        /// Make durable: phase ``Phase/joining``, the identity, the addresses it was found at; then
+        /// Persist ``Phase/joining``, the cluster's identity and its addresses, then call
         /// `persisted(.joining)`.
         case persistJoining(ClusterIdentity, via: [String])
-        /// Make durable: phase ``Phase/member``; needs no acknowledgement.
+        /// Persist ``Phase/member``; no acknowledgement is needed.
         case persistMember
-        /// Make durable: phase ``Phase/removed`` with the index; needs no acknowledgement.
+        /// Persist ``Phase/removed`` and the index; no acknowledgement is needed.
         case persistRemoved(LogIndex)
-        /// Make durable some time: the whole `addr` table.
+        /// Replace the stored address hints; the write may be deferred.
         case persistHints([AddressHint])
-        /// The log may be read into a ``RaftCore`` and take messages from nodes of this cluster.
+        /// Load the log into a ``RaftCore`` and accept messages from nodes of this cluster.
         ///
-        /// Comes again while the log is empty if the cluster being joined changed its epoch.
+        /// The action is repeated if the cluster being joined changes its epoch while the log is
+        /// still empty.
         case startCore(ClusterIdentity)
-        /// Send it to the master at `address`; answer with
-        /// ``Bootstrap/joinAnswered(_:from:now:)``.
+        /// Send the request, and pass the response to ``Bootstrap/joinAnswered(_:from:now:)``.
         case join(at: String, JoinRequest)
-        /// Send it to the master at `address`; answer with
-        /// ``Bootstrap/readdressAnswered(_:from:now:)``.
+        /// Send the request, and pass the response to ``Bootstrap/readdressAnswered(_:from:now:)``.
         case readdress(at: String, ReaddressRequest)
-        /// This node leads: propose it; a refusal needs no report, it comes again.
+        /// Propose the change on this node, the leader.
+        ///
+        /// A refusal need not be reported, because the action is retried.
         case propose(MembershipChange)
-        /// Dial this address now instead of after the pause of a failed attempt.
+        /// Dial the address now, skipping the reconnect backoff.
         case dialNow(String)
-        /// Log it.
+        /// Log the message.
         case say(BootstrapLine)
         /// End the process with this exit code.
         case stop(code: Int32, message: String)
-        /// Stop serving, campaigning and voting, but go on answering ``Hello``.
+        /// Stop serving, campaigning and voting, but keep responding to ``Hello``.
         case quiet(message: String)
     }
 
-    /// What can be acknowledged as durable.
+    /// The writes whose completion the driver reports.
     public enum Persisted: Sendable, Hashable {
         /// ``Action/persistPledge(_:)``.
         case pledge

@@ -1,26 +1,26 @@
 import Model
 
-/// One address that is dialed, and who answers there.
+/// An address that this node dials, and the state of the outbound connection to it.
 struct Contact: Sendable, Hashable {
     let address: String
-    /// In `-peers`, or behind one of its entries.
+    /// Whether the address is in `-peers` or was found through one of its entries.
     var isListed: Bool
-    /// This process itself answers there.
+    /// Whether the address leads to this process.
     var isSelf: Bool
-    /// What was said on the connection there is now; `nil` when there is none.
+    /// The peer's latest ``Hello``, or `nil` while disconnected.
     var hello: Hello?
-    /// When that connection began to talk.
+    /// When the first ``Hello`` of the connection arrived.
     var heardAt: Milliseconds = 0
-    /// Whether that connection stays on this machine.
+    /// Whether the peer is on this machine.
     var isLocal = false
-    /// Why there is no connection; `nil` before the first attempt ended.
+    /// Why there is no connection; `nil` while connected or until the first attempt fails.
     var failure: String?
     var rejection: Rejection?
 }
 
-/// A master keeps closing this node's connections because it does not know this machine.
+/// A series of connections that a master rejected because it does not know this host.
 struct Rejection: Sendable, Hashable {
-    /// It is reported after this time, and forgotten this long after the last attempt.
+    /// How long rejections must last to be reported, and how long the last one is remembered.
     ///
     /// A master that has just started rejects its peers until it has looked up their names.
     static let delay: Milliseconds = 5000
@@ -30,33 +30,33 @@ struct Rejection: Sendable, Hashable {
     var lastAt: Milliseconds
 }
 
-/// Somebody who dialed this node.
+/// A peer with an inbound connection to this node.
 struct Visitor: Sendable, Hashable {
     var hello: Hello
     var connection: ConnectionEnds
-    /// When this process of it first called.
+    /// When the peer's current process first connected.
     var since: Milliseconds
 
-    /// Visitors that are remembered; the oldest goes first.
+    /// The maximum number of inbound peers tracked; the oldest is evicted first.
     static let limit = 32
 }
 
-/// A request that is sent to whoever leads until it is granted.
+/// The retry state of a request that is sent to the leader until it succeeds.
 struct Asking: Sendable, Hashable {
-    /// The address asked, while its answer is outstanding.
+    /// The destination of the request in flight, if any.
     var asked: String?
     var askedAt: Milliseconds = 0
-    /// Not before this.
+    /// The earliest time for the next attempt.
     var nextAt: Milliseconds = 0
-    /// Where a redirect pointed.
+    /// The target of the last redirect.
     var redirect: String?
     var hops = 0
-    /// Counts fresh starts, so that another member is asked after a failure.
+    /// The number of failures, used to rotate through the members.
     var turn = 0
-    /// Why it is not granted so far.
+    /// Why the last attempt failed.
     var obstacle: String?
 
-    /// Whether a request may be sent now.
+    /// Returns whether a request may be sent now, after failing one that has timed out.
     mutating func isDue(_ now: Milliseconds, timeout: Milliseconds) -> Bool {
         if asked != nil {
             guard now >= askedAt + timeout else { return false }
@@ -65,13 +65,12 @@ struct Asking: Sendable, Hashable {
         return now >= nextAt
     }
 
-    /// A request leaves.
     mutating func sent(to address: String, at now: Milliseconds) {
         asked = address
         askedAt = now
     }
 
-    /// The address asked is no help: begin with another member.
+    /// Records a failure, so that the next attempt goes to another member.
     mutating func fail(_ reason: String, at now: Milliseconds, pause: Milliseconds = 0) {
         asked = nil
         redirect = nil
@@ -83,22 +82,22 @@ struct Asking: Sendable, Hashable {
 }
 
 extension Bootstrap {
-    /// Addresses that are dialed at a time, at most.
+    /// The maximum number of addresses dialed at a time.
     static let contactLimit = 64
 
-    /// Contacts that answer now and are not this node.
+    /// The connected contacts, excluding this node.
     var answering: [(contact: Contact, hello: Hello)] {
         contacts.compactMap { contact in
             contact.isSelf ? nil : contact.hello.map { (contact, $0) }
         }
     }
 
-    /// The same, those in `-peers` alone.
+    /// The connected contacts that come from `-peers`.
     var answeringListed: [(contact: Contact, hello: Hello)] {
         answering.filter(\.contact.isListed)
     }
 
-    /// Everything that was said to this node on connections that are open.
+    /// The latest ``Hello`` of every open connection, outbound and inbound.
     var hellos: [Hello] { answering.map(\.hello) + visitors.map(\.hello) }
 
     /// Whether an address is known to be this process.
@@ -107,9 +106,10 @@ extension Bootstrap {
         return settings.ownAddresses.contains { $0.lowercased() == address.lowercased() }
     }
 
-    /// Whether a new connection to an address leads to the same master again.
+    /// Returns whether a new connection to `address` is certain to reach the sender of `hello`.
     ///
-    /// Any address but its own, or this machine's with its port, may be a load balancer's or a group's.
+    /// This holds for the sender's own address and for loopback with its port. Any other address
+    /// may be a load balancer or a shared name.
     func isDirect(_ address: String, to hello: Hello) -> Bool {
         if address == hello.advertise || address == membership[hello.node]?.address { return true }
         guard let place = HostPort(address) else { return false }
@@ -117,8 +117,10 @@ extension Bootstrap {
             && place.port == HostPort(hello.advertise)?.port
     }
 
-    /// Where a node may be reached, best first: where it answers, where it says it is, where the
-    /// log says it is, where others say it is, where it was once.
+    /// Returns the candidate addresses of a node, best first.
+    ///
+    /// The order is: connected addresses, the address it advertises, the address in the log,
+    /// addresses reported by peers, and stored hints.
     public func addresses(of node: NodeID) -> [String] {
         var found: [String] = []
         func add(_ address: String) {
@@ -147,10 +149,11 @@ extension Bootstrap {
         return found
     }
 
-    /// The address of a node that others are told, which is not always the one that is dialed here: its own
-    /// word, else what the log says, so that all masters name it alike.
+    /// Returns the address to publish for a node, which may differ from the one this node dials.
     ///
-    /// Only a master on another machine replaces a loopback address by the one where the node answers.
+    /// All masters should publish the same address, so this is the node's latest announcement or
+    /// else the address in the log. A loopback address is replaced only if the node is on another
+    /// machine.
     public func told(_ node: NodeID) -> String? {
         if node == me { return advertise }
         let recorded = membership[node]
@@ -171,12 +174,12 @@ extension Bootstrap {
         isEnded ? [] : contacts.filter { !$0.isSelf }.map(\.address)
     }
 
-    /// The longest pause between two attempts to dial one address, at present.
+    /// The current upper bound of the reconnect backoff.
     public var redialLimit: Milliseconds {
         phase != .member || status?.leader == nil ? 250 : 1000
     }
 
-    /// Brings ``contacts`` in line with what is needed now.
+    /// Adds the contacts that are needed now and drops the others.
     mutating func refreshContacts() {
         var needed: [String] = []
         if phase != .blank {
@@ -200,24 +203,26 @@ extension Bootstrap {
         }
     }
 
-    /// Others reached this node at addresses where it could not reach itself.
+    /// Learns this node's own addresses from inbound connections, since it may be unable to dial
+    /// itself at them.
     mutating func recogniseMyself() {
         for visitor in visitors {
             let address = visitor.hello.dialedAs
             guard !address.isEmpty, visitor.connection.objection(to: address) == nil else {
                 continue
             }
-            // a new cluster takes its own attempt to dial as well: others may look up names wrongly
+            // A blank node waits for its own dial to fail, because the peer may have resolved the
+            // name wrongly.
             let contact = contacts.first { $0.address == address }
             if phase == .blank, contact?.failure == nil { continue }
             isMe(address)
         }
     }
 
-    /// An address turned out to be this process.
+    /// Records that an address leads to this process.
     mutating func isMe(_ address: String) {
         guard !address.isEmpty else { return }
-        // who answers there now counts more than what another calls this node
+        // An open connection to another node at this address is the stronger evidence.
         if contacts.contains(where: { $0.address == address && $0.hello != nil }) { return }
         for position in contacts.indices where contacts[position].address == address {
             contacts[position].isSelf = true
@@ -225,7 +230,7 @@ extension Bootstrap {
         if !isOwn(address), ownNames.count < PeerList.limit { ownNames.append(address) }
     }
 
-    /// Remembers where a member was reached, if the log says otherwise.
+    /// Stores a hint if a member was reached at an address other than the one in the log.
     mutating func remember(_ node: NodeID, at address: String) {
         guard let member = membership[node], member.address != address else { return }
         let hint = AddressHint(node: node, address: address)

@@ -1,4 +1,4 @@
-/// A request at a ``JoinDesk``.
+/// A membership request in progress in ``JoinDesk``.
 struct DeskJob: Sendable, Hashable {
     enum Kind: Sendable, Hashable {
         case join, add, remove, transfer
@@ -11,26 +11,26 @@ struct DeskJob: Sendable, Hashable {
         case done(ProbeResult)
     }
 
-    /// The driver's, for the answer.
+    /// The id that the driver uses to route the response.
     let id: UInt64
     var kind: Kind
-    /// Whose membership it is about; of an addition known once its address answered, else 0.
+    /// The node concerned; 0 for a transfer to any voter, or for an addition not probed yet.
     var node: NodeID
-    /// The process that asks.
+    /// The boot id of the requesting process.
     let boot: UInt64
     var address: String
-    /// It is answered by then.
+    /// The deadline for the response.
     var until: Milliseconds
-    /// Tells who answers at ``address``.
+    /// The probe that identifies the node at ``address``.
     var probe = Probe.wanted
-    /// Tells who answers at the address the member had.
+    /// The probe that identifies the node at the member's previous address.
     var oldProbe = Probe.wanted
     var oldAddress = ""
-    /// What it wants proposed now.
+    /// The change that this request needs to have proposed.
     var wants: MembershipChange?
-    /// Leadership was asked to go elsewhere.
+    /// When a leadership transfer was started for this request.
     var transferAt: Milliseconds?
-    /// Why it is not done.
+    /// Why the request has not completed yet.
     var obstacle: String?
 
     init(
@@ -51,7 +51,7 @@ struct DeskJob: Sendable, Hashable {
         }
     }
 
-    /// The same node asks the same.
+    /// Returns whether both are join requests, or both readdress requests, of the same node.
     func isLike(_ other: DeskJob) -> Bool {
         guard node == other.node else { return false }
         return switch (kind, other.kind) {
@@ -60,7 +60,7 @@ struct DeskJob: Sendable, Hashable {
         }
     }
 
-    /// Whether what was begun on a leader came to its end by making another one lead.
+    /// Returns whether the request has succeeded, given that this node is no longer the leader.
     func isDone(as status: RaftStatus, leader: NodeID?) -> Bool {
         switch kind {
         case .transfer:

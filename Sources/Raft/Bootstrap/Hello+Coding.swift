@@ -1,15 +1,15 @@
 import Model
 
 extension Hello {
-    /// No Hello is longer, encoded; a receiver refuses more.
+    /// The maximum encoded size that a receiver accepts.
     public static let maxBytes = 64 << 10
 
-    /// Bytes of an address that count.
+    /// The maximum length of an address, in bytes.
     static let addressLimit = 512
 
     private static let version: UInt8 = 1
 
-    /// The bytes on the wire; lists that are too long are cut.
+    /// The wire encoding, with lists truncated to their limits.
     public var encoded: [UInt8] {
         var out = RaftEncoder()
         out.put(Hello.version)
@@ -34,7 +34,7 @@ extension Hello {
         return out.bytes
     }
 
-    /// Reads such bytes.
+    /// Decodes the wire encoding.
     public init(decoding bytes: [UInt8]) throws(RaftCodingError) {
         var input = RaftDecoder(bytes, of: "a hello")
         guard bytes.count <= Hello.maxBytes else {
@@ -69,13 +69,14 @@ extension Hello {
         guard node != 0 else { throw input.invalid("node", "0") }
     }
 
-    /// Those of the members whose address has a length that addresses have, not too many.
+    /// Returns up to `Membership.limit` members, omitting any whose address is too long.
     private static func dialable(_ members: [Member]) -> [Member] {
         Array(members.filter { $0.address.utf8.count <= addressLimit }.prefix(Membership.limit))
     }
 
-    /// Whether it says what the other side does not know from `last`; positions in the log, which
-    /// change all the time, are no news.
+    /// Returns whether this value differs from `last` and must be sent.
+    ///
+    /// The term and the last index change constantly and are ignored.
     public func isNews(since last: Hello?) -> Bool {
         guard var last else { return true }
         last.term = term
@@ -85,14 +86,13 @@ extension Hello {
 }
 
 extension RaftEncoder {
-    /// Writes an address; one that no name can be, for its length, is left out.
+    /// Writes an address, or an empty string if the address is too long.
     mutating func put(address: String) {
         put(address.utf8.count <= Hello.addressLimit ? address : "")
     }
 }
 
 extension RaftDecoder {
-    /// Reads an address.
     mutating func address() throws(RaftCodingError) -> String {
         let address = try text()
         guard address.utf8.count <= Hello.addressLimit else {

@@ -1,57 +1,57 @@
-/// Where a node stands between an empty directory and a cluster.
+/// A node's progress from an empty directory to cluster membership.
 public enum Phase: UInt8, Sendable, Hashable {
-    /// Belongs to no cluster, has promised nothing.
+    /// The node belongs to no cluster yet.
     case blank = 1
-    /// Has durably chosen one ``Genesis``, for ever; nothing beyond entry 1 is committed yet.
+    /// The node has durably and permanently accepted the ``Genesis`` of a new cluster, and has seen
+    /// no later entry committed.
     case pledged = 2
-    /// Has durably chosen a cluster and waits to be made its member.
+    /// The node has durably chosen an existing cluster and waits to be added.
     case joining = 3
-    /// Has been a member.
+    /// The node has become a member.
     case member = 4
-    /// Was removed from its cluster.
+    /// The node was removed from its cluster.
     case removed = 5
 }
 
-/// What two masters tell each other before anything else, on every connection, in both directions,
-/// and again when it changes.
+/// The handshake that two masters exchange on every connection, and resend when it changes.
 ///
-/// Addresses are hints; whoever proves cluster and node id is answered.
+/// A peer is identified by its cluster and node id; addresses are only hints.
 public struct Hello: Sendable, Hashable {
-    /// Who speaks.
+    /// The sender's node id.
     public var node: NodeID
-    /// Random, made at every start, so that two processes with one directory's id are told apart.
+    /// The boot id, chosen randomly at every start to distinguish processes with the same node id.
     public var boot: UInt64
-    /// How far the speaker has come.
+    /// The sender's phase.
     public var phase: Phase
-    /// `nil` while ``phase`` is blank.
+    /// The sender's cluster, or `nil` while ``phase`` is blank.
     public var identity: ClusterIdentity?
-    /// The newest term the speaker has seen.
+    /// The sender's current term.
     public var term: Term
-    /// The last entry of its log.
+    /// The index of the sender's last log entry.
     public var lastIndex: LogIndex
-    /// The leader as far as known, with its address.
+    /// The leader known to the sender.
     public var leader: Member?
-    /// The members as far as known.
+    /// The members known to the sender.
     public var members: [Member]
-    /// `host:port` at which the speaker wants to be reached.
+    /// The `host:port` that the sender advertises.
     public var advertise: String
-    /// The version of that announcement; see ``Member/addressVersion``.
+    /// The version of ``advertise``; see ``Member/addressVersion``.
     public var addressVersion: UInt64
-    /// The address under which the speaker reached the other side; empty when it was dialed itself.
+    /// The address that the sender dialed, or empty if it accepted the connection.
     public var dialedAs: String
-    /// The speaker's `-peers`, as given.
+    /// The sender's `-peers`, as given.
     public var peers: [String]
-    /// Blank or pledged nodes the speaker has met at its `-peers`, sorted; itself included if it is
-    /// in its `-peers`.
+    /// The sorted ids of nodes that the sender has found through its `-peers`.
     ///
-    /// From a member: the masters of other clusters that answer at its `-peers`.
+    /// A blank or pledged sender lists the blank or pledged nodes, including itself if it is in
+    /// `-peers`. A member lists the masters of other clusters.
     public var met: [NodeID]
-    /// What a pledged node has pledged to; it offers that to the others.
+    /// The first log entry, which a pledged sender offers to the other founding members.
     public var genesis: Genesis?
-    /// Index at which the *receiver* was removed, when the speaker knows that.
+    /// The index at which the *receiver* was removed, if the sender knows of a removal.
     public var removedYouAt: LogIndex?
 
-    /// The Hello of a node that knows nobody.
+    /// Creates a handshake without cluster or peer information.
     public init(node: NodeID, boot: UInt64, phase: Phase, advertise: String) {
         self.node = node
         self.boot = boot

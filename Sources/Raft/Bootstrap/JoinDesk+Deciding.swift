@@ -1,18 +1,18 @@
 extension JoinDesk {
-    /// What becomes of a job in this round.
+    /// The outcome of advancing a request.
     enum Step {
-        /// Answered, gone.
+        /// The request is finished with this response.
         case done(JoinAnswer)
-        /// Waits for a probe, a change or time.
+        /// The request waits for a probe, a commit or a timer.
         case wait
-        /// Wants this proposed.
+        /// The request needs this change to be proposed.
         case change(MembershipChange)
     }
 
-    /// Takes every request as far as it goes now.
+    /// Advances every pending request as far as possible.
     mutating func work(_ now: Milliseconds) {
         guard let status = current else {
-            // nobody can be told whom to ask before the core runs
+            // Until the core runs, there is no leader to redirect to.
             expire(now, reason: "this master has not joined a cluster yet")
             return
         }
@@ -71,7 +71,7 @@ extension JoinDesk {
         expire(now, reason: JoinDesk.noLeader)
     }
 
-    /// Forgets the proposed change when it is committed, or was lost.
+    /// Clears the pending change once it is committed or has timed out.
     private mutating func settlePending(_ status: RaftStatus, _ now: Milliseconds) {
         guard let pending else { return }
         let isThere = JoinDesk.shows(pending.change, status.membership)
@@ -79,14 +79,14 @@ extension JoinDesk {
             self.pending = nil
         } else if now >= pending.until {
             self.pending = nil
-            // it was taken back, or lost: things may be other than the probe said
+            // The change may have been lost, and the probe results may be stale by now.
             for position in jobs.indices where jobs[position].wants == pending.change {
                 jobs[position].probe = .wanted
             }
         }
     }
 
-    /// Whether a membership is as a change makes it.
+    /// Returns whether `membership` already reflects `change`.
     static func shows(_ change: MembershipChange, _ membership: Membership) -> Bool {
         switch change {
         case .addLearner(let id, _): membership[id] != nil
@@ -108,7 +108,7 @@ extension JoinDesk {
         actions.append(.change(change))
     }
 
-    /// Gives a vote to learners that have caught up, and names those that do not.
+    /// Promotes learners that have caught up, and logs those that lag.
     private mutating func watchLearners(_ status: RaftStatus, _ now: Milliseconds) {
         let ids = status.membership.members.filter { $0.role == .learner }.map(\.id)
         learners.removeAll { !ids.contains($0.id) }
@@ -131,7 +131,7 @@ extension JoinDesk {
         }
     }
 
-    /// Names members that have denied entries which they had acknowledged.
+    /// Logs members that have lost entries they had acknowledged.
     private mutating func reportRegressed(_ status: RaftStatus, _ now: Milliseconds) {
         let ids = status.progress.filter(\.hasRegressed).map(\.id)
         regressed.removeAll { !ids.contains($0.id) }
@@ -149,12 +149,12 @@ extension JoinDesk {
         statusAt > heard ? statusAt - heard : 0
     }
 
-    /// Whether it led long enough to know who is alive.
+    /// Whether this node has been leader long enough to know which members are alive.
     var knowsTheLiving: Bool {
         leaderSince.map { statusAt >= $0 + timing.responseTimeout } ?? false
     }
 
-    /// Whether a member answers, as of the last status.
+    /// Returns whether a member was responsive at the time of the last status.
     func isAlive(_ id: NodeID, _ status: RaftStatus) -> Bool {
         if id == me { return true }
         guard let heard = status.progress.first(where: { $0.id == id })?.lastHeard else {
@@ -163,16 +163,17 @@ extension JoinDesk {
         return silence(heard) <= timing.responseTimeout
     }
 
-    /// Whether a member has been silent for so long that another may take its place.
+    /// Returns whether a member has been silent long enough to be replaced.
     ///
-    /// One that moved and has not announced it yet is silent too, while it looks for the leader.
+    /// The wait is long because a member that changed its address is also silent while it looks for
+    /// the leader.
     func isLongGone(_ id: NodeID, _ status: RaftStatus) -> Bool {
         let heard = status.progress.first { $0.id == id }?.lastHeard
         guard let since = heard ?? leaderSince else { return false }
         return id != me && silence(since) > JoinDesk.replacementTimeouts * timing.responseTimeout
     }
 
-    /// Whether most voters answer when a member is gone.
+    /// Returns whether a quorum would be alive after removing a member.
     func hasQuorum(without id: NodeID, _ status: RaftStatus) -> Bool {
         var rest = status.membership
         rest.remove(id)

@@ -25,7 +25,7 @@ extension JoinDesk {
         let isSettled = status.commit >= status.membershipIndex
         if let known = status.membership[job.node] {
             if known.address == job.address { return isSettled ? .done(.accepted) : .wait }
-            // asked before from another address
+            // The node was already added under another address.
             return .change(
                 .readdress(
                     id: job.node, address: job.address, version: known.nextAddressVersion))
@@ -41,7 +41,7 @@ extension JoinDesk {
         return .change(.addLearner(id: job.node, address: job.address))
     }
 
-    /// Another node answers at a member's address: its disk was replaced.
+    /// Replaces a member whose address now belongs to a new node, as after a disk replacement.
     private func replace(
         _ holder: Member, _ job: inout DeskJob, _ status: RaftStatus
     ) -> Step {
@@ -67,7 +67,7 @@ extension JoinDesk {
         return .change(.replace(holder.id, with: job.node, address: job.address))
     }
 
-    /// What speaks against the node that answers at an address.
+    /// Returns a refusal if the probed node may not join, or `nil` if it may.
     private func objection(
         to result: ProbeResult, _ job: inout DeskJob, _ status: RaftStatus
     ) -> JoinAnswer? {
@@ -102,7 +102,7 @@ extension JoinDesk {
                         "\(job.address) is in cluster \(theirs.cluster) (epoch \(theirs.epoch)), "
                         + "not \(mine.cluster) (epoch \(mine.epoch)); run weed raft reset there")
             }
-            // it asked before it became a member, and is none any more
+            // A delayed join request must not re-add a member that has since been removed.
             let wasMember = job.kind == .join && hello.phase == .member
             return wasMember && status.membership[job.node] == nil ? removed : nil
         }
@@ -141,7 +141,8 @@ extension JoinDesk {
             if hello.boot != job.boot { return .done(.duplicate(address: job.address)) }
         }
         if !HostPort.same(known.address, job.address) {
-            // does the old process still live there? Then one of the two is a copy
+            // If another process with this node id runs at the old address, the directory was
+            // copied.
             job.oldAddress = known.address
             guard let old = ask(&job.oldProbe, known.address, now) else { return .wait }
             if case .answered(let hello) = old, hello.node == job.node, hello.boot != job.boot {
@@ -177,7 +178,7 @@ extension JoinDesk {
                 actions.append(.transfer(nil))
                 return .wait
             }
-            // nobody took over: it leads on until its own removal is committed
+            // If the transfer times out, this node stays leader until its own removal is committed.
             if now < asked + transferTimeout { return .wait }
         }
         return .change(.remove(job.node))
@@ -198,7 +199,8 @@ extension JoinDesk {
             return .done(.refused(reason: "there is no other voter"))
         }
         guard let asked = job.transferAt else {
-            // The core would refuse; on slow disks both conditions last for seconds.
+            // The core refuses a transfer during a membership change or to a lagging voter. On slow
+            // disks both can last for seconds, so wait.
             guard status.commit >= status.membershipIndex else { return .wait }
             let successors = status.progress.filter {
                 job.node == 0 ? status.membership.isVoter($0.id) : $0.id == job.node
@@ -219,7 +221,7 @@ extension JoinDesk {
         return .wait
     }
 
-    /// The result of a probe, once there is one.
+    /// Starts the probe if necessary, and returns its result or `nil` while it is in flight.
     private mutating func ask(
         _ probe: inout DeskJob.Probe, _ address: String, _ now: Milliseconds
     ) -> ProbeResult? {

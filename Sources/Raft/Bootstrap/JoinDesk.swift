@@ -1,92 +1,91 @@
 import Model
 
-/// What a dial of an address gave: a new connection, the ``Hello`` of the other side.
+/// The result of opening a new connection to find out which node is at an address.
 public enum ProbeResult: Sendable, Hashable {
-    /// Somebody answered.
+    /// A node responded with this handshake.
     case answered(Hello)
-    /// Nobody did: "refused", "timed out", "no such host".
+    /// The connection failed, for example with "refused", "timed out" or "no such host".
     case failed(reason: String)
 }
 
-/// Where members come and go: the leader decides, others redirect to it.
+/// Handles requests to add, remove or readdress members, and to transfer leadership.
 ///
-/// One change at a time. Whether a change came to pass is seen in the core's status alone, so every
-/// request may come twice, or again at another leader.
+/// The leader proposes one change at a time; other nodes redirect to it. Completion is read from
+/// the core's status, so a request can safely be repeated, even at another leader. The type
+/// performs no I/O: the driver carries out its actions.
 public struct JoinDesk: Sendable {
-    /// What the driver has to do.
+    /// An action for the driver to carry out.
     public enum Action: Sendable, Hashable {
-        /// Dial this address anew, exchange ``Hello``, close; then
+        /// Exchange ``Hello`` on a new connection, close it, and call
         /// ``JoinDesk/probed(_:_:now:)``.
         case probe(String)
-        /// Propose it; only a refusal is reported, with
-        /// ``JoinDesk/changeRefused(_:_:now:)``.
+        /// Propose the change, and report a refusal to ``JoinDesk/changeRefused(_:_:now:)``.
         case change(MembershipChange)
-        /// Hand leadership over.
+        /// Transfer leadership to the given voter, or to any.
         case transfer(NodeID?)
-        /// The answer to a join or readdress request, by the driver's id of it.
+        /// Respond to the join or readdress request with this id.
         case answer(UInt64, JoinAnswer)
-        /// The answer to an administrator's request.
+        /// Respond to the admin request with this id.
         case answerAdmin(UInt64, AdminAnswer)
-        /// Log it.
+        /// Log the message.
         case say(BootstrapLine)
     }
 
-    /// Requests that wait at a time; more are told to come again.
+    /// The maximum number of pending requests; further ones are told to retry.
     public static let requestLimit = 32
-    /// A request that is not done by then is answered.
+    /// The request timeout on fast disks and networks.
     static let baseTimeout: Milliseconds = 5000
-    /// Why nothing can be changed while nobody leads.
+    /// The error message for a request that times out without a leader.
     static let noLeader =
         "no leader is known: more than half of the masters must run and reach each other; weed raft "
         + "list names the missing ones"
-    /// Pause after a change that the core did not take.
+    /// The delay before proposing again after the core refused a change.
     static let refusalPause: Milliseconds = 100
-    /// A probe without a result is taken for failed after this.
     static let probeTimeout: Milliseconds = 2000
-    /// Election timeouts without a word from a member before its address goes to another node.
+    /// The number of response timeouts for which a member must be silent before it is replaced.
     static let replacementTimeouts: Milliseconds = 10
-    /// So often nobody moves between two announcements of an address.
+    /// The smallest increase of an address version that is rejected as implausible.
     static let versionLeap: UInt64 = 1 << 32
-    /// A learner that has not caught up is reported this often, and a member that lost entries.
+    /// The interval between log messages about a lagging learner or a member that lost entries.
     static let learnerInterval: Milliseconds = 30_000
 
-    /// The format of the state machine; a node that does not read it is refused.
+    /// The format of the state machine; a node that cannot read it may not join.
     public var formatLevel: UInt8 = 0
 
     let me: NodeID
     /// The timeouts of the last status.
     var timing: RaftTiming { current?.timing ?? RaftTiming() }
-    /// ``baseTimeout``, and more on slow disks and networks.
+    /// ``baseTimeout`` plus an allowance for slow disks and networks.
     var requestTimeout: Milliseconds { JoinDesk.baseTimeout + timing.extraWait }
     /// The time another master has to take over.
     var transferTimeout: Milliseconds { JoinDesk.probeTimeout + timing.extraWait }
 
     var current: RaftStatus?
-    /// When that was so; silence is counted up to then.
+    /// When `current` was reported; a member's silence is measured up to this time.
     var statusAt: Milliseconds = 0
-    /// Since when this node leads; what it never heard of before that says nothing.
+    /// When this node became leader and began to track which members are alive.
     var leaderSince: Milliseconds?
-    /// Nothing is proposed before, after a refusal.
+    /// The earliest time for the next proposal after a refusal.
     var proposeAt: Milliseconds = 0
     var leaderAddress = ""
     var jobs: [DeskJob] = []
-    /// The change that was proposed, until the status shows it or this time has come.
+    /// The proposed change that is not committed yet, and its deadline.
     var pending: (change: MembershipChange, until: Milliseconds)?
     var learners: [Learner] = []
     /// Members that lost entries.
     var regressed: [Learner] = []
     var actions: [Action] = []
 
-    /// A member that is being watched.
+    /// A member with a problem, and when to log the problem next.
     struct Learner: Sendable, Hashable {
         var id: NodeID
         var reportAt: Milliseconds
     }
 
-    /// The desk of a node.
+    /// Creates the request handler of a node.
     public init(node: NodeID) { me = node }
 
-    /// A node wants to become a member; `id` is the driver's, for the answer.
+    /// Handles a join request; the response carries the same `id`.
     public mutating func join(
         _ request: JoinRequest, id: UInt64, connection: ConnectionEnds, now: Milliseconds
     ) {
@@ -96,7 +95,7 @@ public struct JoinDesk: Sendable {
         open(job, identity: request.identity, connection, now)
     }
 
-    /// A member is reached elsewhere now.
+    /// Handles a member's request to change its recorded address.
     public mutating func readdress(
         _ request: ReaddressRequest, id: UInt64, connection: ConnectionEnds, now: Milliseconds
     ) {
@@ -106,7 +105,7 @@ public struct JoinDesk: Sendable {
         open(job, identity: request.identity, connection, now)
     }
 
-    /// An administrator asks something.
+    /// Handles an admin request.
     public mutating func admin(_ request: AdminRequest, id: UInt64, now: Milliseconds) {
         var job = DeskJob(
             id: id, kind: .add, node: 0, boot: 0, address: "", until: now + requestTimeout)
@@ -130,8 +129,10 @@ public struct JoinDesk: Sendable {
         enqueue(job, now)
     }
 
-    /// The core's state, and where its leader is reached; whenever one of them changes, and every
-    /// 100 ms on a leader, for it tells which members are alive.
+    /// Records the core's status and the leader's address.
+    ///
+    /// Call it when either changes, and every 100 ms on a leader, which uses the status to tell
+    /// which members are alive.
     public mutating func status(
         _ status: RaftStatus, leaderAddress: String?, now: Milliseconds
     ) {
@@ -142,13 +143,13 @@ public struct JoinDesk: Sendable {
         work(now)
     }
 
-    /// What ``Action/probe(_:)`` gave.
+    /// Records the result of ``Action/probe(_:)``.
     public mutating func probed(_ address: String, _ result: ProbeResult, now: Milliseconds) {
         for position in jobs.indices { jobs[position].probed(address, result) }
         work(now)
     }
 
-    /// The core did not take a change.
+    /// Records that the core refused a proposed change.
     public mutating func changeRefused(
         _ change: MembershipChange, _ refusal: ProposalRefusal, now: Milliseconds
     ) {
@@ -159,13 +160,13 @@ public struct JoinDesk: Sendable {
             for job in jobs where job.wants == change { finish(job, .refused(reason: reason)) }
             jobs.removeAll { $0.wants == change }
         }
-        // others pass by themselves: the next status or tick tries again
+        // Other refusals are transient, and a later status or tick retries the change.
     }
 
-    /// Time passes; call it every 50 to 100 ms.
+    /// Advances the timers; call it every 50 to 100 ms.
     public mutating func tick(now: Milliseconds) { work(now) }
 
-    /// What to do, in order; empties the list.
+    /// Returns and clears the pending actions, which must be carried out in order.
     public mutating func takeActions() -> [Action] {
         defer { actions.removeAll() }
         return actions
@@ -189,7 +190,7 @@ public struct JoinDesk: Sendable {
                 + "wildcard address; restart that master with -ip=<its address>"
             finish(job, .retry(reason: reason))
         } else {
-            // the newest request of a node counts; whoever waits for an older one asks again
+            // A node's latest request supersedes its earlier ones.
             for old in jobs where old.isLike(job) {
                 finish(old, .retry(reason: "superseded by a newer request"))
             }
@@ -198,7 +199,7 @@ public struct JoinDesk: Sendable {
         }
     }
 
-    /// A member that a master of another machine could not find.
+    /// A member whose recorded address cannot be reached from other machines.
     private var hiddenMember: Member? {
         current?.membership.members.first { HostPort.isOnlyHere($0.address) }
     }
@@ -220,7 +221,8 @@ public struct JoinDesk: Sendable {
         if !isLeader, let leader = current.leader, !leaderAddress.isEmpty {
             return .redirect(leader: leader, address: leaderAddress)
         }
-        // With a long election timeout a leader outlasts its quorum by seconds.
+        // With a long election timeout, a leader steps down only seconds after losing its quorum.
+        // Do not report it as leader meanwhile.
         let answering = current.membership.voters.count { isAlive($0, current) }
         let leader = isLeader && answering < current.membership.quorum ? nil : current.leader
         return .members(
@@ -235,7 +237,7 @@ public struct JoinDesk: Sendable {
             })
     }
 
-    /// Answers in the form that the request's kind has.
+    /// Queues the response, converting it for an admin request.
     mutating func finish(_ job: DeskJob, _ answer: JoinAnswer) {
         guard job.isAdmin else {
             actions.append(.answer(job.id, answer))

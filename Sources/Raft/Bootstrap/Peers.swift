@@ -1,19 +1,20 @@
 import Model
 
-/// What `-peers` says.
+/// The parsed value of `-peers`.
 public enum PeerList: Sendable, Hashable {
     /// The flag was not given.
     case absent
     /// `-peers=none`: this master is alone.
     case none
-    /// Addresses of masters, perhaps its own among them.
+    /// The addresses of masters, which may include this one.
     case list([String])
 
-    /// Addresses that count; the rest is cut.
+    /// The maximum number of addresses; further ones are ignored.
     public static let limit = 32
 
-    /// Reads the flag: empty is ``absent``, `none` is ``none``, else `host:port` by commas; blanks
-    /// and repetitions are dropped.
+    /// Parses the flag: empty, `none`, or a comma-separated list of `host:port`.
+    ///
+    /// Surrounding spaces and duplicates are dropped.
     public init(flag: String?) {
         let text = flag ?? ""
         var addresses: [String] = []
@@ -36,20 +37,20 @@ public enum PeerList: Sendable, Hashable {
     }
 }
 
-/// Where the address a master gives to others comes from.
+/// The origin of the address that a master advertises.
 public enum AdvertiseSource: Sendable, Hashable {
-    /// `-ip` or `-port` says so.
+    /// Set by `-ip` or `-port`.
     case flags
-    /// `weed raft readdress` said so on a day: counts like flags until those say otherwise.
+    /// Set by `weed raft readdress` on `date`; it applies until flags override it.
     case readdressed(date: String)
-    /// The directory says so since a day, `2026-01-03`.
+    /// Recorded in the directory on `date`, such as `2026-01-03`.
     case recorded(date: String)
-    /// The machine's address was looked up.
+    /// Autodetected.
     case guessed
-    /// The same, in place of an earlier guess that was worse, or is wrong by now.
+    /// Autodetected again, replacing a worse or outdated result.
     case guessedAnew
 
-    /// Whether it counts more than the record: when that differs, it is wrong.
+    /// Whether an address from this source overrides the one recorded in the log.
     public var isFirm: Bool {
         switch self {
         case .flags, .readdressed, .guessedAnew: true
@@ -58,23 +59,23 @@ public enum AdvertiseSource: Sendable, Hashable {
     }
 }
 
-/// The address a master gives to others, and why.
+/// The address that a master advertises, and its origin.
 public struct Advertise: Sendable, Hashable {
     /// `host:port`.
     public var address: String
-    /// Where it comes from.
+    /// The origin of the address.
     public var source: AdvertiseSource
 
-    /// An address with its source.
+    /// Creates an advertised address.
     public init(address: String, source: AdvertiseSource) {
         self.address = address
         self.source = source
     }
 
-    /// Flags before the record before a guess, host and port each on its own.
+    /// Chooses the host and the port separately: from the flags, else from the recorded address,
+    /// else from `guess` and `defaultPort`.
     ///
-    /// `ip` and `port` are `nil` when the flag was not given; `recorded` is the directory's
-    /// `host:port` of a day; `guess` a host that was looked up, with `defaultPort` for it.
+    /// `ip` and `port` are `nil` if the flag was not given. `guess` is the autodetected host.
     public static func resolve(
         ip: String?, port: Int?, recorded: (address: String, date: String)?, guess: String,
         defaultPort: Int
@@ -90,7 +91,7 @@ public struct Advertise: Sendable, Hashable {
         return Advertise(address: address, source: isFlagged ? .flags : .guessed)
     }
 
-    /// `advertise localhost:9333 (recorded in mdir 2026-01-03, not from flags)`.
+    /// The log message that states the address and its origin.
     public var line: String {
         switch source {
         case .flags: "advertise \(address) (from flags)"
@@ -105,13 +106,12 @@ public struct Advertise: Sendable, Hashable {
 }
 
 extension HostPort {
-    /// Whether two texts name one address: equal, letters' case aside, or both `localhost`
-    /// in some spelling, with one port.
+    /// Returns whether two addresses are equal, ignoring case and the spelling of `localhost`.
     static func same(_ a: String, _ b: String) -> Bool {
         if a == b { return true }
         guard let a = HostPort(a), let b = HostPort(b), a.port == b.port else { return false }
         if a.host.lowercased() == b.host.lowercased() { return true }
-        // 127.0.0.2 and 127.0.0.3 can be listened on by different processes
+        // Different processes can listen on 127.0.0.2 and 127.0.0.3, so those are distinct.
         return [a.host, b.host].allSatisfy {
             isLoopback($0) && ($0 == "127.0.0.1" || !$0.hasPrefix("127."))
         }
@@ -125,16 +125,17 @@ public struct ConnectionEnds: Sendable, Hashable {
     /// This side's address on that connection.
     public var localHost: String
 
-    /// A connection between these.
+    /// Creates a value from the two hosts.
     public init(remoteHost: String, localHost: String) {
         self.remoteHost = remoteHost
         self.localHost = localHost
     }
 
-    /// Both ends are one machine.
+    /// Whether both ends are on the same machine.
     public var isLocal: Bool { HostPort.isLoopback(remoteHost) || remoteHost == localHost }
 
-    /// Why an address given over this connection cannot be dialed by others; `nil` if it can.
+    /// Returns why other masters cannot dial an address advertised on this connection, or `nil` if
+    /// they can.
     public func objection(to address: String) -> String? {
         guard let parts = HostPort(address) else { return "\(address) is not host:port" }
         if HostPort.isUnspecified(parts.host) {

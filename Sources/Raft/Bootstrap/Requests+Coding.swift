@@ -3,7 +3,7 @@ import Model
 private let version: UInt8 = 1
 
 extension JoinRequest {
-    /// The bytes on the wire.
+    /// The wire encoding.
     public var encoded: [UInt8] {
         var out = RaftEncoder()
         out.put(version)
@@ -15,7 +15,7 @@ extension JoinRequest {
         return out.bytes
     }
 
-    /// Reads such bytes.
+    /// Decodes the wire encoding.
     public init(decoding bytes: [UInt8]) throws(RaftCodingError) {
         var input = RaftDecoder(bytes, of: "a join request")
         try input.version(version)
@@ -27,7 +27,7 @@ extension JoinRequest {
 }
 
 extension ReaddressRequest {
-    /// The bytes on the wire.
+    /// The wire encoding.
     public var encoded: [UInt8] {
         var out = RaftEncoder()
         out.put(Raft.version)
@@ -39,7 +39,7 @@ extension ReaddressRequest {
         return out.bytes
     }
 
-    /// Reads such bytes.
+    /// Decodes the wire encoding.
     public init(decoding bytes: [UInt8]) throws(RaftCodingError) {
         var input = RaftDecoder(bytes, of: "a readdress request")
         try input.version(Raft.version)
@@ -51,7 +51,7 @@ extension ReaddressRequest {
 }
 
 extension JoinAnswer {
-    /// The bytes on the wire.
+    /// The wire encoding.
     public var encoded: [UInt8] {
         var out = RaftEncoder()
         out.put(version)
@@ -75,7 +75,7 @@ extension JoinAnswer {
         return out.bytes
     }
 
-    /// Reads such bytes.
+    /// Decodes the wire encoding.
     public init(decoding bytes: [UInt8]) throws(RaftCodingError) {
         var input = RaftDecoder(bytes, of: "a join response")
         try input.version(version)
@@ -93,7 +93,7 @@ extension JoinAnswer {
 }
 
 extension AdminRequest {
-    /// The bytes on the wire.
+    /// The wire encoding.
     public var encoded: [UInt8] {
         var out = RaftEncoder()
         out.put(version)
@@ -113,7 +113,7 @@ extension AdminRequest {
         return out.bytes
     }
 
-    /// Reads such bytes.
+    /// Decodes the wire encoding.
     public init(decoding bytes: [UInt8]) throws(RaftCodingError) {
         var input = RaftDecoder(bytes, of: "a membership request")
         try input.version(version)
@@ -132,7 +132,7 @@ extension AdminRequest {
 }
 
 extension AdminAnswer {
-    /// The bytes on the wire.
+    /// The wire encoding.
     public var encoded: [UInt8] {
         var out = RaftEncoder()
         out.put(version)
@@ -155,7 +155,7 @@ extension AdminAnswer {
         return out.bytes
     }
 
-    /// Reads such bytes.
+    /// Decodes the wire encoding.
     public init(decoding bytes: [UInt8]) throws(RaftCodingError) {
         var input = RaftDecoder(bytes, of: "a membership response")
         try input.version(version)
@@ -178,10 +178,10 @@ extension AdminAnswer {
 }
 
 extension RaftEncoder {
-    /// Bytes of a reason that count.
+    /// The maximum length of a reason, in bytes.
     static let reasonLimit = 4096
 
-    /// Writes a reason; a longer one is cut between letters.
+    /// Writes a reason, truncated at a character boundary if it is too long.
     fileprivate mutating func put(reason: String) {
         var reason = reason
         while reason.utf8.count > RaftEncoder.reasonLimit { reason.removeLast() }

@@ -1,17 +1,17 @@
-/// A node asks the leader to become a member; sent again until the log says it is one.
+/// A node's request to become a member, repeated until its log shows the addition.
 public struct JoinRequest: Sendable, Hashable {
-    /// Who asks.
+    /// The sender's node id.
     public var node: NodeID
-    /// Its process, as in its ``Hello``.
+    /// The sender's boot id; see ``Hello/boot``.
     public var boot: UInt64
-    /// `host:port` at which it is reached; the leader dials it and must find that node.
+    /// The sender's `host:port`, which the leader verifies by dialing it.
     public var address: String
-    /// The version of that announcement.
+    /// The version of ``address``.
     public var addressVersion: UInt64
-    /// The cluster it has durably chosen.
+    /// The cluster that the sender has durably chosen.
     public var identity: ClusterIdentity
 
-    /// A request with these fields.
+    /// Creates a request.
     public init(
         node: NodeID, boot: UInt64, address: String, addressVersion: UInt64,
         identity: ClusterIdentity
@@ -24,20 +24,20 @@ public struct JoinRequest: Sendable, Hashable {
     }
 }
 
-/// A member tells the leader that it is reached elsewhere now.
+/// A member's request to change its recorded address.
 public struct ReaddressRequest: Sendable, Hashable {
-    /// Whose address it is; the sender itself.
+    /// The sender's node id.
     public var node: NodeID
-    /// Its process, as in its ``Hello``.
+    /// The sender's boot id; see ``Hello/boot``.
     public var boot: UInt64
-    /// `host:port` at which it is reached now; the leader dials it and must find that node.
+    /// The new `host:port`, which the leader verifies by dialing it.
     public var address: String
     /// One more than the version of the recorded address.
     public var version: UInt64
     /// The sender's cluster.
     public var identity: ClusterIdentity
 
-    /// A request with these fields.
+    /// Creates a request.
     public init(
         node: NodeID, boot: UInt64, address: String, version: UInt64, identity: ClusterIdentity
     ) {
@@ -49,56 +49,57 @@ public struct ReaddressRequest: Sendable, Hashable {
     }
 }
 
-/// What a master says to a ``JoinRequest`` or a ``ReaddressRequest``.
+/// The response to a ``JoinRequest`` or a ``ReaddressRequest``.
 public enum JoinAnswer: Sendable, Hashable {
-    /// The change is committed, or was before.
+    /// The change is committed.
     case accepted
-    /// Another master leads; it is reached at `address`.
+    /// The request must go to the leader at `address`.
     case redirect(leader: NodeID, address: String)
-    /// Not now; ask again soon.
+    /// The request failed for a transient reason and should be retried soon.
     case retry(reason: String)
-    /// Not like this; somebody has to change something.
+    /// The request cannot succeed without an operator's action.
     case refused(reason: String)
-    /// A live process with that node id answers at another address: the directory was copied.
+    /// Another process with the same node id runs at `address`, so the directory was copied.
     case duplicate(address: String)
 }
 
-/// What `weed raft` and the shell ask of any master.
+/// A membership request from `weed raft` or the shell, which may be sent to any master.
 public enum AdminRequest: Sendable, Hashable {
-    /// Make the blank master at `host:port` a member.
+    /// Adds the blank master at `host:port`.
     case add(address: String)
-    /// A member leaves.
+    /// Removes a member.
     case remove(NodeID)
-    /// Another voter leads; without a name the one that is furthest.
+    /// Transfers leadership to a voter, or to the most up-to-date one if `nil`.
     case transfer(NodeID?)
-    /// Who belongs to the cluster?
+    /// Lists the members.
     case list
 }
 
-/// What a master says to an ``AdminRequest``.
+/// The response to an ``AdminRequest``.
 public enum AdminAnswer: Sendable, Hashable {
-    /// Done: committed.
+    /// The change has taken effect.
     case ok
-    /// Another master leads; ask it at `address`.
+    /// The request must go to the leader at `address`.
     case redirect(leader: NodeID, address: String)
-    /// Not done, and why; for a person.
+    /// The request failed, with a human-readable reason.
     case refused(reason: String)
-    /// The members, by id.
+    /// The members, sorted by id.
     case members([AdminMember])
 }
 
-/// A member as a leader sees it, for a person.
+/// A member and its replication progress, for display.
 public struct AdminMember: Sendable, Hashable {
-    /// Who, in which role, where.
+    /// The member's id, role and address.
     public var member: Member
-    /// Whether it leads, as far as the answering master knows.
+    /// Whether the responding master considers this member the leader.
     public var isLeader: Bool
-    /// What it holds for certain; `nil` when a follower answers.
+    /// The member's match index, or `nil` in a follower's response.
     public var match: LogIndex?
-    /// Milliseconds since the leader last heard of it; `nil` if never, or when a follower answers.
+    /// The time since the leader last heard from the member; `nil` if never, or in a follower's
+    /// response.
     public var silentFor: Milliseconds?
 
-    /// A member with these fields.
+    /// Creates a member's description.
     public init(member: Member, isLeader: Bool, match: LogIndex?, silentFor: Milliseconds?) {
         self.member = member
         self.isLeader = isLeader

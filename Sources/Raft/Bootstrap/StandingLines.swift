@@ -1,19 +1,19 @@
-/// A line that stands while it is true.
+/// A status message that is logged repeatedly for as long as its condition lasts.
 struct StandingLine: Sendable, Hashable {
-    /// What it is about: another text about the same replaces it.
+    /// The key of the condition; a new text with the same key keeps the timers.
     var subject: String
     var text: String
     var severity: BootstrapLine.Severity = .warning
-    /// Milliseconds between two times it is said; `nil` for the usual.
+    /// The interval between repetitions, or `nil` for the default.
     var interval: Milliseconds?
     var issue: PeerIssue.Kind?
-    /// It is neither shown nor said before it has been true for this long.
+    /// How long the condition must last before the message is shown or logged.
     var hiddenFor: Milliseconds = 0
     var since: Milliseconds = 0
     var saidAt: Milliseconds?
 }
 
-/// Lines that are said again and again until they are no longer true.
+/// The current status messages, and the schedule on which they are logged.
 struct StandingLines: Sendable {
     private(set) var lines: [StandingLine] = []
     private var shown: [StandingLine] = []
@@ -25,7 +25,7 @@ struct StandingLines: Sendable {
         shown.compactMap { line in line.issue.map { PeerIssue(kind: $0, text: line.text) } }
     }
 
-    /// These are true now.
+    /// Replaces the messages, keeping the timers of conditions that persist.
     mutating func update(_ current: [StandingLine], _ now: Milliseconds) {
         lines = current.map { line in
             var line = line
@@ -37,7 +37,7 @@ struct StandingLines: Sendable {
         shown = lines.filter { $0.hiddenFor == 0 || now >= $0.since + $0.hiddenFor }
     }
 
-    /// Those to be said now.
+    /// Returns the messages to log now, and marks them as logged.
     mutating func due(_ now: Milliseconds, _ settings: BootstrapSettings) -> [BootstrapLine] {
         var due: [BootstrapLine] = []
         for position in lines.indices {

@@ -1,4 +1,4 @@
-/// What a master says about its start; each names what to do next.
+/// The messages that a master logs during bootstrap.
 enum Texts {
     static func id(_ node: NodeID) -> String { Hexadecimal.text(node) }
 
@@ -36,7 +36,7 @@ enum Texts {
             + "single master, remove the others with weed raft remove" + lastResort
     }
 
-    /// Ends a line whose harmless remedies have been named.
+    /// The suffix that suggests forced recovery, after a message has named the safe remedies.
     static let lastResort =
         ". Only if most of their directories are permanently lost, run weed raft recover, which can "
         + "lose recent changes"
