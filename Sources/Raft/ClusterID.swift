@@ -1,29 +1,30 @@
-/// A cluster's identity, random 128 bits; the topology id of the masters.
+/// A cluster's random 128-bit id, which SeaweedFS calls the topology id.
 public struct ClusterID: Sendable, Hashable, CustomStringConvertible {
     /// The first and the last 64 bits.
     public let high, low: UInt64
 
-    /// These bits.
+    /// Creates an id from its two halves.
     public init(high: UInt64, low: UInt64) {
         self.high = high
         self.low = low
     }
 
-    /// A new identity (a version 4 UUID) from a generator.
+    /// Generates a random id, a version 4 UUID.
     public init(using generator: inout some RandomNumberGenerator) {
         high = generator.next() & 0xFFFF_FFFF_FFFF_0FFF | 0x4000
         low = generator.next() & 0x3FFF_FFFF_FFFF_FFFF | 0x8000_0000_0000_0000
     }
 
-    /// The same identity as a version 8 UUID.
+    /// This id as a version 8 UUID.
     ///
-    /// The founder's mark reaches every member with the identity, and earlier releases store it unchanged.
+    /// The version serves as a flag set by the master that creates the cluster. It reaches every
+    /// member as part of the id, and earlier releases store it unchanged.
     package var marked: ClusterID { ClusterID(high: high & ~0xF000 | 0x8000, low: low) }
 
-    /// Whether it is ``marked``.
+    /// Whether this id carries the flag; see ``marked``.
     package var isMarked: Bool { self == marked }
 
-    /// Reads the form `description` writes; `nil` if it is another.
+    /// Parses a UUID string, or returns `nil` if it is malformed.
     public init?(_ text: String) {
         let parts = text.split(separator: "-", omittingEmptySubsequences: false)
         guard parts.map(\.utf8.count) == [8, 4, 4, 4, 12] else { return nil }
@@ -34,7 +35,7 @@ public struct ClusterID: Sendable, Hashable, CustomStringConvertible {
         self.init(high: high, low: low)
     }
 
-    /// `01234567-89ab-4def-8123-456789abcdef`.
+    /// The UUID string, such as `01234567-89ab-4def-8123-456789abcdef`.
     public var description: String {
         let digits = Hexadecimal.text(high) + Hexadecimal.text(low)
         var text = ""
@@ -46,7 +47,7 @@ public struct ClusterID: Sendable, Hashable, CustomStringConvertible {
     }
 }
 
-/// 64-bit numbers as 16 digits, the form ids have in text.
+/// Converts 64-bit ids to and from 16 hexadecimal digits.
 package enum Hexadecimal {
     package static func text(_ value: UInt64) -> String {
         let digits = String(value, radix: 16)

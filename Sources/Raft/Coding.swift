@@ -1,17 +1,17 @@
 public import Model
 
-/// Bytes that are not what this program writes.
+/// An error in decoding a Raft message or stored record.
 public enum RaftCodingError: Error, Sendable, Hashable, CustomStringConvertible {
-    /// Ends before it is complete.
+    /// The input ends too early.
     case truncated(what: String, at: Int, length: Int)
-    /// Goes on after its end.
+    /// The input has extra bytes after the record.
     case trailing(what: String, at: Int, length: Int)
-    /// Of another version.
+    /// The encoding has an unsupported version.
     case version(what: String, found: UInt8, expected: UInt8)
-    /// A value outside its range.
+    /// A field has an invalid value.
     case invalid(what: String, field: String, value: String)
 
-    /// What, where, expected, found.
+    /// The error message.
     public var description: String {
         switch self {
         case .truncated(let what, let at, let length):
@@ -26,7 +26,7 @@ public enum RaftCodingError: Error, Sendable, Hashable, CustomStringConvertible 
     }
 }
 
-/// Writes what masters say to each other and keep.
+/// The encoder for Raft messages and stored records.
 public typealias RaftEncoder = ByteWriter
 
 extension ByteWriter {
@@ -40,49 +40,49 @@ extension ByteWriter {
     }
 }
 
-/// Names the record in errors about its bytes.
+/// Creates the errors of a ``RaftDecoder``, which name the record being decoded.
 public struct RaftFaults: ByteFaults {
-    /// What is read.
+    /// The record's name, such as "a membership".
     let what: String
 
-    /// Ends early.
+    /// Returns the error for input that ends too early.
     public func truncated(at position: Int, wanted: Int, length: Int) -> RaftCodingError {
         .truncated(what: what, at: position, length: length)
     }
 
-    /// Goes on after its end.
+    /// Returns the error for extra bytes after the record.
     public func trailing(at position: Int, length: Int) -> RaftCodingError {
         .trailing(what: what, at: position, length: length)
     }
 
-    /// A text that is none.
+    /// Returns the error for a string that is not valid UTF-8.
     public func notText(at position: Int) -> RaftCodingError {
         .invalid(what: what, field: "a string", value: "bytes that are not UTF-8")
     }
 }
 
-/// Reads what ``RaftEncoder`` wrote.
+/// The decoder for the output of ``RaftEncoder``.
 public typealias RaftDecoder = ByteReader<RaftFaults>
 
 extension RaftDecoder {
-    /// A reader; `what` names the bytes in errors.
+    /// Creates a decoder; `what` names the record in errors.
     public init(_ bytes: [UInt8], of what: String) {
         self.init(bytes, faults: RaftFaults(what: what))
     }
 
-    /// Reads a truth value; only 0 and 1 are.
+    /// Reads a Boolean, which must be 0 or 1.
     public mutating func bool() throws(RaftCodingError) -> Bool {
         let value = try integer(UInt8.self)
         guard value < 2 else { throw invalid("a boolean", "\(value)") }
         return value == 1
     }
 
-    /// Reads bytes.
+    /// Reads bytes with a 32-bit length.
     public mutating func block() throws(RaftCodingError) -> [UInt8] {
         Array(try take(Int(try integer(UInt32.self))))
     }
 
-    /// Reads a version byte.
+    /// Reads a version byte, and throws unless it is `expected`.
     public mutating func version(_ expected: UInt8) throws(RaftCodingError) {
         let found = try integer(UInt8.self)
         guard found == expected else {
@@ -90,7 +90,7 @@ extension RaftDecoder {
         }
     }
 
-    /// An error for a value outside its range.
+    /// Returns the error for a field with an invalid value.
     public func invalid(_ field: String, _ value: String) -> RaftCodingError {
         .invalid(what: faults.what, field: field, value: value)
     }
@@ -156,7 +156,7 @@ extension Membership {
         return out.bytes
     }
 
-    /// Reads such a payload.
+    /// Decodes the payload of a membership entry.
     public init(decoding bytes: [UInt8]) throws(RaftCodingError) {
         var input = RaftDecoder(bytes, of: "a membership")
         try input.version(Membership.version)
@@ -178,7 +178,7 @@ extension Genesis {
         return out.bytes
     }
 
-    /// Reads such a payload.
+    /// Decodes the payload of a genesis entry.
     public init(decoding bytes: [UInt8]) throws(RaftCodingError) {
         var input = RaftDecoder(bytes, of: "a genesis")
         try input.version(Genesis.version)

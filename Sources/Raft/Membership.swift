@@ -2,31 +2,32 @@ import Model
 
 /// One master of a cluster, as the log records it.
 public struct Member: Sendable, Hashable {
-    /// What a member may do.
+    /// A member's role in the cluster.
     public enum Role: UInt8, Sendable {
-        /// Has a vote.
+        /// Votes and counts towards the quorum.
         case voter = 1
-        /// Gets the log, has no vote yet.
+        /// Receives the log but does not vote.
         case learner = 2
     }
 
-    /// Who it is.
+    /// The member's node id.
     public var id: NodeID
-    /// What it may do.
+    /// Whether the member is a voter or a learner.
     public var role: Role
-    /// `host:port` of its HTTP side as last announced; a hint, never an identity.
+    /// The last announced `host:port` of the member's HTTP server, never used to identify it.
     public var address: String
-    /// Counts announcements of the address, so that an old one does not undo a newer one.
+    /// A counter that keeps a stale address announcement from overwriting a newer one.
     ///
-    /// Of several members recorded at one address, the one with the highest was there last.
+    /// If several members are recorded at one address, the one with the highest version used it
+    /// last.
     public var addressVersion: UInt64
 
-    /// The version of its next announcement; the last one there is stays.
+    /// The version for the next announcement, saturating at the maximum.
     public var nextAddressVersion: UInt64 {
         addressVersion == .max ? .max : addressVersion + 1
     }
 
-    /// A member with these fields.
+    /// Creates a member.
     public init(id: NodeID, role: Role, address: String, addressVersion: UInt64 = 0) {
         self.id = id
         self.role = role
@@ -35,17 +36,17 @@ public struct Member: Sendable, Hashable {
     }
 }
 
-/// The members of a cluster, sorted by id.
+/// The cluster configuration: its voters and learners.
 ///
-/// In effect from the moment its entry is in the log, committed or not (Ongaro's thesis, 4.1).
+/// A membership takes effect when its entry is appended, committed or not (Ongaro's thesis, 4.1).
 public struct Membership: Sendable, Hashable {
-    /// Voters and learners, at most.
+    /// The maximum number of members, including learners.
     public static let limit = 7
 
-    /// Sorted by id, each id once.
+    /// The members, sorted by id.
     public private(set) var members: [Member]
 
-    /// A membership of these members; of several with one id the last counts.
+    /// Creates a membership; if an id is repeated, the last member wins.
     public init(_ members: [Member] = []) {
         self.members = []
         for member in members { set(member) }
@@ -54,22 +55,22 @@ public struct Membership: Sendable, Hashable {
     /// The member with an id.
     public subscript(id: NodeID) -> Member? { members.first { $0.id == id } }
 
-    /// Ids of those with a vote, in order.
+    /// The sorted ids of the voters.
     public var voters: [NodeID] { members.filter { $0.role == .voter }.map(\.id) }
 
-    /// Votes that decide.
+    /// The number of voters that form a majority.
     public var quorum: Int { voters.count / 2 + 1 }
 
     /// Whether a node has a vote.
     public func isVoter(_ id: NodeID) -> Bool { self[id]?.role == .voter }
 
-    /// The member that was found at an address last, of those recorded there.
+    /// Returns the member most recently recorded at an address.
     public func latest(at address: String) -> Member? {
         members.filter { HostPort.same($0.address, address) }
             .max { $0.addressVersion < $1.addressVersion }
     }
 
-    /// What a node's announcement of an address counts at least, for others are recorded there.
+    /// Returns the lowest version that supersedes all other members recorded at `address`.
     func nextAddressVersion(at address: String, besides id: NodeID) -> UInt64 {
         var others = self
         others.remove(id)
@@ -90,34 +91,34 @@ public struct Membership: Sendable, Hashable {
     public mutating func remove(_ id: NodeID) { members.removeAll { $0.id == id } }
 }
 
-/// Which cluster, and since which forced recovery.
+/// A cluster's id and its recovery epoch.
 public struct ClusterIdentity: Sendable, Hashable {
-    /// Random, made once; the topology id.
+    /// The id chosen when the cluster was created.
     public var cluster: ClusterID
-    /// Rises with each forced recovery; a node of a lower epoch stops serving.
+    /// A number that increases with each forced recovery; a node of a lower epoch stops serving.
     public var epoch: UInt64
 
-    /// An identity.
+    /// Creates an identity.
     public init(cluster: ClusterID, epoch: UInt64 = 0) {
         self.cluster = cluster
         self.epoch = epoch
     }
 }
 
-/// Entry 1 of a cluster: written once by each of its first members, the same bytes on each.
+/// The first log entry of a cluster, which every founding member writes identically.
 public struct Genesis: Sendable, Hashable {
     /// The cluster's identity.
     public var identity: ClusterIdentity
-    /// Its first members, all voters.
+    /// The founding members, all voters.
     public var membership: Membership
 
-    /// A genesis.
+    /// Creates a first entry.
     public init(identity: ClusterIdentity, membership: Membership) {
         self.identity = identity
         self.membership = membership
     }
 
-    /// Entry 1, of term 1.
+    /// The log entry, with index 1 and term 1.
     public var entry: Entry {
         Entry(index: 1, term: 1, type: EntryType.genesis.rawValue, payload: encoded)
     }

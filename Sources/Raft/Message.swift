@@ -1,55 +1,57 @@
-/// What one node's core says to another's.
+/// A Raft protocol message.
 ///
-/// Whoever sends it has made durable what it claims; see ``Ready``.
+/// The sender persists the state that a message promises before sending it; see ``Ready``.
 public struct Message: Sendable, Hashable {
-    /// Who says it.
+    /// The sender.
     public var from: NodeID
-    /// To whom.
+    /// The recipient.
     public var to: NodeID
-    /// The sender's term; in ``Body/preVote(lastIndex:lastTerm:)`` and its grant the term that an
-    /// election would be for.
+    /// The sender's term, or the proposed term in a pre-vote request or grant.
     public var term: Term
-    /// What it says.
+    /// The message's type and fields.
     public var body: Body
 
-    /// What can be said.
+    /// The message types.
     public enum Body: Sendable, Hashable {
-        /// Would you vote for me? (thesis, 9.6)
+        /// Asks whether the recipient would grant a vote (Ongaro's thesis, 9.6).
         case preVote(lastIndex: LogIndex, lastTerm: Term)
-        /// Whether it would.
+        /// The response to a pre-vote request.
         case preVoteReply(isGranted: Bool)
-        /// Vote for me.
+        /// The RequestVote request.
         ///
-        /// `isTransfer` when the leader itself asked for the election: a live leader is no reason
-        /// to refuse then.
+        /// `isTransfer` marks a leadership transfer, in which the recipient may vote even though it
+        /// has a live leader.
         case vote(lastIndex: LogIndex, lastTerm: Term, isTransfer: Bool)
-        /// Whether it does.
+        /// The RequestVote response.
         case voteReply(isGranted: Bool)
-        /// Entries that follow `previousIndex`; perhaps none.
+        /// The AppendEntries request, with zero or more entries that follow `previousIndex`.
         case append(
             previousIndex: LogIndex, previousTerm: Term, commit: LogIndex, entries: [Entry])
-        /// The sender's log equals the leader's up to `match`, durably.
+        /// Confirms that the sender's durable log matches the leader's up to `match`.
         case appended(match: LogIndex)
-        /// The entry before those of an append is not there or of another term: `rejected` is its
-        /// index, `hintIndex` and `hintTerm` tell where to go on looking, `heard` is the last
-        /// heartbeat round that had arrived before.
+        /// Rejects an append whose previous entry, at index `rejected`, is missing or has another
+        /// term.
+        ///
+        /// `hintIndex` and `hintTerm` tell the leader where to probe next. `heard` is the last
+        /// heartbeat round that the sender had received.
         case appendRejected(
             rejected: LogIndex, hintIndex: LogIndex, hintTerm: Term, heard: UInt64)
-        /// The leader lives; `sequence` counts its rounds within a term.
+        /// The leader's heartbeat; `sequence` numbers the rounds within a term.
         ///
         /// `commit` never exceeds what the receiver is known to have.
         case heartbeat(commit: LogIndex, sequence: UInt64)
-        /// Answer to that round.
+        /// The response to a heartbeat round.
         case heartbeatReply(sequence: UInt64)
-        /// What the receiver lacks was removed from the log: this in its place.
+        /// The InstallSnapshot request, sent when the entries that the recipient needs were
+        /// compacted.
         case snapshot(Snapshot)
-        /// Start an election at once: the leader hands over (thesis, 3.10).
+        /// Tells the target of a leadership transfer to start an election now (thesis, 3.10).
         case timeoutNow
-        /// The receiver is no member any more since entry `index`.
+        /// Tells the recipient that entry `index` removed it from the cluster.
         case removed(index: LogIndex)
     }
 
-    /// A message.
+    /// Creates a message.
     public init(from: NodeID, to: NodeID, term: Term, body: Body) {
         self.from = from
         self.to = to

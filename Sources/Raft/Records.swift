@@ -1,27 +1,28 @@
-/// A master's identity in its cluster: random, made with its directory, never from an address,
-/// never used again; 0 is nobody.
+/// A master's id, chosen randomly when its directory is created.
+///
+/// It is independent of the address and never reused. 0 means no node.
 public typealias NodeID = UInt64
 
-/// Position in the log, from 1 on; 0 is before the first entry.
+/// A position in the log, starting at 1; 0 precedes the first entry.
 public typealias LogIndex = UInt64
 
-/// A leader's time in office; at most one leader per term.
+/// An election term, which has at most one leader.
 public typealias Term = UInt64
 
 /// One entry of the log.
 public struct Entry: Sendable, Hashable {
-    /// Position, from 1 on, without gaps.
+    /// The entry's position in the log.
     public var index: LogIndex
-    /// Term of the leader that made it; never falls from one entry to the next.
+    /// The term in which the entry was created, which never decreases along the log.
     public var term: Term
-    /// What the payload means; see ``EntryType``.
+    /// The raw ``EntryType`` of the payload.
     ///
     /// A reader that does not know a type must stop, not skip.
     public var type: UInt8
-    /// Bytes, meaningful to the type.
+    /// The entry's data, interpreted according to ``type``.
     public var payload: [UInt8]
 
-    /// An entry with these fields.
+    /// Creates an entry.
     public init(index: LogIndex, term: Term, type: UInt8, payload: [UInt8]) {
         self.index = index
         self.term = term
@@ -30,19 +31,19 @@ public struct Entry: Sendable, Hashable {
     }
 }
 
-/// The types of entries there are.
+/// The types of log entries.
 public enum EntryType: UInt8, Sendable, CaseIterable {
     /// A command of the state machine.
     case command = 1
-    /// Nothing; a leader's first entry.
+    /// The empty entry with which a leader begins its term.
     case noop = 2
-    /// ``Membership/encoded``: who belongs to the cluster from this entry on.
+    /// A configuration change, holding the new ``Membership``.
     case membership = 3
-    /// ``Genesis/encoded``: entry 1 of a cluster, with its identity and first members.
+    /// The cluster's first entry, holding its ``Genesis``.
     case genesis = 4
 }
 
-/// What a node must not forget: the term it is in, whom it voted for there, what is committed.
+/// A node's persistent state apart from the log: term, vote and commit index.
 public struct HardState: Sendable, Hashable {
     /// The newest term the node has seen.
     public var term: Term
@@ -51,7 +52,7 @@ public struct HardState: Sendable, Hashable {
     /// The highest index known to be committed.
     public var commit: LogIndex
 
-    /// A state with these fields.
+    /// Creates a hard state.
     public init(term: Term = 0, vote: NodeID = 0, commit: LogIndex = 0) {
         self.term = term
         self.vote = vote
@@ -59,29 +60,29 @@ public struct HardState: Sendable, Hashable {
     }
 }
 
-/// The state machine and all else that the entries up to an index led to.
+/// The state machine, membership and cluster identity as of a log index.
 public struct Snapshot: Sendable, Hashable {
-    /// Page numbers are below this.
+    /// The exclusive upper bound of page numbers.
     public static let pageNumberLimit: UInt64 = 1 << 48
-    /// Bytes of one page, at most.
+    /// The maximum size of one page, in bytes.
     public static let pageByteLimit = 8 << 20
-    /// Bytes of all pages, at most.
+    /// The maximum total size of the pages, in bytes.
     public static let pagesByteLimit = 1 << 30
 
-    /// The last entry that is part of it.
+    /// The index of the last included entry.
     public var index: LogIndex
-    /// That entry's term.
+    /// The term of the last included entry.
     public var term: Term
-    /// Which cluster it is of, and its epoch.
+    /// The cluster's id and epoch.
     public var identity: ClusterIdentity
     /// The members as of ``index``.
     public var membership: Membership
-    /// The state machine's bytes; their form is its own affair.
+    /// The encoded state machine, opaque to Raft.
     public var state: [UInt8]
     /// The bulk of a large state, by page number; pages are stored and sent one by one.
     public var pages: [UInt64: [UInt8]]
 
-    /// A snapshot with these fields.
+    /// Creates a snapshot.
     public init(
         index: LogIndex, term: Term, identity: ClusterIdentity, membership: Membership,
         state: [UInt8], pages: [UInt64: [UInt8]] = [:]
@@ -99,20 +100,20 @@ public struct Snapshot: Sendable, Hashable {
         pages.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
     }
 
-    /// Bytes of the pages.
+    /// The total size of the pages, in bytes.
     public var pageBytes: Int { pages.values.reduce(0) { $0 + $1.count } }
 }
 
-/// Everything a node had made durable when it started.
+/// The durable state that a node loads at startup.
 public struct LogImage: Sendable, Hashable {
-    /// Term, vote, commit.
+    /// The term, vote and commit index.
     public var hardState: HardState
-    /// What came before the first entry; `nil` when the log begins with entry 1 or is empty.
+    /// The latest snapshot, if any.
     public var snapshot: Snapshot?
-    /// Every entry after the snapshot that is stored, and possibly some that it covers too.
+    /// All stored entries after the snapshot, and possibly some that it covers.
     public var entries: [Entry]
 
-    /// An image with these parts.
+    /// Creates an image.
     public init(
         hardState: HardState = HardState(), snapshot: Snapshot? = nil, entries: [Entry] = []
     ) {
@@ -122,23 +123,22 @@ public struct LogImage: Sendable, Hashable {
     }
 }
 
-/// What is to be made durable together, in this order, in one transaction.
+/// Changes to persist in one transaction, in the order of the fields.
 public struct PersistBatch: Sendable, Hashable {
-    /// Counts batches from 1 on, so that an acknowledgement names one.
+    /// The sequence number, starting at 1, by which the batch is acknowledged.
     public var number: UInt64
-    /// Replaces the log: its entries go, unless one matches the snapshot's index and term, in which
-    /// case those after it stay.
-    public var snapshot: Snapshot?
-    /// Removes this entry and all after it.
+    /// A snapshot that replaces the log.
     ///
-    /// Never a committed one.
+    /// If an entry matches the snapshot's index and term, the entries after it are kept.
+    public var snapshot: Snapshot?
+    /// The index from which to delete entries, always above the commit index.
     public var truncateFrom: LogIndex?
-    /// Follow the last entry without a gap.
+    /// The entries to append, contiguous with the log.
     public var entries: [Entry]
-    /// Replaces the hard state.
+    /// The new hard state, if any.
     public var hardState: HardState?
 
-    /// A batch with these parts.
+    /// Creates a batch.
     public init(
         number: UInt64 = 0, snapshot: Snapshot? = nil, truncateFrom: LogIndex? = nil,
         entries: [Entry] = [], hardState: HardState? = nil
@@ -150,7 +150,7 @@ public struct PersistBatch: Sendable, Hashable {
         self.hardState = hardState
     }
 
-    /// Whether there is nothing in it.
+    /// Whether the batch has no changes.
     public var isEmpty: Bool {
         snapshot == nil && truncateFrom == nil && entries.isEmpty && hardState == nil
     }

@@ -112,7 +112,7 @@ MUTANTS = {
         "guard heard + 9 >= membership.quorum else {"),
     "the question for votes puts off the election": (
         CORE + "RaftCore+Election.swift",
-        "            // Neither the timer nor the hard state knows of it.\n",
+        "            // A pre-vote changes neither the election timer nor the hard state.\n",
         "            resetElectionTimer()\n            leaderHeard = now\n",
         "aPreVotePutsOffNoElection"),
     "a term is forgotten when it starts with nothing": (

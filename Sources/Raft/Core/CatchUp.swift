@@ -1,17 +1,17 @@
-/// Whether a follower keeps up with what its leader has committed.
+/// Tracks whether a follower keeps up with the leader's commit index.
 ///
-/// A follower always trails by an entry or two, so it is judged by how long it takes to store
-/// what was committed at some moment.
+/// A follower always trails by an entry or two, so the measure is the time it takes to reach a
+/// sampled commit index.
 struct CatchUp: Sendable {
     private var target: (index: LogIndex, since: Milliseconds)?
     private var metLastTarget = false
 
-    /// The leader has committed up to `index`.
+    /// Takes the leader's commit index as the next target, unless a target is pending.
     mutating func aim(at index: LogIndex, now: Milliseconds) {
         if target == nil { target = (index, now) }
     }
 
-    /// Committed entries are durable here up to `index`.
+    /// Records that committed entries are durable on this node up to `index`.
     mutating func reached(_ index: LogIndex, now: Milliseconds) {
         guard let target, index >= target.index else { return }
         metLastTarget = now - target.since < RaftTiming.stall

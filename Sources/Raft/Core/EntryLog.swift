@@ -1,11 +1,11 @@
-/// The log in memory: the entries after the last compaction, and what precedes them.
+/// The in-memory log, which holds the entries since the last compaction.
 struct EntryLog: Sendable {
-    /// Index and term of the entry before the first one here; zeros at the log's beginning.
+    /// The index and term of the entry before the first one held; 0 if nothing was compacted.
     private(set) var baseIndex: LogIndex
     private(set) var baseTerm: Term
     /// `entries[i].index == baseIndex + 1 + i`.
     private var entries: [Entry] = []
-    /// Running totals of the entries' costs: at the base, then after each entry.
+    /// The prefix sums of `Entry.cost`, with one element for the base and one for each entry.
     private var totals = [0]
 
     init(baseIndex: LogIndex = 0, baseTerm: Term = 0) {
@@ -28,7 +28,7 @@ struct EntryLog: Sendable {
         return entries[Int(index - baseIndex) - 1]
     }
 
-    /// The entries from one index through another, as far as they are here.
+    /// Returns the entries in a closed range, clamped to the log.
     func slice(_ from: LogIndex, through last: LogIndex) -> ArraySlice<Entry> {
         let from = max(from, baseIndex + 1)
         let last = min(last, lastIndex)
@@ -36,12 +36,13 @@ struct EntryLog: Sendable {
         return entries[Int(from - baseIndex) - 1..<Int(last - baseIndex)]
     }
 
-    /// What the entries after one index and through another cost, as far as they are here.
+    /// Returns the total cost of the entries after `start` through `last`, clamped to the log.
     func cost(after start: LogIndex, through last: LogIndex) -> Int {
         total(through: max(start, last)) - total(through: start)
     }
 
-    /// The first index at which the entries after `start` cost at least so much, else the last one.
+    /// Returns the first index at which the entries after `start` cost at least `bytes`, or else
+    /// the last index.
     func firstIndex(costing bytes: Int, after start: LogIndex) -> LogIndex {
         var (low, high) = (min(start, lastIndex), lastIndex)
         while low < high {
@@ -59,7 +60,7 @@ struct EntryLog: Sendable {
         totals[Int(min(max(index, baseIndex), lastIndex) - baseIndex)]
     }
 
-    /// Adds an entry; its index must be the next.
+    /// Appends an entry, whose index must be `lastIndex + 1`.
     mutating func append(_ entry: Entry) {
         precondition(entry.index == lastIndex + 1, "an entry that leaves a gap in the log")
         entries.append(entry)
@@ -74,7 +75,7 @@ struct EntryLog: Sendable {
         totals.removeLast(count)
     }
 
-    /// Forgets the entries up to an index, which becomes the base.
+    /// Discards the entries through `index`, which becomes the base.
     mutating func compact(to index: LogIndex) {
         guard index > baseIndex, let term = term(at: index) else { return }
         entries.removeFirst(Int(index - baseIndex))
@@ -83,10 +84,10 @@ struct EntryLog: Sendable {
         baseTerm = term
     }
 
-    /// The last index up to `hint` whose term is not above `term`.
+    /// Returns the last index up to `hint` whose term is at most `term`.
     ///
-    /// Terms never fall, so both sides of a divergence skip whole terms with it. Before the base
-    /// nothing is known: then `hint` itself.
+    /// Leader and follower use this to skip whole terms when searching for the point where their
+    /// logs diverge. If the search reaches compacted entries, the result is `min(hint, baseIndex)`.
     func lastIndex(upTo hint: LogIndex, withTermUpTo term: Term) -> LogIndex {
         guard hint > baseIndex, baseTerm <= term else { return min(hint, baseIndex) }
         var low = baseIndex
@@ -102,17 +103,18 @@ struct EntryLog: Sendable {
         return low
     }
 
-    /// Whether a log that ends like that holds all that this one does (paper, 5.4.1).
+    /// Returns whether a log with this last entry is at least as up-to-date as this log (Raft
+    /// paper, 5.4.1).
     func isCovered(byLastIndex index: LogIndex, lastTerm term: Term) -> Bool {
         term > lastTerm || term == lastTerm && index >= lastIndex
     }
 }
 
 extension Entry {
-    /// What it counts for in limits: its bytes and about what surrounds them.
+    /// The size counted against limits: the payload plus an estimated overhead.
     var cost: Int { payload.count + 32 }
 
-    /// Its type; one that is unknown stops the node.
+    /// Returns the entry's type, or throws if it is unknown, which halts the node.
     func knownType() throws(RaftCodingError) -> EntryType {
         guard let known = EntryType(rawValue: type) else {
             throw .invalid(what: "entry \(index)", field: "type", value: "\(type)")

@@ -1,4 +1,4 @@
-/// SplitMix64 (Steele, Lea, Flood 2014): small, and the same numbers for the same seed everywhere.
+/// The SplitMix64 generator (Steele, Lea, Flood 2014), which is reproducible on every platform.
 struct SplitMix64: Sendable, RandomNumberGenerator {
     private var state: UInt64
 
@@ -12,7 +12,7 @@ struct SplitMix64: Sendable, RandomNumberGenerator {
         return mixed ^ mixed >> 31
     }
 
-    /// A number from `low` up to, but without, `high`; `low` when there is none.
+    /// Returns a random number in `low..<high`, or `low` if the range is empty.
     mutating func number(from low: UInt64, to high: UInt64) -> UInt64 {
         guard high > low else { return low }
         return low + next() % (high - low)

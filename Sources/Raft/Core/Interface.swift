@@ -1,7 +1,7 @@
-/// Milliseconds of a clock that never goes back; only differences mean something.
+/// A duration, or a reading of a monotonic clock, in milliseconds.
 public typealias Milliseconds = UInt64
 
-/// Times and limits of a core.
+/// The timeouts and limits of a ``RaftCore``.
 public struct RaftSettings: Sendable, Hashable {
     /// The election timeout unless another is configured.
     public static let defaultTimeout: Milliseconds = 300
@@ -10,28 +10,29 @@ public struct RaftSettings: Sendable, Hashable {
 
     /// Time between two heartbeats of a leader.
     public var heartbeat = RaftSettings.defaultHeartbeat
-    /// A follower that hears nothing waits between this and twice this for an election; a leader
-    /// that hears from no quorum for this long steps down.
+    /// The minimum election timeout, which grows with measured delays; see ``RaftTiming``.
     ///
-    /// It is the lower bound: see ``RaftTiming``.
+    /// A follower starts an election after one to two timeouts without contact. A leader steps down
+    /// after one timeout without contact with a quorum.
     public var electionTimeout = RaftSettings.defaultTimeout
-    /// The longest write or round trip that timeouts follow; 0 keeps them fixed.
+    /// The cap on the measured write and round-trip times that extend timeouts; 0 keeps timeouts
+    /// fixed.
     public var delayLimit: Milliseconds = 5000
     /// Time between two calls of ``RaftCore/tick(now:)``.
     public var tick: Milliseconds = 10
-    /// Bytes of entries in one append.
+    /// The maximum size of the entries in one append message.
     public var appendBytes = 1 << 20
-    /// Entries in one append.
+    /// The maximum number of entries in one append message.
     public var appendEntries = 128
-    /// Appends on their way to one follower.
+    /// The maximum number of unacknowledged appends per follower.
     public var appendsInFlight = 64
-    /// Bytes of entries a leader holds that are not committed; the no-op always fits.
+    /// The size of uncommitted entries above which a leader refuses commands.
     public var uncommittedBytes = 8 << 20
-    /// Entries that stay in the log behind the last applied one.
+    /// The number of applied entries that compaction retains.
     public var keptEntries = 8192
-    /// Entries more than that after which the log is compacted.
+    /// The number of applied entries beyond ``keptEntries`` that triggers compaction.
     public var compactionInterval = 4096
-    /// Bytes of applied entries that stay in the log; it is compacted at twice as many.
+    /// The size of the applied entries that compaction retains; twice this size triggers it.
     public var keptBytes = 16 << 20
     /// Bytes of entries that are applied in one step, so that a backlog does not hold up heartbeats.
     public var applyBytes = 256 << 10
@@ -41,53 +42,53 @@ public struct RaftSettings: Sendable, Hashable {
     /// The defaults.
     public init() {}
 
-    /// For waits that do not detect a leader's failure, which a long timeout must not prolong.
+    /// The election timeout capped at its default, for waits that do not detect leader failure.
     var shortTimeout: Milliseconds { min(electionTimeout, RaftSettings.defaultTimeout) }
 }
 
-/// What a node is in its term.
+/// A node's role in its current term.
 public enum RaftRole: Sendable, Hashable {
     case follower, preCandidate, candidate, leader
 }
 
-/// Why a proposal was not taken; nothing of it will ever take effect.
+/// The reason why a proposal was refused; a refused proposal never takes effect.
 public enum ProposalRefusal: Error, Sendable, Hashable {
-    /// Another node leads, if that is known.
+    /// This node is not the leader; `leader` is the current one, if known.
     case notLeader(leader: NodeID?)
-    /// Leadership is being handed over.
+    /// A leadership transfer is in progress.
     case transferring
-    /// Too many bytes wait for a majority.
+    /// The uncommitted entries have reached their size limit.
     case overloaded
-    /// Another membership change is under way, or this leader has committed nothing yet.
+    /// Another membership change is pending, or the leader has not committed an entry in its term.
     case changeUnderWay
-    /// The change makes no sense: a member that is not there, an eighth, the last voter.
+    /// The change is invalid, such as removing the last voter or exceeding the member limit.
     case invalidChange(String)
 }
 
-/// One change of the membership; one at a time.
+/// A membership change, of which only one may be pending at a time.
 public enum MembershipChange: Sendable, Hashable {
-    /// A node that gets the log, and becomes a voter by ``promote(_:)``.
+    /// Adds a non-voting member, which ``promote(_:)`` later makes a voter.
     case addLearner(id: NodeID, address: String)
-    /// A learner that has caught up gets a vote.
+    /// Makes a learner that has caught up a voter.
     case promote(NodeID)
-    /// A member leaves.
+    /// Removes a member.
     case remove(NodeID)
-    /// A member leaves, and a node that answers at its address becomes a learner in its place.
+    /// Removes a member, and adds the new node at its address as a learner.
     case replace(NodeID, with: NodeID, address: String)
-    /// A member is reached elsewhere; an announcement older than the recorded one is refused.
+    /// Changes a member's address; `version` must be newer than the recorded one.
     case readdress(id: NodeID, address: String, version: UInt64)
 }
 
-/// What a core wants done since it was last asked.
+/// The work that the core has accumulated since the last call of ``RaftCore/ready()``.
 ///
-/// The order law: nothing in ``sendAfterPersist`` leaves before ``persist`` (and every earlier
-/// batch) is durable; what is in ``send`` may leave at once.
+/// The driver must hold back ``sendAfterPersist`` until ``persist`` and all earlier batches are
+/// durable.
 public struct Ready: Sendable, Hashable {
-    /// To be made durable; acknowledged with ``RaftCore/persisted(_:now:)``.
+    /// The batch to write, and then acknowledge with ``RaftCore/persisted(_:now:)``.
     public var persist: PersistBatch?
-    /// May leave at once.
+    /// The messages that may be sent immediately.
     public var send: [Message] = []
-    /// Leaves when the batch is durable; at once when there is no batch and none is outstanding.
+    /// The messages to send once all batches issued so far are durable.
     public var sendAfterPersist: [Message] = []
     /// A snapshot to install in the state machine, before ``apply``.
     public var install: Snapshot?
@@ -103,13 +104,13 @@ public struct Ready: Sendable, Hashable {
     /// Whether leader, term, role or membership changed.
     public var isStatusChanged = false
 
-    /// Nothing to do.
+    /// Creates an empty value.
     public init() {}
 
-    /// Equal in all parts.
+    /// Compares all fields.
     public static func == (a: Ready, b: Ready) -> Bool { a.hashed == b.hashed }
 
-    /// Hashes all parts.
+    /// Hashes all fields.
     public func hash(into hasher: inout Hasher) { hasher.combine(hashed) }
 
     private var hashed: Hashed {
@@ -130,61 +131,62 @@ public struct Ready: Sendable, Hashable {
     }
 }
 
-/// What others may know of a node.
+/// A point-in-time view of a ``RaftCore``.
 public struct RaftStatus: Sendable, Hashable {
-    /// Whose status it is.
+    /// The node's id.
     public var id: NodeID
-    /// What it is in its term.
+    /// The node's role.
     public var role: RaftRole
-    /// The newest term it has seen.
+    /// The current term.
     public var term: Term
-    /// Whether the term began because a leader gave up: another is about to lead.
+    /// Whether the term began with a leadership transfer.
     public var isHandover = false
-    /// Whoever leads this term, if known.
+    /// The leader of the current term, if known.
     public var leader: NodeID?
-    /// In a handover, before anybody leads: whom this node has voted for.
+    /// The candidate that this node voted for in a leadership transfer, until a leader is known.
     public var successor: NodeID?
-    /// Known to be committed; applied; in the log; in the log and on disk.
+    /// The indexes of the last committed, applied, appended and persisted entries.
     public var commit, applied, lastIndex, durableIndex: LogIndex
-    /// `nil` for a node that belongs to no cluster yet.
+    /// The cluster's id and epoch, or `nil` if the node belongs to no cluster yet.
     public var identity: ClusterIdentity?
-    /// The newest members in the log, committed or not.
+    /// The latest membership in the log, committed or not.
     public var membership: Membership
-    /// The index of the entry that made ``membership``; a snapshot's, if that brought it.
+    /// The index of the entry or snapshot that set ``membership``.
     public var membershipIndex: LogIndex
-    /// Whether this leader has committed an entry of its own term: then it may serve.
+    /// Whether this node is the leader and has committed an entry in its term, and so may serve.
     public var hasCommittedInTerm: Bool
-    /// The index that removed this node from its cluster.
+    /// The index of the entry that removed this node from its cluster, if any.
     public var removedAt: LogIndex?
-    /// On a leader: what each other member has, and when it was last heard of.
+    /// The progress of the other members; empty unless this node is the leader.
     public var progress: [Progress]
     /// Measured delays and the timeouts in effect.
     public var timing = RaftTiming()
-    /// Whether it stores what its leader commits, without falling behind; true for a leader.
+    /// Whether this node keeps up with the leader's commit index; always true for a leader.
     public var isCurrent = false
     /// Whether this leader hands over because a quorum of the others writes much faster.
     public var isOutpaced = false
 
     /// One follower, as its leader sees it.
     public struct Progress: Sendable, Hashable {
-        /// Which member.
+        /// The follower's id.
         public var id: NodeID
-        /// It holds the log up to here, durably.
+        /// The highest index known to be durably replicated on the follower.
         public var match: LogIndex
-        /// When it was heard of last, in this leader's term; `nil` for never.
+        /// When the follower last responded in this term, or `nil` if it has not.
         public var lastHeard: Milliseconds?
-        /// Was heard of within an election's time.
+        /// Whether the follower has responded within ``RaftTiming/responseTimeout``.
         public var isAlive = false
-        /// Holds everything that is committed, and is heard of.
+        /// Whether the follower is alive and has all committed entries.
         public var isCaughtUp: Bool
-        /// Has denied entries that it had acknowledged: a disk that lies, or a restored backup.
+        /// Whether the follower has lost entries that it had acknowledged.
         ///
-        /// It should be removed and come back with a new id.
+        /// The cause is a restored backup or a disk that ignores syncs. The member should be
+        /// removed and rejoin with a new id.
         public var hasRegressed = false
-        /// Answers heartbeats, but has stored none of the entries it lacks for seconds.
+        /// Whether the follower responds to heartbeats but lags, and has not advanced for seconds.
         public var isStalled = false
 
-        /// The state of a member.
+        /// Creates a follower's progress.
         public init(id: NodeID, match: LogIndex, lastHeard: Milliseconds?, isCaughtUp: Bool) {
             self.id = id
             self.match = match

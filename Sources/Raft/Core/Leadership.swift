@@ -1,49 +1,50 @@
-/// What only a leader keeps.
+/// The volatile state of a leader, reset after every election.
 struct Leadership: Sendable {
     /// The other members, sorted by id.
     var peers: [Peer] = []
     /// The first entry of this leader's term.
     var termStart: LogIndex = 0
-    /// What uncommitted entries cost.
+    /// The total `Entry.cost` of the uncommitted entries.
     var uncommittedBytes = 0
     var heartbeatDue: Milliseconds = 0
-    /// Heartbeats leave at the default interval, if the configured one is longer.
+    /// Whether the heartbeat interval is capped at its default; see `hurryHeartbeats`.
     var isHurried = false
-    /// Until then the first answers may be on their way, and silence is no reason to step down.
+    /// The end of the grace period in which a new leader does not step down for lack of responses.
     var quorumDue: Milliseconds = 0
-    /// When uncommitted entries were added; of those of one millisecond, the first.
+    /// The append times of uncommitted entries, at most one per millisecond, for measuring commit
+    /// latency.
     var proposed: [(index: LogIndex, at: Milliseconds)] = []
-    /// The others commit much faster than this node writes.
+    /// Whether the followers commit entries much faster than this node writes them.
     var isOutpaced = false
 
-    /// Heartbeat rounds that no quorum has answered yet, and when they were sent.
+    /// The heartbeat rounds that a quorum has yet to acknowledge, with their send times.
     var rounds: [(sequence: UInt64, sent: Milliseconds)] = []
-    /// The newest round.
+    /// The number of the latest heartbeat round.
     var sequence: UInt64 = 0
-    /// The newest round that a quorum has answered.
+    /// The latest round that a quorum has acknowledged.
     var confirmed: UInt64 = 0
-    /// Earlier rounds were sent before a pause, and say nothing about the network.
+    /// The first round since the last process pause; earlier rounds are not valid latency samples.
     var measuredFrom: UInt64 = 0
 
     var transfer: Transfer?
-    /// Members that leave with entries that are not committed yet.
+    /// The members to notify once the entry that removes them is committed.
     var leaving: [(id: NodeID, index: LogIndex)] = []
 
-    /// A handing over that is under way.
+    /// A leadership transfer in progress.
     struct Transfer: Sendable {
         var target: NodeID
         var deadline: Milliseconds
         var isOffered: Bool
     }
 
-    /// Unanswered rounds that are remembered.
+    /// The maximum number of unacknowledged rounds tracked.
     static let roundLimit = 64
-    /// Every so many rounds an append goes along, even if it carries nothing.
+    /// The number of heartbeat rounds after which an append is sent even if it is empty.
     static let roundsPerAppend: UInt64 = 4
 
     func position(of id: NodeID) -> Int? { peers.firstIndex { $0.id == id } }
 
-    /// The peers become those of a membership; those that stay keep what is known of them.
+    /// Updates `peers` to match a membership, keeping the progress of the remaining members.
     mutating func follow(
         _ membership: Membership, as id: NodeID, next: LogIndex, now: Milliseconds
     ) {
@@ -52,7 +53,7 @@ struct Leadership: Sendable {
         }
     }
 
-    /// A value that a quorum reaches.
+    /// Returns the highest value that a quorum has reached.
     static func quorum<Value: Comparable>(_ values: [Value], of membership: Membership) -> Value? {
         guard values.count >= membership.quorum else { return nil }
         return values.sorted(by: >)[membership.quorum - 1]
@@ -63,7 +64,9 @@ struct Leadership: Sendable {
         uncommittedBytes = max(uncommittedBytes, 0)
     }
 
-    /// A quorum has answered a round; returns when it was sent, unless a pause lies between.
+    /// Records that a quorum has acknowledged a round.
+    ///
+    /// Returns the round's send time if it is a new, valid latency sample.
     mutating func confirm(_ round: UInt64) -> Milliseconds? {
         guard round > confirmed else { return nil }
         confirmed = round

@@ -1,31 +1,31 @@
-/// Who belonged to the cluster from which index on, as far back as the log in memory.
+/// The successive memberships over the range of the in-memory log.
 struct MembershipHistory: Sendable {
-    /// A membership and the entry that made it; after a snapshot, the snapshot's index.
+    /// A membership and the index of the entry or snapshot that set it.
     struct Record: Sendable, Hashable {
         var index: LogIndex
         var identity: ClusterIdentity?
         var membership: Membership
     }
 
-    /// Rising indexes; never empty, the first one is what precedes the log.
+    /// The records in index order; never empty, because the first describes the log's base.
     private(set) var records: [Record]
 
     init(_ base: Record = Record(index: 0, identity: nil, membership: Membership())) {
         records = [base]
     }
 
-    /// The one in effect: committed or not.
+    /// The membership in effect, committed or not.
     var latest: Record { records[records.count - 1] }
 
-    /// The one before ``latest``.
+    /// The membership before ``latest``.
     var previous: Record? { records.count > 1 ? records[records.count - 2] : nil }
 
-    /// The one that held at an index.
+    /// Returns the membership that was in effect at `index`.
     func asOf(_ index: LogIndex) -> Record {
         records.last { $0.index <= index } ?? records[0]
     }
 
-    /// What an entry makes of it; `nil` for entries that leave it alone.
+    /// Returns the membership that an entry sets, or `nil` if it sets none.
     func record(for entry: Entry) throws(RaftCodingError) -> Record? {
         switch try entry.knownType() {
         case .command, .noop: return nil
@@ -42,12 +42,12 @@ struct MembershipHistory: Sendable {
 
     mutating func append(_ record: Record) { records.append(record) }
 
-    /// Takes back what entries from an index on had changed.
+    /// Reverts the changes made at or after `index`.
     mutating func truncate(from index: LogIndex) {
         while records.count > 1, latest.index >= index { records.removeLast() }
     }
 
-    /// Forgets what held only before an index.
+    /// Discards the records that were superseded at or before `index`.
     mutating func compact(to index: LogIndex) {
         guard let keep = records.lastIndex(where: { $0.index <= index }) else { return }
         records.removeFirst(keep)

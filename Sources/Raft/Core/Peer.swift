@@ -1,38 +1,38 @@
-/// Another member, as its leader sees it.
+/// The leader's replication state for one follower.
 struct Peer: Sendable {
     /// How entries are sent.
     enum Flow: Sendable, Hashable {
-        /// One append at a time, until one fits.
+        /// One append at a time, until the follower accepts one.
         case probe
-        /// Appends one after the other, ahead of their answers.
+        /// Appends are pipelined without waiting for responses.
         case replicate
-        /// None: it needs a snapshot first.
+        /// No appends, because the follower needs a snapshot first.
         case snapshot
     }
 
     let id: NodeID
-    /// The last index it is known to have, durably.
+    /// The highest index known to be durably replicated on the follower.
     var match: LogIndex = 0
     /// The next index to send.
     var next: LogIndex
     var flow = Flow.probe
-    /// Probing: an append is on its way.
+    /// Whether an append is in flight in the `probe` state.
     var isProbeSent = false
-    /// Replicating: the last indexes of the appends on their way, rising.
+    /// The last index of each append in flight in the `replicate` state, in ascending order.
     var inFlight: [LogIndex] = []
-    /// An append is due even if it carries nothing.
+    /// Whether to send an append even if there are no new entries.
     var isAppendDue = false
-    /// The commit index it was told, as far as it could use it.
+    /// The commit index last sent, capped at the last index of that append.
     var toldCommit: LogIndex = 0
-    /// When it was asked for a snapshot.
+    /// When a snapshot was last requested or sent for the follower.
     var snapshotSince: Milliseconds = 0
-    /// When it was heard of last, at first when it came to be watched.
+    /// When the follower last responded; initially, when tracking began.
     var alive: Milliseconds
-    /// When it last stored an entry, lacked none or was down.
+    /// The last time at which the follower advanced, was up to date or was down; detects stalls.
     var advancedAt: Milliseconds
-    /// Whether it was heard of at all.
+    /// Whether the follower has responded in this term.
     var isHeard = false
-    /// The last heartbeat round it answered.
+    /// The last heartbeat round that the follower acknowledged.
     var sequence: UInt64 = 0
     /// The heartbeat round at which ``match`` became known.
     var matchedIn: UInt64 = 0
@@ -52,8 +52,9 @@ struct Peer: Sendable {
         inFlight = []
     }
 
-    /// It holds everything up to `index`; `base` is where the leader's log begins, `round` the last
-    /// heartbeat that was sent.
+    /// Handles a successful append up to `index`.
+    ///
+    /// `base` is the base index of the leader's log, and `round` the last heartbeat round sent.
     mutating func acknowledged(_ index: LogIndex, base: LogIndex, round: UInt64) {
         guard index >= match else { return }
         if index > match { matchedIn = round }
@@ -78,13 +79,15 @@ struct Peer: Sendable {
         }
     }
 
-    /// It refused an append after `rejected`; `retry` is the index after which to try again, `heard`
-    /// the last heartbeat that had reached it.
+    /// Handles the rejection of an append whose previous index was `rejected`.
+    ///
+    /// `retry` is the previous index to try next, and `heard` the last heartbeat round that the
+    /// follower had received.
     mutating func refused(_ rejected: LogIndex, retry: LogIndex, heard: UInt64) {
         guard flow != .snapshot else { return }
         if rejected <= match {
-            // What it has acknowledged it cannot lack: a late answer, unless it knows of a heartbeat
-            // that was sent after the acknowledgement had come.
+            // A rejection of acknowledged entries is normally a delayed message. But if it cites a
+            // heartbeat sent after the acknowledgement arrived, the follower has lost entries.
             guard heard > matchedIn else { return }
             hasRegressed = true
             match = 0

@@ -1,23 +1,23 @@
-/// What storage was given, what it has acknowledged, and what it is still to be given.
+/// Tracks which changes to the log and hard state are unsubmitted, being written, or durable.
 struct Persistence: Sendable {
-    /// A batch that storage has and has not acknowledged.
+    /// A batch that was submitted to storage and is not acknowledged yet.
     struct Outstanding: Sendable {
         var number: UInt64
-        /// Where the log ended with this batch.
+        /// The log's last index as of this batch.
         var lastIndex: LogIndex
         var lastTerm: Term
         var hardState: HardState
-        /// The first index that it removes; 0 when a snapshot replaces all.
+        /// The first index that the batch truncates, or 0 if its snapshot replaces the log.
         var removesFrom: LogIndex?
         var snapshot: Snapshot?
         var since: Milliseconds
     }
 
     private(set) var outstanding: [Outstanding] = []
-    /// Everything in the log up to here is on disk and no batch under way removes it.
+    /// The highest index that is on disk and that no pending batch removes.
     private(set) var durableIndex: LogIndex
     private(set) var durableHardState: HardState
-    /// The last index that storage was given.
+    /// The last index submitted to storage.
     private var handedIndex: LogIndex
     private var handedHardState: HardState
     private var truncateFrom: LogIndex?
@@ -33,13 +33,13 @@ struct Persistence: Sendable {
         handedHardState = hardState
     }
 
-    /// When the oldest batch under way was given to storage.
+    /// When the oldest outstanding batch was submitted.
     var oldestSince: Milliseconds? { outstanding.first?.since }
 
     /// When storage began its current write; time in its queue does not count.
     var busySince: Milliseconds? { oldestSince.map { max($0, lastWriteAt) } }
 
-    /// The log was cut.
+    /// Records that the in-memory log was truncated from `index`.
     mutating func truncated(from index: LogIndex) {
         durableIndex = min(durableIndex, index - 1)
         guard index <= handedIndex else { return }
@@ -47,7 +47,7 @@ struct Persistence: Sendable {
         handedIndex = index - 1
     }
 
-    /// A snapshot replaced the log.
+    /// Records that a snapshot replaced the in-memory log.
     mutating func replaced(by snapshot: Snapshot) {
         self.snapshot = snapshot
         truncateFrom = nil
@@ -55,10 +55,10 @@ struct Persistence: Sendable {
         durableIndex = 0
     }
 
-    /// The next batch, if there is something that must be on disk.
+    /// Returns the next batch to write, if any.
     ///
-    /// A commit index alone is not: it goes along with the next batch. With `isProbe` the hard
-    /// state is written in any case.
+    /// A new commit index alone does not cause a write; it is included in the next batch. `isProbe`
+    /// forces a write of the hard state, to measure the disk.
     mutating func next(
         log: EntryLog, hardState: HardState, isProbe: Bool, now: Milliseconds
     ) -> PersistBatch? {
@@ -83,10 +83,10 @@ struct Persistence: Sendable {
         return batch
     }
 
-    /// Storage acknowledges a batch and all before it; returns a snapshot that is durable now.
+    /// Marks a batch and all earlier ones as durable, and returns any snapshot that became durable.
     ///
-    /// A batch vouches for its entries only as far as nothing later removes them: the same index,
-    /// even with the same term, may be on its way out and back in (the ABA of acknowledgements).
+    /// Entries that a later batch truncates do not count as durable, even if the log has the same
+    /// index and term again (the ABA problem).
     mutating func acknowledge(_ number: UInt64, log: EntryLog, now: Milliseconds) -> Snapshot? {
         guard let position = outstanding.lastIndex(where: { $0.number <= number }),
             number <= lastNumber
@@ -111,7 +111,7 @@ struct Persistence: Sendable {
         return limit >= (installed?.index ?? 0) ? installed : nil
     }
 
-    /// Time in which nobody could acknowledge does not count.
+    /// Moves the timestamps forward, so that a process pause does not count as disk latency.
     mutating func shift(by gap: Milliseconds, now: Milliseconds) {
         lastWriteAt = min(lastWriteAt + gap, now)
         for position in outstanding.indices {

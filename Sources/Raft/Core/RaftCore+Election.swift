@@ -1,9 +1,11 @@
 extension RaftCore {
-    /// Whether this node has a vote, or had one until a change that is not committed and may be
-    /// taken back: without it nobody might be able to lead.
+    /// Whether this node may start an election.
     ///
-    /// For the same reason a learner may that a candidate counts as a voter and that holds more
-    /// than it. None of them counts itself.
+    /// Besides voters, two kinds of nodes may, because they could be the only electable ones.
+    /// Neither counts its own vote.
+    ///
+    /// - A former voter whose removal is not committed yet.
+    /// - A learner that was asked for a pre-vote by a node with a less up-to-date log.
     var mayCampaign: Bool {
         guard removedAt == nil, history.latest.identity?.epoch ?? 0 >= epoch else { return false }
         if history.latest.membership.isVoter(id) || isCalledUpon { return true }
@@ -11,16 +13,18 @@ extension RaftCore {
         return history.previous?.membership.isVoter(id) ?? false
     }
 
-    /// Whether this node owes its leader, or one from before its start, not to help another: a
-    /// returning node does not depose a leader that works.
+    /// Returns whether to refuse a candidate because this node has a live leader or has just
+    /// restarted.
+    ///
+    /// This keeps a rejoining node from deposing a working leader.
     func isLoyal(against candidate: NodeID) -> Bool {
         if role == .leader || now < votesHeldUntil { return true }
         guard let leader, leader != candidate else { return false }
         return now - leaderHeard < settings.electionTimeout
     }
 
-    /// Whether a node that asks for votes is no member as of what this node knows to be committed,
-    /// and knows no more itself.
+    /// Returns whether a candidate was removed: it is in neither the committed nor the latest
+    /// membership, and its log is behind this node's.
     func isStranger(_ node: NodeID, lastIndex: LogIndex, lastTerm: Term) -> Bool {
         let committed = history.asOf(commit)
         return committed.index > 0 && committed.membership[node] == nil
@@ -32,14 +36,14 @@ extension RaftCore {
         reply(.removed(index: history.asOf(commit).index), to: node)
     }
 
-    /// Whether this node has voted and its disk does not have the vote yet.
+    /// Whether this node has cast a vote that is not durable yet.
     var isVotePending: Bool {
         let durable = persistence.durableHardState
         return vote != 0 && (durable.term != term || durable.vote != vote)
     }
 
     mutating func electionTimedOut() {
-        // With a disk that hangs no vote request would ever leave.
+        // Do not campaign on a stalled disk, because vote requests wait for a write.
         let isStuck = persistence.oldestSince.map { now - $0 >= electionTimeout } ?? false
         guard mayCampaign, !isStuck, !isVotePending else {
             leader = nil
@@ -53,10 +57,10 @@ extension RaftCore {
         if role == .preCandidate { lapsedVotes = votes }
     }
 
-    /// A vote of this term has arrived.
+    /// Handles a vote granted in the current term.
     ///
-    /// One from a slow disk still counts after the election has timed out: another election
-    /// would only have to wait for that disk again.
+    /// A vote delayed by a slow disk still counts after the election has timed out, since a new
+    /// election would wait for the same disk.
     mutating func voteGranted(by voter: NodeID) {
         if role == .preCandidate, let votes = lapsedVotes {
             (role, granted, lapsedVotes) = (.candidate, votes, nil)
@@ -64,7 +68,8 @@ extension RaftCore {
         if role == .candidate { recordVote(of: voter) }
     }
 
-    /// Asks whether an election would be won, without disturbing anybody (thesis, 9.6).
+    /// Starts a pre-vote, which tests whether this node could win without raising any node's term
+    /// (Ongaro's thesis, 9.6).
     mutating func preCampaign() {
         become(.preCandidate, term: term, leader: nil)
         recordVote(of: id)
@@ -75,7 +80,7 @@ extension RaftCore {
         }
     }
 
-    /// Stands for election in a new term; its own vote counts when it is durable.
+    /// Starts an election in a new term; this node's own vote counts once it is durable.
     mutating func campaign(isTransfer: Bool) {
         become(.candidate, term: term + 1, leader: nil)
         isHandover = isTransfer
@@ -87,7 +92,7 @@ extension RaftCore {
         }
     }
 
-    /// A vote for this node; only those of voters count, its own too.
+    /// Counts a voter's vote or pre-vote, and moves to the next role when there is a quorum.
     mutating func recordVote(of voter: NodeID) {
         let membership = history.latest.membership
         if membership.isVoter(voter), !granted.contains(voter) { granted.append(voter) }
@@ -108,9 +113,9 @@ extension RaftCore {
         if role == .leader { hurryHeartbeats() }
         let isFree =
             message.term > term || vote == message.from || vote == 0 && leader == nil
-        // While its vote is being written an election is under way, which a new one would undo.
+        // A pending vote means that an election is in progress, which a new one would disrupt.
         if isRecent, isFree, !isVotePending, !isLoyal(against: message.from) {
-            // Neither the timer nor the hard state knows of it.
+            // A pre-vote changes neither the election timer nor the hard state.
             send(.preVoteReply(isGranted: true), to: message.from, term: message.term)
         } else {
             let isLearner = history.latest.membership[id]?.role == .learner
@@ -143,7 +148,7 @@ extension RaftCore {
         sendAfterPersist(.voteReply(isGranted: true), to: message.from)
     }
 
-    /// The leader hands over to this node.
+    /// Handles `timeoutNow` by starting the election of a leadership transfer.
     mutating func askedToTakeOver(from node: NodeID) {
         guard role == .follower, leader == node, removedAt == nil,
             history.latest.membership.isVoter(id)
@@ -151,8 +156,8 @@ extension RaftCore {
         campaign(isTransfer: true)
     }
 
-    /// The leader's socket was closed and could not be opened again: do not wait for its silence
-    /// to last, ask for votes in 20 to 100 ms.
+    /// Reports that the leader's process has exited, so that an election starts in 20 to 100 ms
+    /// instead of after the timeout.
     public mutating func leaderGone(_ id: NodeID, now: Milliseconds) {
         advance(now)
         guard role == .follower, leader == id else { return }
@@ -161,8 +166,8 @@ extension RaftCore {
         electionDeadline = min(electionDeadline, self.now + random.number(from: 20, to: 101))
     }
 
-    /// A member says that this node was removed: it stops campaigning, unless it knows of a later
-    /// membership that it is part of.
+    /// Handles a removal notice by no longer campaigning, unless this node has a membership at
+    /// least as recent.
     mutating func wasRemoved(at index: LogIndex) {
         let latest = history.latest
         guard role != .leader, latest.index > 0, index > latest.index else { return }
@@ -170,7 +175,7 @@ extension RaftCore {
         become(.follower, term: term, leader: nil)
     }
 
-    /// Looks through the memberships committed after `old` for this node's removal or return.
+    /// Updates `removedAt` from the memberships committed after index `old`.
     mutating func noteRemoval(from old: LogIndex) {
         var wasMember = history.asOf(old).membership[id] != nil
         for record in history.records where record.index > old && record.index <= commit {

@@ -7,7 +7,8 @@ extension RaftCore {
         let (lastIndex, isOverflow) = previousIndex.addingReportingOverflow(
             LogIndex(entries.count))
         guard !isOverflow else { return }
-        // What is committed is the same everywhere; before the log's base nothing else is known.
+        // Committed entries always match and may have been compacted, so the consistency check
+        // skips them.
         if previousIndex >= self.commit, log.term(at: previousIndex) != previousTerm {
             let hint = log.lastIndex(
                 upTo: min(previousIndex, log.lastIndex), withTermUpTo: previousTerm)
@@ -30,12 +31,13 @@ extension RaftCore {
             try take(entry)
         }
         leaderMatch = max(leaderMatch, lastIndex)
-        // Entries beyond those of this message may be of another leader.
+        // Entries beyond this message may be from another leader and must not be committed.
         setCommit(min(commit, lastIndex))
         acknowledge(max(lastIndex, min(self.commit, leaderMatch)), to: leader)
     }
 
-    /// Entries follow one another, of terms that do not fall.
+    /// Checks that the entries are contiguous, have known types, and have valid, nondecreasing
+    /// terms.
     private func check(
         _ entries: [Entry], after index: LogIndex, _ term: Term, from leader: NodeID
     ) throws(RaftCodingError) {
@@ -55,7 +57,8 @@ extension RaftCore {
         }
     }
 
-    /// Entry 1 is where two clusters would differ without their terms telling.
+    /// Compares genesis entries by content, since those of two clusters have the same index and
+    /// term.
     private func checkSame(_ known: Entry, _ entry: Entry) throws(RaftCodingError) {
         guard entry.type != EntryType.genesis.rawValue || known == entry else {
             throw .invalid(
@@ -106,14 +109,14 @@ extension RaftCore {
             return
         }
         if log.term(at: snapshot.index) == snapshot.term {
-            // All of it is here: the log goes on, its tail stays.
+            // The log already contains the snapshot's last entry, so keep the log.
             leaderMatch = max(leaderMatch, snapshot.index)
             setCommit(snapshot.index)
             acknowledge(snapshot.index, to: leader)
             return
         }
-        // The leader repeats a snapshot that is not acknowledged soon. If each replaced the one
-        // being written, a slow disk would never finish any.
+        // The leader resends a snapshot that is not acknowledged soon. Ignore it while another is
+        // being written, or a slow disk would never finish one.
         guard !persistence.outstanding.contains(where: { $0.snapshot != nil }) else { return }
         let wasMember = history.asOf(commit).membership[id] != nil
         log = EntryLog(baseIndex: snapshot.index, baseTerm: snapshot.term)
@@ -133,7 +136,7 @@ extension RaftCore {
         acknowledge(snapshot.index, to: leader)
     }
 
-    /// Entries up to here are committed.
+    /// Advances the commit index.
     mutating func setCommit(_ index: LogIndex) {
         guard index > commit else { return }
         let old = commit

@@ -2,11 +2,13 @@ extension RaftCore {
     /// Whether this leader has committed an entry of its own term, and so knows what is committed.
     var hasCommittedInTerm: Bool { role == .leader && commit >= leadership.termStart }
 
-    /// Takes office: the empty entry of the new term commits all before it (paper, 5.4.2).
+    /// Becomes leader and appends a no-op, which commits the entries of earlier terms (Raft paper,
+    /// 5.4.2).
     mutating func lead() {
         become(.leader, term: term, leader: id)
         leadership = Leadership()
-        // The votes took a round trip and a write of a quorum, as a commit does.
+        // The election is a first sample of commit latency: both take a round trip and a write by a
+        // quorum.
         delays.commit.record(now - votedAt, now: now)
         leadership.quorumDue = now + 2 * delays.commit.value
         leadership.follow(
@@ -59,21 +61,22 @@ extension RaftCore {
         if now >= leadership.heartbeatDue { startRound() }
     }
 
-    /// A learner that had to take office hands over as soon as what it held is committed.
+    /// If the leader is a learner, transfers leadership to a voter once its entries are committed.
     private mutating func giveUpToVoter() {
         guard history.latest.membership[id]?.role == .learner, hasCommittedInTerm,
             leadership.transfer == nil
         else { return }
-        // Refused while no voter has caught up: it is tried again with the next tick.
+        // The transfer is refused until a voter has caught up, and retried at the next tick.
         try? transfer(to: nil, now: now)
     }
 
-    /// A leader whose disk is much slower than the others' hands over; `false` when it has
-    /// stepped down.
+    /// Gives up leadership if this node's disk is much slower than the followers'.
     ///
-    /// Its heartbeats do not wait for the disk, so without this it would stay the leader of a
-    /// cluster that it cannot serve. The others are faster only if they have committed, without
-    /// it, what it is still writing; otherwise a successor would wait for the same disks.
+    /// Heartbeats do not wait for the disk, so a leader that cannot serve would otherwise stay
+    /// leader. The followers count as faster only if they have committed an entry that this node is
+    /// still writing; otherwise a successor would wait for the same disks.
+    ///
+    /// - Returns: `false` if this node has stepped down.
     private mutating func checkDisk() -> Bool {
         guard leadership.transfer == nil else { return true }
         let waited = persistence.oldestSince.map { now - $0 } ?? 0
@@ -86,15 +89,16 @@ extension RaftCore {
         return false
     }
 
-    /// A member has missed heartbeats: it may run with a shorter timeout than this leader's
-    /// interval allows, as during an upgrade.
+    /// Caps the heartbeat interval at its default after a member has timed out.
+    ///
+    /// The member's timeout may be too short for this leader's interval, as during an upgrade.
     mutating func hurryHeartbeats() {
         guard !leadership.isHurried else { return }
         leadership.isHurried = true
         leadership.heartbeatDue = min(leadership.heartbeatDue, now + RaftSettings.defaultHeartbeat)
     }
 
-    /// Sends heartbeats to all; answers of a quorum prove that there is no newer leader.
+    /// Sends a round of heartbeats; responses from a quorum prove that there is no newer leader.
     mutating func startRound() {
         leadership.sequence += 1
         let longest = leadership.isHurried ? RaftSettings.defaultHeartbeat : settings.heartbeat
@@ -102,8 +106,8 @@ extension RaftCore {
         leadership.rounds.append((sequence: leadership.sequence, sent: now))
         if leadership.rounds.count > Leadership.roundLimit { leadership.rounds.removeFirst() }
         for position in leadership.peers.indices {
-            // One that was restarted has forgotten how far its log is known to equal this one, and
-            // so cannot use the commit index of a heartbeat: now and then it is shown.
+            // A restarted follower does not know how far its log matches, so it cannot use a
+            // heartbeat's commit index. A periodic append restores that knowledge.
             if leadership.sequence % Leadership.roundsPerAppend == 0 {
                 leadership.peers[position].isAppendDue = true
             }
@@ -115,7 +119,7 @@ extension RaftCore {
         confirmRounds()
     }
 
-    /// A member has answered.
+    /// Handles a follower's response to an append or heartbeat.
     mutating func answered(_ message: Message) {
         guard let position = leadership.position(of: message.from) else { return }
         leadership.peers[position].alive = now
@@ -133,7 +137,7 @@ extension RaftCore {
     }
 
     private mutating func appended(_ position: Int, match: LogIndex) {
-        // What the leader does not have nobody can have from it.
+        // A valid match index cannot exceed the leader's log.
         guard match <= log.lastIndex else { return }
         if match > leadership.peers[position].match { leadership.peers[position].advancedAt = now }
         leadership.peers[position].acknowledged(
@@ -146,7 +150,7 @@ extension RaftCore {
         guard sequence <= leadership.sequence else { return }
         var peer = leadership.peers[position]
         peer.sequence = max(peer.sequence, sequence)
-        // It lives: what was lost on the way is sent again, a full window opens by one.
+        // Appends may have been lost, so allow a resend and free one slot of a full window.
         peer.isProbeSent = false
         if peer.flow == .replicate {
             if peer.inFlight.count >= settings.appendsInFlight { peer.inFlight.removeFirst() }
@@ -166,10 +170,10 @@ extension RaftCore {
         }
     }
 
-    /// Commits what a quorum holds durably; only entries of this term are counted (paper, 5.4.2).
+    /// Commits the highest entry of this term that a quorum has stored (Raft paper, 5.4.2).
     ///
-    /// What a disk holds that has lost entries before is not believed to be durable, as long as the
-    /// others that live can do without it: a cluster that stands still could not even remove it.
+    /// A follower that has lost entries before is counted only if the other live voters are no
+    /// quorum. Without that exception, the cluster could not even commit the follower's removal.
     mutating func advanceCommit() {
         let membership = history.latest.membership
         let voters = leadership.peers.filter { membership.isVoter($0.id) }
@@ -192,7 +196,8 @@ extension RaftCore {
         if membership[id] == nil, history.latest.index <= commit { leave() }
     }
 
-    /// The leader's own removal is committed: the others learn of it, the best of them takes over.
+    /// Steps down after this leader's own removal is committed, and asks the best successor to
+    /// campaign.
     private mutating func leave() {
         pump()
         let best = bestSuccessor()
@@ -200,7 +205,7 @@ extension RaftCore {
         become(.follower, term: term, leader: nil)
     }
 
-    /// The voter that holds most and is heard of.
+    /// Returns the live voter with the highest match index, skipping any that has lost entries.
     func bestSuccessor() -> NodeID? {
         let membership = history.latest.membership
         var best: Peer?
@@ -211,7 +216,7 @@ extension RaftCore {
         return best?.id
     }
 
-    /// The membership in the log has changed under this leader.
+    /// Updates the leader's state after it has appended a membership change.
     mutating func membershipChanged() {
         let membership = history.latest.membership
         leadership.follow(membership, as: id, next: log.lastIndex + 1, now: now)

@@ -1,12 +1,12 @@
 extension RaftCore {
-    /// So many elections nobody can have missed: a term further on is made up, and would leave too
-    /// few for the next ones.
+    /// The smallest term increase that is ignored as implausible, so that a bad message cannot
+    /// exhaust the range of terms.
     static let termLeap: Term = 1 << 32
 
-    /// A message has arrived.
+    /// Handles a message from another node.
     ///
-    /// - Throws: An entry of an unknown type, a membership or genesis that cannot be read, or a
-    ///   message that no correct cluster sends: the node must halt.
+    /// - Throws: If an entry cannot be decoded or the message violates the protocol. The node must
+    ///   then halt.
     public mutating func receive(
         _ message: Message, now: Milliseconds
     ) throws(RaftCodingError) {
@@ -28,7 +28,7 @@ extension RaftCore {
         try dispatch(message)
     }
 
-    /// Answers of nodes that are no members count for nothing, whatever term they name.
+    /// Returns `false` for responses from non-members, which are ignored regardless of their term.
     private func isWorthReading(_ message: Message) -> Bool {
         switch message.body {
         case .preVoteReply, .voteReply, .appended, .appendRejected, .heartbeatReply:
@@ -37,11 +37,11 @@ extension RaftCore {
         }
     }
 
-    /// A message of a newer term: whether it is to be looked at any further.
+    /// Adopts a message's newer term where appropriate, and returns whether to process the message.
     private mutating func newerTerm(_ message: Message) -> Bool {
         switch message.body {
         case .preVote, .preVoteReply(isGranted: true):
-            // The term is one that may come to be.
+            // A pre-vote carries a proposed term, which must not be adopted.
             return true
         case .vote(let lastIndex, let lastTerm, let isTransfer):
             if isStranger(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
@@ -59,8 +59,8 @@ extension RaftCore {
         return true
     }
 
-    /// A message of an older term: its sender is told of the newer one, or it would stay behind for
-    /// ever, a leader whom this node cannot follow.
+    /// Responds to a request from an older term with the current term, so that a stale leader or
+    /// candidate steps down.
     private mutating func answerOlderTerm(_ message: Message) {
         switch message.body {
         case .append, .heartbeat, .snapshot:
@@ -117,17 +117,17 @@ extension RaftCore {
 
     // MARK: Sending
 
-    /// May leave at once.
+    /// Queues a message that does not wait for the disk.
     mutating func send(_ body: Message.Body, to peer: NodeID, term: Term? = nil) {
         out.send.append(Message(from: id, to: peer, term: term ?? self.term, body: body))
     }
 
-    /// Leaves when everything that this node has taken up is durable.
+    /// Queues a message to be sent once all current state is durable.
     mutating func sendAfterPersist(_ body: Message.Body, to peer: NodeID) {
         out.afterPersist.append(Message(from: id, to: peer, term: term, body: body))
     }
 
-    /// Says no more than that this node is in its term: leaves as soon as that is durable.
+    /// Queues a response that only needs the current term to be durable.
     mutating func reply(_ body: Message.Body, to peer: NodeID) {
         if persistence.durableHardState.term == term {
             send(body, to: peer)
@@ -136,7 +136,7 @@ extension RaftCore {
         }
     }
 
-    /// Says that the log equals the leader's up to an index, as soon as that is durable.
+    /// Acknowledges the entries up to `match` once they are durable.
     mutating func acknowledge(_ match: LogIndex, to leader: NodeID) {
         if match <= persistence.durableIndex {
             reply(.appended(match: match), to: leader)
@@ -171,7 +171,8 @@ extension RaftCore {
         resetElectionTimer()
     }
 
-    /// A message that only the leader of this term sends.
+    /// Accepts the sender as leader and resets the election timer; throws if the term has another
+    /// leader.
     private mutating func followLeader(_ message: Message) throws(RaftCodingError) {
         guard role != .leader, leader == nil || leader == message.from else {
             throw .invalid(

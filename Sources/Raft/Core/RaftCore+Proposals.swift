@@ -1,12 +1,14 @@
 extension RaftCore {
-    /// Proposes a command; whoever waits for it is answered when an entry of this index *and* term
-    /// is applied: another term there means that it is lost.
+    /// Appends a command and returns its position in the log.
+    ///
+    /// The command has succeeded when an entry with this index *and* term is applied. Another term
+    /// at this index means that the command was lost.
     public mutating func propose(
         _ payload: [UInt8], now: Milliseconds
     ) throws(ProposalRefusal) -> (index: LogIndex, term: Term) {
         advance(now)
         try requireOffice()
-        // One that is bigger than the limit passes when nothing else waits.
+        // An oversized command is accepted if there are no uncommitted entries.
         let cost = payload.count + 32
         guard
             leadership.uncommittedBytes == 0
@@ -21,11 +23,11 @@ extension RaftCore {
         guard leadership.transfer == nil else { throw .transferring }
     }
 
-    /// Proposes a change of the membership, which is in effect at once and taken back if the entry
-    /// is lost.
+    /// Proposes a membership change, which takes effect immediately and is reverted if its entry is
+    /// truncated.
     ///
-    /// Only one at a time, and only after an entry of this leader's term is committed: else the
-    /// quorums of two leaders' changes of one membership might not meet.
+    /// The previous change and an entry of this term must be committed first. Otherwise two leaders
+    /// could create memberships whose quorums do not overlap.
     public mutating func change(
         _ change: MembershipChange, now: Milliseconds
     ) throws(ProposalRefusal) -> (index: LogIndex, term: Term) {
@@ -62,7 +64,7 @@ extension RaftCore {
             membership.set(
                 Member(id: id, role: .learner, address: address, addressVersion: version))
         case .replace(let gone, let id, let address):
-            // one vote less, and one member without a vote
+            // This is safe as a single change, because it affects at most one voter.
             let rest = try changed(old, by: .remove(gone))
             return try changed(rest, by: .addLearner(id: id, address: address))
         case .promote(let id):
@@ -95,10 +97,11 @@ extension RaftCore {
         return membership
     }
 
-    // MARK: Handing over
+    // MARK: Leadership transfer
 
-    /// Hands leadership to a voter, by default to the one that holds most; until it has taken over
-    /// or ``RaftTiming/transferTimeout`` has passed, nothing can be proposed.
+    /// Transfers leadership to a voter, by default the most up-to-date one.
+    ///
+    /// Proposals are refused until the target takes over or ``RaftTiming/transferTimeout`` passes.
     public mutating func transfer(to target: NodeID?, now: Milliseconds) throws(ProposalRefusal) {
         advance(now)
         try requireOffice()
@@ -117,7 +120,7 @@ extension RaftCore {
         offerElection()
     }
 
-    /// The target of a transfer holds everything: it may start.
+    /// Sends `timeoutNow` to the transfer's target once it has the whole log.
     mutating func offerElection() {
         guard let transfer = leadership.transfer, !transfer.isOffered,
             let peer = leadership.peers.first(where: { $0.id == transfer.target }),

@@ -1,5 +1,5 @@
 extension RaftCore {
-    /// What of the status a change is reported of.
+    /// The status fields whose change sets ``Ready/isStatusChanged``.
     struct Shown: Sendable, Hashable {
         var role: RaftRole
         var term: Term
@@ -10,7 +10,7 @@ extension RaftCore {
         var regressed: [NodeID]
     }
 
-    /// What is to be done now; `nil` when there is nothing.
+    /// Returns and clears the pending work, or returns `nil` if there is none.
     public mutating func ready() -> Ready? {
         if role == .leader { pump() }
         var ready = Ready()
@@ -45,7 +45,7 @@ extension RaftCore {
         return ready == Ready() ? nil : ready
     }
 
-    /// Where the log may be cut; asked for once per interval.
+    /// Returns the index to compact to, if enough entries were applied since the last request.
     private mutating func compaction() -> LogIndex? {
         let kept = LogIndex(max(settings.keptEntries, 0))
         var target = appliedIndex - min(appliedIndex, kept)

@@ -1,8 +1,8 @@
 extension RaftCore {
-    /// Messages to one follower in one go, at most.
+    /// The maximum number of messages to one follower per call of `pump`.
     private static let pumpLimit = 1024
 
-    /// Sends each follower what it lacks, as far as its window allows.
+    /// Sends each follower its missing entries, as far as its in-flight window allows.
     mutating func pump() {
         for position in leadership.peers.indices {
             var peer = leadership.peers[position]
@@ -12,7 +12,7 @@ extension RaftCore {
         }
     }
 
-    /// Sends a follower one append; `false` when nothing more can or need be sent.
+    /// Sends a follower at most one append, and returns whether another may follow.
     private mutating func sendNext(to peer: inout Peer) -> Bool {
         guard peer.flow != .snapshot else { return false }
         guard let previousTerm = log.term(at: peer.next - 1) else {
@@ -51,7 +51,8 @@ extension RaftCore {
         peer.toldCommit = min(commit, previous + LogIndex(entries.count))
     }
 
-    /// As many entries as one append carries; one at least, if there is one.
+    /// Returns the entries from `index` that fit in one append; the first may exceed the size
+    /// limit.
     private func portion(from index: LogIndex) -> [Entry] {
         var entries: [Entry] = []
         var bytes = 0
@@ -65,9 +66,7 @@ extension RaftCore {
         return entries
     }
 
-    /// What the follower lacks is no longer in the log.
-    ///
-    /// One that is silent waits until it is heard.
+    /// Asks the driver for a snapshot for a live follower whose next entries were compacted.
     private mutating func requestSnapshot(for peer: inout Peer) {
         guard peer.isHeard, isAlive(peer) else { return }
         peer.flow = .snapshot
@@ -75,8 +74,8 @@ extension RaftCore {
         out.wantSnapshot.append(peer.id)
     }
 
-    /// Sends a follower a snapshot that ``makeSnapshot(index:state:pages:)`` has made, after
-    /// ``Ready/wantSnapshot`` named it.
+    /// Sends a snapshot from ``makeSnapshot(index:state:pages:)`` to a follower listed in
+    /// ``Ready/wantSnapshot``.
     public mutating func send(_ snapshot: Snapshot, to peer: NodeID) {
         guard role == .leader, let position = leadership.position(of: peer),
             leadership.peers[position].flow == .snapshot, snapshot.index >= log.baseIndex
@@ -85,7 +84,7 @@ extension RaftCore {
         send(.snapshot(snapshot), to: peer)
     }
 
-    /// Messages to a node were dropped: it is probed for what it has.
+    /// Reports that messages to a follower were dropped, so that the leader probes its log again.
     public mutating func unreachable(_ id: NodeID) {
         guard role == .leader, let position = leadership.position(of: id) else { return }
         leadership.peers[position].probe()

@@ -1,14 +1,16 @@
-/// Raft (Ongaro, Ousterhout 2014; Ongaro's thesis): elections, the replicated log, its members.
+/// The Raft algorithm: leader election, log replication and membership changes (Ongaro and
+/// Ousterhout 2014; Ongaro's thesis).
 ///
-/// Pure: no clock, no I/O, no task, no lock; the same calls lead to the same results, everywhere.
-/// What is to be done is asked for with ``ready()`` after each call or group of calls.
+/// The core is deterministic and has no clock, I/O or locks. Its owner, the driver, passes in
+/// messages and the time, and then carries out the work that ``ready()`` returns.
 public struct RaftCore: Sendable {
     let id: NodeID
     let settings: RaftSettings
-    /// That of the cluster this node belongs to now; what entries of an earlier one say of votes is over.
+    /// The cluster's recovery epoch; a membership from an earlier epoch does not let this node
+    /// campaign.
     let epoch: UInt64
     var random: SplitMix64
-    /// The newest time any call brought.
+    /// The latest time passed to any call.
     var now: Milliseconds
     var lastTick: Milliseconds
 
@@ -22,31 +24,31 @@ public struct RaftCore: Sendable {
 
     var role = RaftRole.follower
     var leader: NodeID?
-    /// When the leader was heard of last.
+    /// When the last message from the leader arrived.
     var leaderHeard: Milliseconds = 0
     var electionDeadline: Milliseconds = 0
-    /// A restarted node waits for its leader's heartbeat before it helps to depose it.
+    /// The time until which a restarted node refuses votes, to give the leader time to reach it.
     var votesHeldUntil: Milliseconds = 0
-    /// Whether a leader that gave up had this term begun.
+    /// Whether this term began with a leadership transfer.
     var isHandover = false
-    /// Those who grant this election or the question for it, each once.
+    /// The voters that have granted the current vote or pre-vote.
     var granted: [NodeID] = []
-    /// As a pre-candidate whose election timed out: the votes it had by then in this term.
+    /// The votes of this term's timed-out election, kept in case a late vote completes the quorum.
     var lapsedVotes: [NodeID]?
-    /// When this node's own vote became durable, and its vote requests left.
+    /// When this node's own vote became durable and its vote requests were sent.
     var votedAt: Milliseconds = 0
     var catchUp = CatchUp()
-    /// As a follower: up to here the log is known to equal the leader's.
+    /// On a follower, the highest index known to match the leader's log.
     var leaderMatch: LogIndex = 0
-    /// As a follower: the last heartbeat round of this term's leader that arrived.
+    /// On a follower, the last heartbeat round received in this term.
     var heardRound: UInt64 = 0
     var removedAt: LogIndex?
-    /// As a learner: nobody else can lead as far as is known; until a leader is heard of.
+    /// Whether this learner may campaign until a leader is known; see `mayCampaign`.
     var isCalledUpon = false
 
     var leadership = Leadership()
 
-    /// Entries given to the state machine, and those it has taken.
+    /// The last index handed to the state machine; `appliedIndex` is the last one it confirmed.
     var applying: LogIndex
     var appliedIndex: LogIndex
     /// A durable snapshot that the state machine is to install.
@@ -56,26 +58,25 @@ public struct RaftCore: Sendable {
     var out = Outbox()
     var shown: Shown?
 
-    /// What has gathered for the next ``ready()``.
+    /// The output accumulated for the next ``ready()``.
     struct Outbox: Sendable {
         var send: [Message] = []
         var afterPersist: [Message] = []
         var wantSnapshot: [NodeID] = []
     }
 
-    /// A core that goes on from what is durable.
+    /// Creates a core from the node's durable state.
     ///
-    /// An empty image is a node that is being joined to a cluster: it never campaigns. A lone voter
-    /// campaigns at once. The driver has put `image.snapshot` into the state machine; if that is
-    /// further on, it says so with ``applied(_:)``.
+    /// A joining node has an empty image and does not campaign. A sole voter campaigns immediately.
+    /// The driver must have loaded `image.snapshot` into the state machine, and calls
+    /// ``applied(_:)`` if the state machine is ahead of it.
     ///
     /// - Parameters:
-    ///   - epoch: The one that the node's directory names. After a forced recovery an emptied node is filled
-    ///     with the whole log, and until it holds the entry that began this epoch it never campaigns.
-    ///   - seed: Feeds the generator of election timeouts.
+    ///   - epoch: The epoch stored in the node's directory. A node emptied by a forced recovery does
+    ///     not campaign until it has received the entry that began this epoch.
+    ///   - seed: The seed for randomized election timeouts.
     ///   - now: The present time.
-    /// - Throws: A membership or genesis entry that cannot be read, an unknown type of entry, or a
-    ///   log that does not hang together.
+    /// - Throws: If an entry cannot be decoded or the log is inconsistent.
     public init(
         id: NodeID, image: LogImage, epoch: UInt64 = 0, settings: RaftSettings = RaftSettings(),
         seed: UInt64, now: Milliseconds
@@ -108,7 +109,8 @@ public struct RaftCore: Sendable {
         if isAlone, mayCampaign { campaign(isTransfer: false) }
     }
 
-    /// The log and its memberships; entries that the snapshot covers stay for followers that lag.
+    /// Rebuilds the log and its memberships, keeping entries that the snapshot covers for lagging
+    /// followers.
     private static func restore(
         _ image: LogImage
     ) throws(RaftCodingError) -> (EntryLog, MembershipHistory) {
@@ -149,7 +151,7 @@ public struct RaftCore: Sendable {
         return (log, history)
     }
 
-    /// Time has passed.
+    /// Advances the election and heartbeat timers.
     public mutating func tick(now: Milliseconds) {
         advance(now)
         lastTick = self.now
@@ -160,10 +162,11 @@ public struct RaftCore: Sendable {
         }
     }
 
-    /// The caller has been away for more than two ticks: of the time it was away one tick counts.
+    /// Reports that the driver did not run for more than two ticks; the timers count the gap as one
+    /// tick.
     ///
-    /// To be called before what arrived meanwhile is given to ``receive(_:now:)``, and before
-    /// ``tick(now:)``.
+    /// Call it before ``tick(now:)``, and before passing the messages that arrived meanwhile to
+    /// ``receive(_:now:)``.
     public mutating func pause(now: Milliseconds) {
         advance(now)
         let away = self.now - lastTick
@@ -178,7 +181,7 @@ public struct RaftCore: Sendable {
         persistence.shift(by: gap, now: self.now)
     }
 
-    /// Storage has made a batch durable, and all before it.
+    /// Records that a batch and all earlier ones are durable.
     public mutating func persisted(_ batch: UInt64, now: Milliseconds) {
         advance(now)
         let (busySince, wasVoting) = (persistence.busySince, isVotePending)
@@ -187,7 +190,7 @@ public struct RaftCore: Sendable {
         }
         if let busySince, !wasJustPaused { delays.sync.record(self.now - busySince, now: self.now) }
         if wasVoting, !isVotePending, leader == nil {
-            // Only now do the others hear of the vote.
+            // The vote is sent only now, so the election timer starts here.
             votedAt = self.now
             resetElectionTimer()
         }
@@ -198,10 +201,10 @@ public struct RaftCore: Sendable {
         if role == .leader { advanceCommit() }
     }
 
-    /// The state machine has applied up to an index.
+    /// Records that the state machine has applied the entries up to `index`.
     ///
-    /// Right after the start this may be more than the core has given it: what it has applied
-    /// before was committed.
+    /// At startup `index` may exceed the commit index. The commit index then advances, since only
+    /// committed entries are ever applied.
     public mutating func applied(_ index: LogIndex) {
         let index = min(index, log.lastIndex)
         appliedIndex = max(appliedIndex, index)
@@ -209,8 +212,10 @@ public struct RaftCore: Sendable {
         if index > commit { setCommit(index) }
     }
 
-    /// Around the state machine's bytes: term, identity and members as of `index`, which must be
-    /// applied and still in the log; otherwise `nil`.
+    /// Returns a snapshot of the encoded state, with the term, identity and membership as of
+    /// `index`.
+    ///
+    /// Returns `nil` unless `index` is applied and still in the log.
     public func makeSnapshot(
         index: LogIndex, state: [UInt8], pages: [UInt64: [UInt8]] = [:]
     ) -> Snapshot? {
@@ -222,20 +227,20 @@ public struct RaftCore: Sendable {
             state: state, pages: pages)
     }
 
-    /// A snapshot at this index or a later one is durable: entries up to here may be forgotten.
+    /// Discards the entries up to `index`, which a durable snapshot must cover.
     public mutating func compacted(to index: LogIndex) {
         let index = min(index, appliedIndex)
         log.compact(to: index)
         history.compact(to: index)
     }
 
-    /// The term that this node leads.
+    /// The current term if this node is the leader, otherwise `nil`.
     public var ledTerm: Term? { role == .leader ? term : nil }
 
-    /// Whether an entry of the present term is known to be committed here: its leader can serve.
+    /// Whether an entry of the current term is known to be committed, so that the leader can serve.
     public var isTermSettled: Bool { log.term(at: commit) == term }
 
-    /// What others may know.
+    /// The node's current status.
     public var status: RaftStatus {
         let latest = history.latest
         let isLeader = role == .leader

@@ -1,8 +1,8 @@
-/// What a node has measured of its disk and network, and the timeouts that follow from it.
+/// A node's measured disk and network latencies, and the timeouts derived from them.
 public struct RaftTiming: Sendable, Hashable {
     /// A log write that takes this long is reported as slow.
     public static let slowWrite: Milliseconds = 250
-    /// A disk or a follower that stores nothing for this long, although it has to, is stalled.
+    /// The time without progress after which a busy disk or a lagging follower counts as stalled.
     public static let stall: Milliseconds = 5000
 
     /// The slowest recent write of this node's log.
@@ -11,26 +11,26 @@ public struct RaftTiming: Sendable, Hashable {
     public var pendingWrite: Milliseconds = 0
     /// The slowest recent round trip to a quorum; on a follower, half the lateness of heartbeats.
     public var network: Milliseconds = 0
-    /// The slowest recent commit, on a leader and until its successor is known.
+    /// The slowest recent commit while this node was leader; reset when a new leader is known.
     public var commit: Milliseconds = 0
     /// A leader that is silent for this long, or hears from no quorum, is replaced.
     public var electionTimeout = RaftSettings.defaultTimeout
     /// A member that is silent for this long counts as down.
     public var responseTimeout = RaftSettings.defaultTimeout
 
-    /// Nothing measured, and the default timeouts.
+    /// Creates a value with no measurements and the default timeouts.
     public init() {}
 
     /// Whether the log's disk is slow enough to tell the operator.
     public var isDiskSlow: Bool { max(sync, pendingWrite) >= RaftTiming.slowWrite }
 
-    /// Whether the log's disk does not finish a write.
+    /// Whether the current log write has been pending for at least ``stall``.
     public var isDiskStalled: Bool { pendingWrite >= RaftTiming.stall }
 
     /// The time a successor has to take over: it stores the last entries, then its vote.
     public var transferTimeout: Milliseconds { responseTimeout + 3 * commit }
 
-    /// What to add to a wait for an election or a few commits; 0 on fast disks and networks.
+    /// The time to add to a wait for an election or a few commits; 0 on fast disks and networks.
     ///
     /// An election and the first commit take three writes in a row, and one more may be queued.
     public var extraWait: Milliseconds {
@@ -39,9 +39,9 @@ public struct RaftTiming: Sendable, Hashable {
     }
 }
 
-/// The largest recent sample of a duration: it rises at once and falls by halves.
+/// The peak of recent latency samples, which rises immediately and decays by halving.
 ///
-/// It falls only when samples arrive, since an idle disk is not known to be faster.
+/// It decays only when samples arrive, since an idle disk is not known to be faster.
 struct RecentPeak: Sendable {
     private(set) var value: Milliseconds = 0
     private var changedAt: Milliseconds = 0
@@ -66,18 +66,18 @@ struct RecentPeak: Sendable {
 /// The measurements behind a node's timeouts.
 struct Delays: Sendable {
     var sync, network, commit: RecentPeak
-    /// Elections in a row that this node stood for without result.
+    /// The number of this node's consecutive elections that timed out.
     var failedElections = 0
-    /// When the node last came back from a pause; what spans one says nothing about the network.
+    /// When the process last resumed from a pause; samples that span a pause are discarded.
     var resumedAt: Milliseconds = 0
 
-    /// A caller that is away for longer was paused; below that it was only late.
+    /// The gap between ticks above which the process counts as paused.
     static let pause: Milliseconds = 100
-    /// An idle disk that was slow is measured again this often.
+    /// The interval between test writes to an idle disk that was slow.
     static let probeInterval: Milliseconds = 3000
-    /// Any other idle disk is written to this often, so that one that hangs is noticed.
+    /// The interval between test writes to any other idle disk, which detect a hang.
     static let idleProbeInterval: Milliseconds = 10_000
-    /// The wait between elections doubles at most this often.
+    /// The maximum number of times that the wait between elections doubles.
     static let backoffLimit = 3
 
     init(limit: Milliseconds) {
@@ -88,7 +88,7 @@ struct Delays: Sendable {
 }
 
 extension RaftCore {
-    /// What is measured now, and the timeouts in effect.
+    /// The current measurements and the timeouts in effect.
     public var timing: RaftTiming {
         var timing = RaftTiming()
         timing.sync = delays.sync.value
@@ -100,26 +100,28 @@ extension RaftCore {
         return timing
     }
 
-    /// Room for a queued write, a write and a round trip.
+    /// A timeout that allows for a queued write, a write and a round trip.
     private var measuredTimeout: Milliseconds { 3 * (delays.sync.value + delays.network.value) }
 
     var electionTimeout: Milliseconds { max(settings.electionTimeout, measuredTimeout) }
 
     /// The wait between elections while no leader is known.
     ///
-    /// A long configured timeout protects a leader. Here there is none to protect.
+    /// A long configured timeout only serves to keep a leader stable, so it does not apply here.
     var retryTimeout: Milliseconds {
         let timeout = max(settings.shortTimeout, measuredTimeout)
         return max(timeout, min(timeout << delays.failedElections, 3 * settings.delayLimit))
     }
 
-    /// Answers to heartbeats do not wait for a disk, so only the network counts.
+    /// The silence after which a member counts as down.
+    ///
+    /// Heartbeat responses do not wait for a disk, so only network latency extends it.
     var responseTimeout: Milliseconds {
         let configured = min(settings.electionTimeout, max(1000, 3 * settings.heartbeat))
         return max(configured, 3 * delays.network.value)
     }
 
-    /// Whether the caller was paused and has not said so yet.
+    /// Whether the process was paused and the driver has not called `pause` yet.
     var wasJustPaused: Bool { now - lastTick > Delays.pause + settings.tick }
 
     /// Whether to write the hard state again, only to see if the disk has recovered or hangs.
@@ -131,11 +133,11 @@ extension RaftCore {
             ? idle >= Delays.probeInterval : idle >= Delays.idleProbeInterval && log.lastIndex > 0
     }
 
-    /// The leader is heard again: a network that delays heartbeats gets a longer timeout.
+    /// Samples the lateness of the leader's message, so that a slow network extends the timeout.
     mutating func measureHeartbeatGap() {
         guard leaderHeard > delays.resumedAt, !wasJustPaused else { return }
         let gap = now - leaderHeard
-        // After the timeout has passed the leader is forgotten, so an outage is never a sample.
+        // An outage is never sampled, because the election timeout clears the leader first.
         delays.network.record((gap - min(gap, settings.heartbeat)) / 2, now: now)
     }
 }
