@@ -1,51 +1,51 @@
 public import Raft
 
-/// Where a node stands, as of its driver's last turn.
+/// The status that a ``RaftNode`` publishes to other threads.
 public struct Leadership: Sendable, Hashable {
-    /// The node's identity.
+    /// The node's id.
     public var node: NodeID
-    /// What it is in its term.
+    /// The node's role.
     public var role = RaftRole.follower
-    /// Its term.
+    /// The current term.
     public var term: Term = 0
-    /// Whether the term began because a leader gave up: another is about to lead.
+    /// Whether the term began with a leadership transfer.
     public var isHandover = false
-    /// Who leads, with the address that others are told, if known.
+    /// The leader and its published address, if known.
     public var leader: Member?
-    /// Where the leader is reached from here.
+    /// The address at which this node reaches the leader.
     public var leaderRoute: String?
-    /// In a handover, before anybody leads: whoever is expected to.
+    /// The expected next leader during a leadership transfer.
     public var successor: Member?
-    /// This node leads and has committed and applied an entry of its own term, and is not handing
-    /// over.
+    /// Whether this node is the leader, has applied an entry of its term, and is not transferring
+    /// leadership.
     public var isServing = false
     /// The cluster; `nil` while there is none.
     public var identity: ClusterIdentity?
-    /// The newest members in the log.
+    /// The latest membership in the log.
     public var membership = Membership()
-    /// The index of the entry that made them the members.
+    /// The index of the entry that set ``membership``.
     public var membershipIndex: LogIndex = 0
-    /// Last entry that is committed, applied, and in the log.
+    /// The indexes of the last committed, applied and appended entries.
     public var commit: LogIndex = 0, applied: LogIndex = 0, lastIndex: LogIndex = 0
-    /// Why there is no cluster yet, one line each.
+    /// The messages that explain why the node is waiting or needs attention.
     public var waiting: [String] = []
-    /// On a leader: what each other member has.
+    /// The progress of the other members; empty unless this node is the leader.
     public var progress: [RaftStatus.Progress] = []
     /// Measured delays and the timeouts in effect.
     public var timing = RaftTiming()
-    /// Whether it stores what its leader commits, without falling behind; true for a leader.
+    /// Whether this node keeps up with the leader's commit index; always true for a leader.
     public var isCurrent = false
-    /// Why this node serves no more: removed, of another epoch, storage failure.
+    /// Why this node stopped serving, such as removal, a stale epoch or a storage failure.
     public var stopped: String?
-    /// `host:port` this node gives to others.
+    /// The `host:port` that this node advertises.
     public var advertise = ""
-    /// On a leader: the members that keep the state machine from its newest format, and why.
+    /// On a leader, a message for each member that blocks the upgrade to the newest format.
     public var upgradeBlockers: [String] = []
 
-    /// A node that knows of nothing yet.
+    /// Creates the initial status of a node.
     public init(node: NodeID) { self.node = node }
 
-    /// The parts whose change is worth a call to those who observe.
+    /// The fields whose change is reported to observers.
     struct News: Hashable {
         var role: RaftRole
         var term: Term

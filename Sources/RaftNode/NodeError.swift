@@ -1,19 +1,19 @@
 public import Raft
 
-/// Why a node did not do what it was asked.
+/// The failure of a request to a ``RaftNode``.
 public enum NodeError: Error, Sendable, Hashable, CustomStringConvertible {
-    /// Another node leads, or none that is known; nothing took effect.
+    /// This node is not the leader; the request had no effect.
     case notLeader(leader: Member?)
-    /// Too much waits already; nothing took effect.
+    /// Too many proposals are pending; the request had no effect.
     case overloaded
-    /// The node no longer leads: the command may still take effect.
+    /// The node lost leadership; the command may still take effect.
     case leadershipLost
-    /// It makes no sense, or not now; says why.
+    /// The request is invalid or cannot be carried out now, for the given reason.
     case refused(String)
-    /// The node serves no more; says why.
+    /// The node has stopped serving, for the given reason.
     case stopped(String)
 
-    /// What happened, and what to do.
+    /// The error message.
     public var description: String {
         switch self {
         case .notLeader(let leader?): "not the leader; ask \(leader.address)"

@@ -1,23 +1,24 @@
 import Raft
 import RaftLog
 
-/// The thread that writes a node's log; tests put a slow or a failing one in its place.
+/// The interface of the thread that writes a node's log, which lets tests inject delays and
+/// failures.
 protocol NodeStorage: Sendable {
     /// The log, to be read before the first write.
     var log: RaftLog { get }
-    /// Makes a batch durable; `completion` comes on another thread, in order.
+    /// Persists a batch; completions run in order on the storage thread.
     func submit(
         _ batch: PersistBatch,
         completion: @escaping @Sendable (Result<Void, RaftLogError>) -> Void)
-    /// Makes a snapshot durable and removes entries it covers; gives the first index left.
+    /// Persists a snapshot and compacts the log; `completion` receives the first remaining index.
     func saveSnapshot(
         _ snapshot: Snapshot, compactTo: LogIndex,
         completion: @escaping @Sendable (Result<LogIndex, RaftLogError>) -> Void)
-    /// Runs anything else on the thread.
+    /// Runs `body` on the storage thread.
     func run<R: Sendable>(
         _ body: @escaping @Sendable (RaftLog) throws(RaftLogError) -> R,
         completion: @escaping @Sendable (Result<R, RaftLogError>) -> Void)
-    /// Does what is queued, ends the thread, closes the log; blocks.
+    /// Finishes the queued work, stops the thread and closes the log, blocking until done.
     func close()
 }
 

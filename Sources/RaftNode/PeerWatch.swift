@@ -1,7 +1,7 @@
 import Raft
 import Synchronization
 
-/// What a node has found out about other masters, for its owner on other threads.
+/// The peer issues and the departure callback, shared between the driver and other threads.
 final class PeerWatch: Sendable {
     let issues = Mutex<[PeerIssue]>([])
     /// See ``RaftNode/onDeparture(_:)``.

@@ -1,16 +1,16 @@
 public import Raft
 import Sockets
 
-/// Asks a running master as the command line does.
+/// The client with which commands send membership requests to a running master.
 public enum RaftAdminClient {
-    /// Time for the list of members.
+    /// The timeout for listing the members.
     public static let timeout = Duration.seconds(15)
-    /// Time for a change, which waits for the masters' disks; longer than any master waits itself.
+    /// The timeout for a change, which waits for disk writes; it exceeds the masters' own timeouts.
     public static let changeTimeout = Duration.seconds(35)
 
-    /// Asks the master at `host:port`; it asks the leader if it is none itself.
+    /// Sends a request to the master at `host:port`, which forwards it to the leader if necessary.
     ///
-    /// Throws what the connection threw, in words.
+    /// - Throws: If the connection fails, is rejected or times out.
     public static func send(
         _ request: AdminRequest, to address: String
     ) async throws -> AdminAnswer {

@@ -6,32 +6,34 @@ import RaftLog
 public import Sockets
 import Synchronization
 
-/// One master of a cluster: the replicated state machine with its log, its connections and its
-/// leader.
+/// A Raft node that replicates `State`, with its log and its connections to other masters.
+///
+/// Methods may be called from any thread. The work runs in a `Driver` on the node's own thread.
 public final class RaftNode<State: ReplicatedState>: Sendable {
-    /// Proposals that may wait at once.
+    /// The maximum number of concurrent proposals.
     public static var proposerLimit: Int { 4096 }
 
-    /// What a node is started with.
+    /// The settings with which a node is opened.
     public struct Configuration: Sendable {
         /// The master's directory; the log is in `raft` under it.
         public var directory: String
-        /// `host:port` at which others reach this master; empty for the recorded one, else a guess.
+        /// The `host:port` to advertise; if empty, the recorded or autodetected address is used.
         public var advertise: String
-        /// Whether `-ip` or `-port` said so.
+        /// Whether ``advertise`` was set by `-ip` or `-port`.
         public var advertiseIsExplicit: Bool
-        /// `-peers`.
+        /// The value of `-peers`.
         public var peers: PeerList
-        /// Times and limits.
+        /// The timeouts and limits.
         public var settings = RaftSettings()
-        /// Whether a host may speak to this one as a master, and change who the masters are.
+        /// Returns whether a host may connect as a master and change the membership.
         public var admits: @Sendable (_ remoteHost: String) -> Bool
-        /// Whether a cluster that this node founds gets a marked identity.
+        /// Whether a cluster that this node creates gets a flag in its id; see `ClusterID.marked`.
         public var marksCluster = false
-        /// Whether nothing was ever allocated from a state; by default whether it took no command.
+        /// Returns whether a state has never allocated an id; if `nil`, any command counts as an
+        /// allocation.
         public var isUntouched: (@Sendable (State) -> Bool)?
 
-        /// A configuration; every host is admitted unless told otherwise.
+        /// Creates a configuration, which by default admits every host.
         public init(
             directory: String, advertise: String = "", advertiseIsExplicit: Bool = false,
             peers: PeerList = .absent, admits: @escaping @Sendable (String) -> Bool = { _ in true }
@@ -55,7 +57,7 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         _ configuration: Configuration, storage: any NodeStorage, logger: Logger
     ) {
         self.configuration = configuration
-        // a thread of its own: heartbeats do not wait for requests
+        // A dedicated thread keeps client requests from delaying heartbeats.
         loops = Loops(count: 1, name: "raft")
         driver = Driver(
             loop: loops.next(), storage: storage, settings: configuration.settings, logger: logger,
@@ -71,7 +73,7 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         try await open(configuration, logger: logger) { RaftStorageThread($0) }
     }
 
-    /// The same with another storage thread.
+    /// Opens a node with custom storage.
     static func open(
         _ configuration: Configuration, logger: Logger,
         storage: (RaftLog) throws -> any NodeStorage
@@ -91,27 +93,27 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         return node
     }
 
-    // MARK: The port
+    // MARK: Networking
 
     /// Takes over a connection of the master's port that begins with ``RaftPreface/magic``.
     ///
-    /// Called on the connection's loop; `firstBytes` were read already.
+    /// Call it on the connection's loop, with the bytes already read in `firstBytes`.
     public func accept(_ connection: Connection, firstBytes: ByteBuffer) {
         driver.accept(connection, firstBytes: firstBytes)
     }
 
-    /// The master's port is bound: others may be dialed, and told where this one is.
+    /// Starts bootstrap, once the master's port is bound.
     public func bound(host: String, port: Int) {
         let configuration = configuration
         driver.post(.call { $0.bound(host: host, port: port, configuration) })
     }
 
-    /// This machine is reached at a host that was not there when the address was guessed.
+    /// Replaces the autodetected host with a better one that has become available.
     public func found(host: String) { driver.post(.call { $0.found(host: host) }) }
 
     // MARK: Commands and reads
 
-    /// Commits a command; gives what applying it gave.
+    /// Replicates a command and returns the result of applying it.
     public func propose(_ command: [UInt8]) async throws(NodeError) -> State.Output {
         defer { proposers.wrappingSubtract(1, ordering: .relaxed) }
         guard proposers.wrappingAdd(1, ordering: .relaxed).newValue <= Self.proposerLimit else {
@@ -125,10 +127,11 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         return try result.get()
     }
 
-    /// Has every term that this node leads from now on begin with a command.
+    /// Sets a command to propose at the start of every term in which this node is leader.
     ///
-    /// It is committed together with the leader's own first entry: `done` hears the term and the outcome before
-    /// those who follow changes hear that the node serves. It is called on the node's thread, and must not block.
+    /// The command is committed together with the leader's no-op. `done` receives the term and the
+    /// result before observers learn that the node is serving. It runs on the node's thread and
+    /// must not block.
     public func openTerms(
         with command: [UInt8],
         _ done: @escaping @Sendable (Term, Result<State.Output, NodeError>) -> Void
@@ -136,32 +139,37 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         driver.post(.call { $0.opening = .init(command: command, done: done) })
     }
 
-    /// Where the node stands.
+    /// The node's latest status.
     public var leadership: Leadership { driver.shared.withLock { $0.leadership } }
 
     /// The state as of the last applied entry.
     public var state: State { driver.shared.withLock { $0.state } }
 
-    /// Has `body` called on the node's thread at each change of what ``Leadership`` says, counters
-    /// apart; it must not block.
+    /// Registers an observer of ``Leadership``; changes to indexes, progress and timing are not
+    /// reported.
+    ///
+    /// `body` runs on the node's thread and must not block.
     public func onChange(_ body: @escaping @Sendable (Leadership) -> Void) {
         driver.shared.withLock { $0.observers.append(body) }
     }
 
-    /// Has `body` called on the node's thread when the process has to end, with the exit code and
-    /// the reason; it must not block.
+    /// Registers a handler for fatal errors, which receives the exit code and the reason.
+    ///
+    /// `body` runs on the node's thread and must not block.
     public func onStop(_ body: @escaping @Sendable (Int32, String) -> Void) {
         driver.shared.withLock { $0.stoppers.append(body) }
     }
 
-    /// Has `body` called on the node's thread when the node has stopped in order to join another cluster.
+    /// Sets the handler that runs on the node's thread when the node stops in order to join another
+    /// cluster.
     ///
-    /// It was alone and untouched. The owner shuts it down, resets its directory and opens a new node.
+    /// This happens only to a sole member that has allocated nothing. The owner must shut the node
+    /// down, reset its directory and open a new node.
     public func onDeparture(_ body: @escaping @Sendable (Departure) -> Void) {
         watch.depart.withLock { $0 = body }
     }
 
-    /// What is wrong between this node and other masters.
+    /// The problems with other masters that need an operator.
     public var peerIssues: [PeerIssue] { watch.issues.withLock { $0 } }
 
     // MARK: Members
@@ -174,7 +182,7 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
     /// Removes a member.
     public func remove(_ id: NodeID) async throws(NodeError) { _ = try await ask(.remove(id)) }
 
-    /// Has another member lead; returns when it does.
+    /// Transfers leadership, and returns once the new leader is elected.
     public func transfer(to target: NodeID?) async throws(NodeError) {
         _ = try await ask(.transfer(target))
     }
@@ -198,13 +206,12 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         }
     }
 
-    // MARK: End
+    // MARK: Shutdown
 
-    /// Ends the node; a leader first hands over, for at most `grace`, and knows then who follows it.
+    /// Shuts the node down; further calls do nothing.
     ///
-    /// One without a quorum has nobody to hand over to, and gives up after an election timeout.
-    ///
-    /// Harmless twice.
+    /// A leader first spends up to `grace` transferring leadership, and keeps publishing its
+    /// successor. Without a quorum it gives up after an election timeout.
     public func shutdown(grace: Duration) async {
         guard !hasEnded.exchange(true, ordering: .relaxed) else { return }
         let limit = Milliseconds(max(0, grace / .milliseconds(1)))
@@ -214,7 +221,7 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         await close(saving: true)
     }
 
-    /// Ends the node as a crash would: nobody is told, nothing is saved.
+    /// Stops the node as a crash would, without a leadership transfer or a snapshot.
     func abandon() async {
         guard !hasEnded.exchange(true, ordering: .relaxed) else { return }
         await close(saving: false)

@@ -3,7 +3,7 @@
 /// `apply` is a pure function of the state and the command: no clock, no I/O, no randomness, no
 /// iteration in hash order.
 public protocol ReplicatedState: Sendable {
-    /// What applying a command gives to whoever proposed it.
+    /// The result of applying a command, which is returned to the proposer.
     associatedtype Output: Sendable
 
     /// The state before the first command.
@@ -12,26 +12,26 @@ public protocol ReplicatedState: Sendable {
     ///
     /// Throws for bytes of another version; the node then does not start.
     init(decoding bytes: [UInt8], pages: [UInt64: [UInt8]]) throws
-    /// The state's bytes.
+    /// The encoded state, excluding ``pages``.
     var encoded: [UInt8] { get }
     /// The bulk of a large state, within the limits of `Snapshot`; only changed pages are written again.
     ///
-    /// It is asked for on the thread that sends heartbeats, so the bytes should be at hand.
+    /// It is read on the thread that sends heartbeats, so the pages should already be encoded.
     var pages: [UInt64: [UInt8]] { get }
-    /// Takes one committed command.
+    /// Applies one committed command.
     ///
     /// Throws for a command this program does not know; the node then stops, because skipping it
     /// would fork the state.
     mutating func apply(_ command: [UInt8]) throws -> Output
     /// The newest format that this program reads; see ``FormatSupport``.
     static var newestFormatLevel: UInt8 { get }
-    /// The format that this state is in; a master that does not read it cannot join.
+    /// The format of this state; a master that cannot read it may not join.
     var formatLevel: UInt8 { get }
 }
 
 extension ReplicatedState {
-    /// There is one format.
+    /// The default, for a state machine with a single format.
     public static var newestFormatLevel: UInt8 { 0 }
-    /// There is one format.
+    /// The default, for a state machine with a single format.
     public var formatLevel: UInt8 { 0 }
 }

@@ -7,7 +7,7 @@ import Synchronization
 extension Driver {
     // MARK: Bootstrap
 
-    /// Does what bootstrap decided; false when there was nothing.
+    /// Carries out the pending bootstrap actions, and returns whether there were any.
     func runBootstrap(_ time: Milliseconds) -> Bool {
         guard let actions = bootstrap?.takeActions(), !actions.isEmpty else { return false }
         for action in actions { perform(action, time) }
@@ -28,7 +28,7 @@ extension Driver {
             write({ (log) throws(RaftLogError) in try log.markJoining(identity) }) { driver in
                 driver.bootstrap?.persisted(.joining, now: driver.now)
             }
-        case .persistMember: break  // the log does so itself, when the entry that says so is there
+        case .persistMember: break  // `RaftLog` updates the phase when it stores the commit index.
         case .persistRemoved(let index):
             write({ (log) throws(RaftLogError) in try log.markRemoved(at: index) }) { _ in }
         case .persistHints(let hints):
@@ -70,7 +70,7 @@ extension Driver {
         }
     }
 
-    /// Records addresses; of no consequence when that fails.
+    /// Persists address hints; a failure is only logged.
     private func remember(_ hints: [AddressHint]) {
         guard !hints.isEmpty else { return }
         let date = WallClock.seconds
@@ -99,14 +99,14 @@ extension Driver {
                 let answer = try JoinAnswer(decoding: frame.payload)
                 self?.post(.call { answered($0, answer) })
             } catch {
-                // Asked again by itself, after a while.
+                // Bootstrap retries the request after its timeout.
                 logger.debug(
                     "no response", metadata: ["master": "\(address)", "error": "\(error)"])
             }
         }
     }
 
-    /// Reads the log and lets the core begin; the log takes nothing else meanwhile.
+    /// Loads the log and starts the core; no entries are written before the core runs.
     private func startCore() {
         guard core == nil, stopped == nil else { return }
         do {
@@ -132,7 +132,8 @@ extension Driver {
         }
     }
 
-    /// Tells bootstrap and desk what is new about the core; false when nothing is.
+    /// Passes the core's status to `Bootstrap` and `JoinDesk` if it changed, and returns whether it
+    /// did.
     func tellStatus(_ time: Milliseconds) -> Bool {
         guard let current = core?.status else { return false }
         let before = status
@@ -165,9 +166,9 @@ extension Driver {
         }
     }
 
-    // MARK: Ends
+    // MARK: Stopping
 
-    /// Ends everything this node does for its cluster; the process is to end.
+    /// Stops serving after a fatal error, and asks the owner to exit the process.
     func halt(_ reason: String, code: Int32 = 1) {
         guard stopped == nil else { return }
         logger.critical("\(reason)")
@@ -193,7 +194,7 @@ extension Driver {
 }
 
 extension RaftStatus {
-    /// Whether what bootstrap and desk want to know is as in another status.
+    /// Returns whether the fields that `Bootstrap` and `JoinDesk` react to are equal in `other`.
     fileprivate func says(_ other: RaftStatus?) -> Bool {
         guard let other else { return false }
         return role == other.role && term == other.term && leader == other.leader

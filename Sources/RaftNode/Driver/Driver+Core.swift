@@ -5,7 +5,7 @@ import RaftLog
 extension Driver {
     // MARK: Core
 
-    /// Steps what was proposed, hands off what is ready; false when there was nothing.
+    /// Submits queued proposals and processes one `Ready`; returns whether there was one.
     func runCore(_ time: Milliseconds) -> Bool {
         guard core != nil, stopped == nil else {
             refuseAll()
@@ -43,7 +43,7 @@ extension Driver {
             SnapshotSplitter(message).map { startSending($0, of: message) }
             ?? transport.send(message)
         guard !isSent, !unreached.contains(message.to) else { return }
-        // Once for a while: the core may answer with the next message to the same node.
+        // Report each node once per slow tick, because the core may react by sending to it again.
         unreached.append(message.to)
         core?.unreachable(message.to)
     }
@@ -106,8 +106,8 @@ extension Driver {
 
     // MARK: Proposals
 
-    /// A term that this node leads since this turn begins with ``opening``: it shares a batch with the
-    /// leader's own first entry.
+    /// Proposes ``opening`` if this node has just become leader, so that it shares a batch with the
+    /// no-op.
     private func openTerm(_ time: Milliseconds) {
         guard let opening, let term = core?.ledTerm, term != openedTerm else { return }
         openedTerm = term
@@ -134,7 +134,7 @@ extension Driver {
         }
     }
 
-    /// What a refusal means for whoever asked; `nil` when it is to wait.
+    /// Returns the error for a refused proposal, or `nil` if the proposal should stay queued.
     private func failure(_ refusal: ProposalRefusal, _ time: Milliseconds) -> NodeError? {
         switch refusal {
         case .transferring: return nil
@@ -148,12 +148,12 @@ extension Driver {
         }
     }
 
-    /// Where a member is reached from here.
+    /// Returns the address at which this node reaches a member.
     func route(to id: NodeID) -> String? {
         bootstrap?.addresses(of: id).first ?? status?.membership[id]?.address
     }
 
-    /// A member with the address that others are told.
+    /// Returns a member with its published address.
     func member(_ id: NodeID) -> Member? {
         let known = status?.membership[id]
         let address = bootstrap?.told(id) ?? known?.address
@@ -163,7 +163,7 @@ extension Driver {
         return member
     }
 
-    /// Those whose entries went to the log are told that their fate is unknown.
+    /// Fails the proposals that are already in the log, whose outcome is now unknown.
     func abandonWaiting() {
         orphanedAt = nil
         for one in waiting.removeAll() { answers.append { one.answer(.failure(.leadershipLost)) } }
@@ -178,7 +178,7 @@ extension Driver {
 
     // MARK: Leadership
 
-    /// Asks the core to hand over; returns why it does not.
+    /// Starts a leadership transfer, and returns the core's refusal, if any.
     @discardableResult
     func startTransfer(to target: NodeID?, _ time: Milliseconds) -> ProposalRefusal? {
         do throws(ProposalRefusal) {

@@ -1,29 +1,29 @@
 import Log
 import Raft
 
-/// Whoever waits for an answer of the join desk.
+/// The recipient of a response from `JoinDesk`.
 enum DeskClient: Sendable {
-    /// The connection with this number.
+    /// A peer, identified by its connection number.
     case join(UInt64)
     case readdress(UInt64)
     case admin(AdminRequest, mayForward: Bool, @Sendable (AdminAnswer) -> Void)
 }
 
 extension Driver {
-    /// Requests under way, at most.
+    /// The number of pending requests at which admin requests are refused.
     static var clientLimit: Int { 256 }
-    /// Time for a probe or a forwarded request.
+    /// The timeout of a probe.
     var inquiryTimeout: Duration { .milliseconds(max(1000, 3 * timing.network)) }
     var forwardTimeout: Duration { .milliseconds(10_000 + timing.extraWait) }
 
-    /// A number under which the desk answers a client.
+    /// Registers a recipient and returns the id for its request.
     func client(_ client: DeskClient) -> UInt64 {
         deskNumber += 1
         deskClients[deskNumber] = client
         return deskNumber
     }
 
-    /// Has the desk do what somebody asks; `answer` is called in a turn, once.
+    /// Submits an admin request; the callback runs once, on the driver's loop.
     func admin(
         _ request: AdminRequest, mayForward: Bool,
         _ answer: @escaping @Sendable (AdminAnswer) -> Void
@@ -38,7 +38,7 @@ extension Driver {
         desk.admin(request, id: id, now: now)
     }
 
-    /// Does what the desk decided; false when there was nothing.
+    /// Carries out the pending actions of `JoinDesk`, and returns whether there were any.
     func runDesk(_ time: Milliseconds) -> Bool {
         let actions = desk.takeActions()
         for action in actions {
@@ -117,7 +117,7 @@ extension Driver {
         }
     }
 
-    /// Tells the desk where the core stands.
+    /// Passes the core's status to `JoinDesk`.
     func tellDesk(_ status: RaftStatus, _ time: Milliseconds) {
         let address = status.leader.flatMap { bootstrap?.told($0) }
         desk.formatLevel = state.formatLevel
@@ -126,7 +126,7 @@ extension Driver {
 }
 
 extension AdminAnswer {
-    /// The answer of a master that was asked.
+    /// Decodes a master's response; a missing or invalid one becomes a refusal.
     init(from finding: Finding) {
         do throws(RaftCodingError) {
             guard let frame = finding.answer, frame.kind == .adminAnswer else {

@@ -7,7 +7,8 @@ import Sockets
 import Synchronization
 
 extension Driver {
-    /// Does what bootstrap needs to find all masters behind `-peers`, and to join them.
+    /// Runs the name lookups and sample connections with which bootstrap finds the masters behind
+    /// `-peers`.
     func discover(_ time: Milliseconds) {
         for entry in bootstrap?.takeDueLookups(now: time) ?? [] {
             Resolver.shared.lookUp(HostPort(entry)?.host ?? entry) { [weak self] answer in
@@ -32,10 +33,10 @@ extension Driver {
         departIfUnused(time)
     }
 
-    /// Gives up a cluster of this node alone for the one it should be in.
+    /// Leaves an unused single-member cluster in order to join the cluster that bootstrap found.
     ///
-    /// Only with the whole log applied is it certain that nothing was allocated, and nothing can be after
-    /// the stop in the same turn.
+    /// The whole log must be applied to be sure that nothing was allocated. The node stops in the
+    /// same turn, so no proposal can follow the check.
     private func departIfUnused(_ time: Milliseconds) {
         guard stopped == nil, let other = bootstrap?.departure(now: time),
             let depart = transport.watch?.depart.withLock({ $0 }),
@@ -53,7 +54,7 @@ extension Driver {
 }
 
 extension BootstrapSettings {
-    /// Adds what only the system knows: which entries of `-peers` need a lookup, and this machine's names.
+    /// Fills in this machine's names and addresses, and the entries of `-peers` that need a lookup.
     mutating func describeMachine() {
         names = peers.addresses.filter { entry in
             guard let host = HostPort(entry)?.host else { return false }

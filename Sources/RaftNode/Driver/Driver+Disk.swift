@@ -1,9 +1,9 @@
 import Log
 import Raft
 
-/// What the log has last said about the disk.
+/// The disk conditions already logged, kept to limit repeated warnings.
 struct DiskWarnings {
-    /// A disk that stays slow, or is slow again and again, is reported this often.
+    /// The minimum interval between warnings about a slow disk.
     static let interval: Milliseconds = 60_000
 
     var warnedAt: Milliseconds?

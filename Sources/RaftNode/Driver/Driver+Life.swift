@@ -6,9 +6,9 @@ import RaftLog
 import Sockets
 
 extension Driver {
-    // MARK: Begin
+    // MARK: Startup
 
-    /// The port is known: bootstrap may begin.
+    /// Starts bootstrap, now that the port is known.
     func bound(host: String, port: Int, _ configuration: RaftNode<State>.Configuration) {
         guard bootstrap == nil, !isClosed, stopped == nil else { return }
         do {
@@ -87,8 +87,7 @@ extension Driver {
         return ["localhost:\(port)", "127.0.0.1:\(port)"]
     }
 
-    /// This machine has got an address that others reach: one is told in place of a guess that nobody else
-    /// could use.
+    /// Replaces the autodetected address with one that other machines can reach.
     func found(host: String) {
         guard stopped == nil, let old = bootstrap?.advertise, let port = HostPort(old)?.port else {
             return
@@ -118,18 +117,18 @@ extension Driver {
         }
     }
 
-    // MARK: End
+    // MARK: Shutdown
 
-    /// Has another node lead, if this one does; `done` is called once, within `limit`.
+    /// Transfers leadership if this node is the leader, and calls `done` once within `limit`.
     func handOver(limit: Milliseconds, _ done: @escaping @Sendable () -> Void) {
         leaving = (until: now + limit, done: done)
         seeOff(now)
     }
 
-    /// Goes on with a hand-over at the end of the node's time.
+    /// Advances the leadership transfer that precedes shutdown.
     ///
-    /// It is over when the next leader can serve: for its first entry this node's disk may be the
-    /// quicker one.
+    /// The node keeps running until the new leader has committed its first entry, because this
+    /// node's disk may be the fastest way to a quorum.
     func seeOff(_ time: Milliseconds) {
         guard let leaving else { return }
         let isNeeded =
@@ -146,13 +145,13 @@ extension Driver {
         }
     }
 
-    /// Ends everything; `done` is called once, after which nothing more is given to the storage.
+    /// Shuts the driver down and calls `done` once, after which nothing is submitted to storage.
     func close(saving: Bool, _ done: @escaping @Sendable () -> Void) {
         guard !isClosed else { return done() }
         if saving, stopped == nil, !isSaving, let snapshot = snapshot(), applied > 0 {
             let kept = LogIndex(settings.keptEntries)
             let index = applied > kept ? applied - kept : 0
-            // In one call: the storage takes no further one.
+            // Save and compact in a single job, because the storage is about to close.
             storage.run({ (log) throws(RaftLogError) in
                 try log.saveSnapshot(snapshot, compactTo: index)
             }) { [logger] result in
@@ -177,7 +176,7 @@ extension Driver {
         done()
     }
 
-    /// Answers what comes after the end.
+    /// Rejects an event that arrives after shutdown.
     func refuse(_ event: Event) {
         let refusal = NodeError.stopped("it was shut down")
         switch event {
@@ -191,7 +190,7 @@ extension Driver {
 }
 
 extension LogImage {
-    /// The newest members in the log.
+    /// The latest membership in the log.
     var membership: Membership {
         for entry in entries.reversed() {
             switch EntryType(rawValue: entry.type) {
@@ -209,9 +208,10 @@ extension LogImage {
     var hasCommands: Bool { entries.contains { $0.type == EntryType.command.rawValue } }
 }
 
-/// Days as people write them.
+/// Formats calendar dates.
 enum Day {
-    /// `2026-01-03` of unix seconds, after Hinnant, "chrono-compatible low-level date algorithms".
+    /// Formats Unix seconds as `2026-01-03` (Hinnant, "chrono-compatible low-level date
+    /// algorithms").
     static func text(_ seconds: UInt64) -> String {
         let days = Int(clamping: seconds / 86400) + 719_468
         let era = days / 146_097

@@ -6,7 +6,7 @@ import Sockets
 extension Driver {
     // MARK: Connections
 
-    /// Takes an accepted connection over, on its loop.
+    /// Takes over an inbound connection; called on the connection's loop.
     func accept(_ socket: Connection, firstBytes: ByteBuffer) {
         let host = socket.remoteAddress
         let connection = PeerConnection(
@@ -23,7 +23,8 @@ extension Driver {
         connection.begin(firstBytes: firstBytes)
     }
 
-    /// Says who was refused, and again after ten minutes: whoever is tries several times a second.
+    /// Records a rejected host, and logs it at most every ten minutes, since peers retry several
+    /// times a second.
     private func turnedAway(_ host: String) {
         bootstrap?.turnedAway(host, now: now)
         guard refusals[host].map({ now - $0 > 600_000 }) ?? true else { return }
@@ -34,7 +35,7 @@ extension Driver {
             metadata: ["remote": "\(host)"])
     }
 
-    /// What a connection brought.
+    /// Handles an event from a connection.
     func take(_ received: Received, from connection: PeerConnection, _ time: Milliseconds) {
         switch received {
         case .opened:
@@ -61,7 +62,7 @@ extension Driver {
             transport.closed(connection, reason: reason)
             guard let link, !link.isProbe, let hello = link.hello else { return }
             if connection.dialed == nil {
-                // It may have dialed several addresses of this node.
+                // The peer may still be connected through another address of this node.
                 let isStillHere = transport.links.contains {
                     $0.connection.dialed == nil && !$0.isProbe && $0.hello?.boot == hello.boot
                 }
@@ -72,7 +73,7 @@ extension Driver {
         }
     }
 
-    /// Connections at once, at most.
+    /// The maximum number of open connections.
     static var connectionLimit: Int { 256 }
 
     private func heard(
@@ -80,7 +81,7 @@ extension Driver {
     ) {
         guard transport.link(of: connection) != nil else { return }
         let before = transport.heard(hello, isProbe: isProbe, on: connection)
-        // whoever only asks may be a command, which is nobody's node
+        // A probe may come from a command-line client, which is not a node.
         guard !isProbe else { return }
         if let before, before.node == hello.node, before.boot != hello.boot {
             connection.close()
@@ -90,7 +91,7 @@ extension Driver {
             hello, address: connection.dialed, connection: connection.ends, now: time)
         if hello.node == node, hello.boot == boot { return connection.close() }
         guard before == nil else { return }
-        // Another process with the leader's directory: the one that led is gone.
+        // A new boot id means that the leader has restarted and is no longer leading.
         if status?.leader == hello.node, let lead = leaderBoot, lead.node == hello.node,
             lead.boot != hello.boot
         {
@@ -101,7 +102,7 @@ extension Driver {
         }
     }
 
-    /// Who the leader's process is.
+    /// Records the sender's boot id if the sender is the leader.
     private func noteLeaderBoot(_ hello: Hello) {
         if status?.leader == hello.node { leaderBoot = (hello.node, hello.boot) }
     }
@@ -118,12 +119,12 @@ extension Driver {
         }
     }
 
-    /// Nobody is reached at an address.
+    /// Reports a failed connection attempt to bootstrap.
     func unreachable(_ address: String, _ reason: String) {
         bootstrap?.unreachable(address, reason: reason, now: now)
     }
 
-    /// A node's connections are lost, and nothing listens where it was.
+    /// Handles a node whose process has exited: its connections are lost and new ones are refused.
     func gone(_ id: NodeID) {
         guard stopped == nil else { return }
         core?.unreachable(id)
@@ -134,7 +135,7 @@ extension Driver {
         }
     }
 
-    /// What to say to a node.
+    /// Returns the handshake to send to a peer.
     func hello(to other: NodeID?, dialedAs: String) -> Hello {
         guard let bootstrap else {
             var hello = Hello(node: node, boot: boot, phase: .blank, advertise: "")
@@ -144,7 +145,7 @@ extension Driver {
         return bootstrap.hello(to: other, dialedAs: dialedAs)
     }
 
-    /// Keeps the connections bootstrap wants, tells everybody what is new.
+    /// Updates the addresses to dial, and resends the handshake where it has changed.
     func connect() {
         guard !isClosed else { return }
         discover(now)

@@ -2,7 +2,8 @@ import Raft
 import Synchronization
 
 extension Driver {
-    /// Shows other threads where the node stands, then answers those who waited.
+    /// Publishes the status and state to other threads, then completes proposals and notifies
+    /// observers.
     func publish(_ time: Milliseconds) {
         let current = leadership(time)
         let copy = isStateNew ? state : nil
@@ -55,9 +56,9 @@ extension Driver {
 }
 
 extension RaftSettings {
-    /// How long a connection may go without an acknowledgement before it is given up.
+    /// How long sent data may remain unacknowledged before the connection is closed.
     ///
-    /// On a bad network TCP has sent a segment three times by then; a new connection would have to get its
-    /// first packets through too.
+    /// This lets TCP send a segment three times on a lossy network, where reconnecting sooner would
+    /// not help.
     var stallLimit: Milliseconds { max(5 * RaftSettings.defaultTimeout, electionTimeout) }
 }

@@ -2,20 +2,20 @@ import Log
 import Raft
 import RaftLog
 
-/// A snapshot on its way to a follower.
+/// A snapshot that is being sent to a follower in parts.
 struct SnapshotTransfer {
-    /// Bytes that may wait in the connection before the next part: heartbeats queue behind them.
+    /// The number of queued bytes at which sending pauses, since heartbeats queue behind the parts.
     static let window = 512 << 10
-    /// Time for the follower to store it, before the same connection carries another.
+    /// The time that the follower gets to store the snapshot before it is sent again.
     static let storeTimeout: Milliseconds = 10_000
 
     let follower: NodeID
     let connection: UInt64
     let term: Term
-    /// What the follower had at the start; once it has more, an earlier transfer has arrived.
+    /// The follower's match index at the start; the transfer ends when the index changes.
     let match: LogIndex?
     var parts: SnapshotSplitter
-    /// When the last part so far was queued.
+    /// When the latest part was queued.
     var sentAt: Milliseconds = 0
 }
 
@@ -44,7 +44,7 @@ extension Driver {
         }
     }
 
-    /// Says so when the log fills its map although it was just compacted.
+    /// Warns if the log still uses half of its memory map after compaction.
     private func watchSize() {
         storage.run({ (log) throws(RaftLogError) in try log.sizes() }) { [logger] result in
             guard case .success(let sizes) = result, sizes.isAlarming else { return }
@@ -59,7 +59,7 @@ extension Driver {
 
     // MARK: Sending
 
-    /// Starts to send a message in parts; false when there is no way.
+    /// Starts sending a snapshot in parts; returns `false` if the follower is not connected.
     func startSending(_ parts: SnapshotSplitter, of message: Message) -> Bool {
         guard let connection = transport.connection(to: message.to) else { return false }
         transfers.append(
@@ -94,7 +94,8 @@ extension Driver {
 
     // MARK: Installing
 
-    /// Has the storage thread decode a large snapshot before it writes it, so that heartbeats do not wait.
+    /// Decodes a large snapshot on the storage thread, so that installing it does not delay
+    /// heartbeats.
     func decodeAhead(_ snapshot: Snapshot) {
         guard !snapshot.pages.isEmpty else { return }
         storage.run({ _ in try? State(decoding: snapshot.state, pages: snapshot.pages) }) {
@@ -114,7 +115,7 @@ extension Driver {
         applied = snapshot.index
         isStateNew = true
         hasCommands = true
-        // Their fate is within the snapshot, unknown here.
+        // The snapshot does not reveal the outcome of the proposals whose indexes it covers.
         while let first = waiting.first, first.index <= snapshot.index {
             _ = waiting.popFirst()
             answers.append { first.answer(.failure(.leadershipLost)) }

@@ -1,7 +1,7 @@
 import Raft
 
 extension Driver {
-    /// On a leader: the members that keep the cluster from using the state machine's newest format, and why.
+    /// Returns a message for each member that blocks the upgrade to the newest state format.
     ///
     /// Only a live connection counts: a master that is down may come back with an earlier release.
     func upgradeBlockers(_ status: RaftStatus) -> [String] {

@@ -4,14 +4,14 @@ import RaftLog
 import Sockets
 import Synchronization
 
-/// Does what core, bootstrap and join desk decide: connections, storage, state machine, answers.
+/// Connects `RaftCore`, `Bootstrap` and `JoinDesk` to the network, storage and the state machine.
 ///
-/// Everything happens in turns on one event loop: what came since the last turn is stepped, then
-/// what is ready is handed off, with nothing between that another thread could see.
+/// The driver runs on one event loop, in turns. A turn handles the queued events, carries out the
+/// resulting actions, and only then publishes the new status to other threads.
 final class Driver<State: ReplicatedState>: @unchecked Sendable {
-    // `@unchecked`: constants, `inbox`, `shared` and atomics apart, used on `loop` only.
+    // `@unchecked`: mutable state is confined to `loop`, except for `inbox`, `shared` and atomics.
 
-    /// What a turn begins with.
+    /// An input queued for the next turn.
     enum Event: Sendable {
         case received(PeerConnection, Received)
         case proposal(Proposal)
@@ -20,32 +20,32 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         case call(@Sendable (Driver) -> Void)
     }
 
-    /// A step on the way out.
+    /// A stage of shutdown.
     enum End: Sendable {
         case handOver(limit: Milliseconds)
         case close(saving: Bool)
     }
 
-    /// A command and whoever waits for its outcome.
+    /// A command and its completion handler.
     struct Proposal: Sendable {
         var command: [UInt8]
         var answer: @Sendable (Result<State.Output, NodeError>) -> Void
     }
 
-    /// A proposal that has its place in the log.
+    /// A proposal that is in the log and waits to be applied.
     struct Waiting {
         var index: LogIndex
         var term: Term
         var answer: @Sendable (Result<State.Output, NodeError>) -> Void
     }
 
-    /// What each term that this node leads begins with.
+    /// The command to propose whenever this node becomes leader.
     struct Opening {
         var command: [UInt8]
         var done: @Sendable (Term, Result<State.Output, NodeError>) -> Void
     }
 
-    /// What other threads read.
+    /// The state shared with other threads.
     struct Shared {
         var leadership: Leadership
         var state: State
@@ -53,17 +53,18 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         var stoppers: [@Sendable (Int32, String) -> Void] = []
     }
 
-    /// What comes beyond this is not taken: raft sends its messages again, and whoever sends others
-    /// without waiting for answers is cut off.
+    /// The number of queued events at which network input is refused.
+    ///
+    /// Raft messages are dropped, since Raft resends them. Any other frame closes its connection.
     static var inboxLimit: Int { 8192 }
-    /// Entries and bytes proposed at once.
+    /// The limits on the entries and bytes proposed in one batch.
     static var batchEntries: Int { 128 }
     static var batchBytes: Int { 64 << 10 }
-    /// Groups of messages that wait for the disk; more are dropped, and sent again by Raft.
+    /// The maximum length of `held`; further messages are dropped, and resent by Raft.
     static var heldLimit: Int { 8192 }
-    /// Batches handed off in one turn.
+    /// The maximum number of rounds of `settle` in one turn.
     static var roundsPerTurn: Int { 16 }
-    /// After so long a turn begins no further round, and timers and connections get theirs.
+    /// The time after which a turn yields to timers and connections.
     static var turnLimit: Milliseconds { 20 }
 
     let loop: Loop
@@ -71,7 +72,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     let settings: RaftSettings
     let logger: Logger
     let node: NodeID
-    /// This process among those that had this directory.
+    /// The boot id, which distinguishes this process from others with the same node id.
     let boot: UInt64
     let admits: @Sendable (String) -> Bool
     let isUntouched: (@Sendable (State) -> Bool)?
@@ -90,55 +91,55 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     var hasCommands = false
     /// The numbers of batches that are not yet durable.
     var outstanding = Queue<UInt64>()
-    /// What leaves when a batch is durable.
+    /// The messages to send once the batch with the given number is durable.
     var held = Queue<(number: UInt64, messages: [Message])>()
     var proposals = Queue<Proposal>()
     var opening: Opening?
     /// The last term that began with ``opening``.
     var openedTerm: Term = 0
     var waiting = Queue<Waiting>()
-    /// When hosts were last said to be refused.
+    /// When the rejection of each host was last logged.
     var refusals: [String: Milliseconds] = [:]
-    /// What to tell others at the end of the turn.
+    /// The completion handlers to call at the end of the turn.
     var answers: [() -> Void] = []
     var status: RaftStatus?
-    /// The status bootstrap and desk were told last.
+    /// The status last passed to `Bootstrap` and `JoinDesk`.
     var toldStatus: RaftStatus?
     var told: Milliseconds = 0
-    /// What a leader has to apply before it serves; `nil` until an entry of its own is committed.
+    /// The index that a new leader must apply before serving; `nil` until it commits in its term.
     var servesFrom: LogIndex?
-    /// Until when a hand-over is taken to be under way.
+    /// The deadline of the leadership transfer in progress.
     var handOverUntil: Milliseconds = 0
-    /// Until when proposals wait for a leader to become known.
+    /// The time until which proposals wait for a new leader to become known.
     var holdUntil: Milliseconds = 0
-    /// When those whose entries' fate is unknown are told so.
+    /// When to fail the proposals still in `waiting` after a loss of leadership.
     var orphanedAt: Milliseconds?
     var disk = DiskWarnings()
-    /// Nodes the core was told of, since the last slow tick, that messages to them were dropped.
+    /// The nodes reported to the core as unreachable since the last slow tick (every 50 ms).
     var unreached: [NodeID] = []
     var isSaving = false
     var transfers: [SnapshotTransfer] = []
     var assembler = SnapshotAssembler()
-    /// A snapshot that is being written, ready to be installed.
+    /// The decoded state of a snapshot that is still being written.
     var decoded: (index: LogIndex, state: State)?
     var isStateNew = false
-    /// Why it serves no more.
+    /// The reason why this node stopped serving.
     var stopped: String?
     var isClosed = false
-    /// Who leads instead, when this node was shut down: its master still passes requests on.
+    /// The leader at the time of shutdown, to which the master keeps forwarding requests.
     var successor: (member: Member, route: String?)?
     var lastTick: Milliseconds = 0
     var lastSlowTick: Milliseconds = 0
     var ticker: LoopTimer?
-    /// The leader's process, as far as known.
+    /// The leader's node id and boot id, if known.
     var leaderBoot: (node: NodeID, boot: UInt64)?
-    /// Those who wait for the desk, by the number it was given.
+    /// The recipients of pending membership responses, by request id.
     var deskClients: [UInt64: DeskClient] = [:]
     var deskNumber: UInt64 = 0
     var settling = false
-    /// A hand-over at the end of this node's time.
+    /// The deadline and completion handler of the leadership transfer before shutdown.
     var leaving: (until: Milliseconds, done: @Sendable () -> Void)?
-    /// Whether it led when that began.
+    /// Whether this node has been leader since shutdown began.
     var hasLed = false
 
     init(
@@ -178,12 +179,12 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// The measured delays and the timeouts in effect.
     var timing: RaftTiming { core?.timing ?? RaftTiming() }
 
-    /// A number for a connection.
+    /// Returns a unique connection number.
     func nextNumber() -> UInt64 { connectionNumber.wrappingAdd(1, ordering: .relaxed).newValue }
 
     // MARK: From any thread
 
-    /// Adds to the next turn.
+    /// Queues an event for the next turn.
     func post(_ event: Event) {
         switch inbox.put(event) {
         case .first: loop.execute { self.turn() }
@@ -209,13 +210,13 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
 
     // MARK: Turns
 
-    /// Starts the clock.
+    /// Starts the tick timer.
     func start() {
         lastTick = now
         ticker = loop.every(.milliseconds(settings.tick)) { [weak self] in self?.clockStruck() }
     }
 
-    /// Everything that came is stepped, then everything that is ready handed off.
+    /// Handles all queued events, then carries out the resulting work.
     private func turn() {
         let time = now
         for event in inbox.take() { handle(event, time) }
@@ -235,7 +236,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         }
     }
 
-    /// Why nothing can be asked of this node now.
+    /// The error for new proposals if the core is not running.
     var refusal: NodeError? {
         if let stopped { return .stopped(stopped) }
         return core == nil ? .notLeader(leader: nil) : nil
@@ -247,7 +248,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         let gap = time - lastTick
         lastTick = time
         if gap > 2 * settings.tick {
-            // What came in the meantime is older than the time that has passed: it goes first.
+            // After a pause, handle the messages that arrived meanwhile before any timeout fires.
             core?.pause(now: time)
             post(.call { $0.tick() })
         } else {
@@ -274,7 +275,8 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         }
     }
 
-    /// Hands off until nothing is left to do, publishes, writes.
+    /// Carries out pending work within the turn's limits, publishes the status and flushes the
+    /// connections.
     func settle(_ time: Milliseconds) {
         guard !settling else { return }
         settling = true
@@ -297,7 +299,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         transport.flush()
     }
 
-    /// Logs a line of bootstrap or desk.
+    /// Logs a message from `Bootstrap` or `JoinDesk`.
     func say(_ line: BootstrapLine) {
         switch line.severity {
         case .notice: logger.notice("\(line.text)")

@@ -1,14 +1,14 @@
 import Synchronization
 
-/// What waits for the next turn of a driver.
+/// The thread-safe queue of events for the driver's next turn.
 final class Inbox<Event: Sendable>: Sendable {
-    /// What became of an event.
+    /// The result of adding an event.
     enum Outcome {
-        /// It waits, and a turn has to be scheduled.
+        /// The event was queued, and the caller must schedule a turn.
         case first
-        /// It waits for a turn that is scheduled.
+        /// The event was queued, and a turn is already scheduled.
         case queued
-        /// There are too many, or there will be no turn any more.
+        /// The inbox is full or closed.
         case refused
     }
 
@@ -30,7 +30,7 @@ final class Inbox<Event: Sendable>: Sendable {
         }
     }
 
-    /// Takes nothing any more; gives what is left.
+    /// Closes the inbox and returns the remaining events.
     func close() -> [Event] {
         contents.withLock { contents in
             contents.isClosed = true
@@ -39,7 +39,7 @@ final class Inbox<Event: Sendable>: Sendable {
         }
     }
 
-    /// Takes everything.
+    /// Removes and returns all events.
     func take() -> [Event] {
         contents.withLock { contents in
             contents.isScheduled = false
@@ -50,7 +50,7 @@ final class Inbox<Event: Sendable>: Sendable {
     }
 }
 
-/// First in, first out.
+/// A FIFO queue with amortized constant-time operations.
 struct Queue<Element> {
     private var elements: [Element?] = []
     private var head = 0

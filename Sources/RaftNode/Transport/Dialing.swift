@@ -5,10 +5,10 @@ import Sockets
 
 /// Opens connections to other masters.
 enum Dialing {
-    /// Time for a connection to come about, once its name is resolved.
+    /// The connect timeout, excluding the name lookup.
     static let connectTimeout = Duration.seconds(1)
 
-    /// Connects; `then` is called once, on the loop, with the connection or why there is none, in a word.
+    /// Connects to `address`, and calls `then` once on the loop.
     static func connect(
         _ address: String, on loop: Loop,
         _ then: @escaping (Result<Connection, InquiryFailure>) -> Void
@@ -22,7 +22,7 @@ enum Dialing {
         }
     }
 
-    /// A failure in a word, as the waiting lines say it.
+    /// Returns a short description of a failure for status messages.
     static func reason(_ error: SocketError) -> String {
         switch error.code {
         case ECONNREFUSED: refused

@@ -2,11 +2,11 @@ import Bytes
 import Raft
 import Sockets
 
-/// Why an inquiry has no answer.
+/// The failure of an ``Inquiry``.
 enum InquiryFailure: Error, Sendable, CustomStringConvertible {
-    /// No connection came about: `refused`, `timed out`, `no such host`, …
+    /// The connection could not be established.
     case unreachable(String)
-    /// The other side closed, or is no master.
+    /// The peer closed the connection or is not a master.
     case closed(String)
     /// A master does not admit this machine.
     case rejected(String, by: NodeID)
@@ -20,15 +20,15 @@ enum InquiryFailure: Error, Sendable, CustomStringConvertible {
     }
 }
 
-/// What an inquiry found.
+/// The result of a successful ``Inquiry``.
 struct Finding: Sendable {
-    /// Who is at the address.
+    /// The peer's handshake.
     var hello: Hello
-    /// The answer, if something was asked.
+    /// The response, if a request was sent.
     var answer: Frame?
 }
 
-/// One connection made to ask one thing: who is there, and perhaps a request.
+/// A short-lived connection that exchanges handshakes and at most one request.
 final class Inquiry: ConnectionEvents {
     private let socket: Connection
     private let awaitsAnswer: Bool
@@ -47,9 +47,10 @@ final class Inquiry: ConnectionEvents {
         reader.limit = Frame.limit
     }
 
-    /// Asks whoever is at an address; on the loop, where `then` is called once.
+    /// Connects to `address`, and sends the handshake and the optional request.
     ///
-    /// `timeout` begins when the connection is there.
+    /// Call it on `loop`, where `then` is called once. `timeout` starts when the connection is
+    /// established.
     static func ask(
         _ address: String, as hello: Hello, _ request: Frame? = nil, on loop: Loop,
         timeout: Duration, then: @escaping (Result<Finding, InquiryFailure>) -> Void

@@ -3,38 +3,38 @@ import Raft
 import Sockets
 import Synchronization
 
-/// What comes from the other end of a connection.
+/// An event on a ``PeerConnection``.
 enum Received: Sendable {
-    /// The connection is there; the first that is heard of it.
+    /// The connection is established; always the first event.
     case opened
-    /// Who is there; `isProbe` when it only asks and takes no raft messages.
+    /// The peer's handshake; `isProbe` marks a short-lived connection without Raft messages.
     case greeting(Hello, isProbe: Bool)
     case message(Message)
     case snapshotPart(SnapshotPart)
-    /// A request or an answer.
+    /// A membership request or response.
     case frame(Frame)
-    /// This node, in this process, wants nothing of it.
+    /// The peer with this node id and boot id rejected the connection.
     case refused(by: NodeID, boot: UInt64)
-    /// The connection is gone.
+    /// The connection has closed.
     case closed(reason: String)
 }
 
-/// One connection to or from another master, for as long as it lives.
+/// An inbound or outbound connection to another master, which decodes frames into events.
 final class PeerConnection: ConnectionEvents, @unchecked Sendable {
-    // `@unchecked`: constants and atomics apart, used on the socket's loop only; both hosts are constants.
+    // `@unchecked`: mutable state other than atomics is confined to the socket's loop.
 
-    /// Time for the other end to say who it is.
+    /// The time that the peer has to send its handshake.
     static let greetingTimeout = Duration.seconds(5)
 
-    /// Time for a web server to answer a line.
+    /// The time that an HTTP server has to respond in `endSilence`.
     private static let lineTimeout = Duration.milliseconds(500)
 
-    /// A lost packet is to be sent again well before the other end misses a heartbeat.
+    /// The TCP retransmission timeout, short enough that a lost packet does not cause an election.
     private static let retransmitPause = Duration.milliseconds(50)
 
-    /// Counts connections, so that one can be named.
+    /// The connection's unique number in this driver.
     let number: UInt64
-    /// The address dialed; `nil` for a connection accepted.
+    /// The dialed address, or `nil` for an inbound connection.
     let dialed: String?
     /// Address of the other end, without a port.
     let remoteHost: String
@@ -43,7 +43,7 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
     private let loop: Loop
     private let socket: Connection
     private let deliver: @Sendable (PeerConnection, Received) -> Void
-    /// Bytes handed over for sending that have not left.
+    /// The number of bytes passed to `write` and not yet written to the socket.
     private let queued = Atomic(0)
     private var reader: FrameReader
     private var isOpen = false
@@ -51,9 +51,10 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
     private var goodbye: String?
     private var failure: String?
 
-    /// Takes a connection over, on its loop.
+    /// Takes over a socket; call it on the socket's loop.
     ///
-    /// It ends when the other end acknowledges nothing for `stallLimit`: a master that is cut off.
+    /// The connection closes if sent data stays unacknowledged for `stallLimit`, as in a network
+    /// partition.
     init(
         _ socket: Connection, number: UInt64, dialed: String?, stallLimit: Milliseconds,
         deliver: @escaping @Sendable (PeerConnection, Received) -> Void
@@ -70,17 +71,15 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         socket.setRetransmitPause(PeerConnection.retransmitPause)
     }
 
-    /// The other end for messages: its address as dialed, or where it called from.
+    /// The peer's address, for log messages.
     var name: String { dialed ?? remoteHost }
 
     var ends: ConnectionEnds { ConnectionEnds(remoteHost: remoteHost, localHost: localHost) }
 
-    /// Bytes on their way.
     var queuedBytes: Int { queued.load(ordering: .relaxed) }
 
     // MARK: From any thread
 
-    /// Sends bytes.
     func write(_ bytes: ByteBuffer) {
         let count = bytes.readableBytes
         guard count > 0 else { return }
@@ -94,10 +93,10 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         }
     }
 
-    /// Closes at once.
+    /// Closes the connection without waiting for queued writes.
     func close() { onLoop { $0.socket.close() } }
 
-    /// Says why, and who says so, then closes.
+    /// Sends a `Goodbye` frame with the reason, then closes the connection.
     func close(saying reason: String, as sender: Goodbye.Sender? = nil) {
         var bytes = ByteBuffer()
         Frame(kind: .goodbye, payload: Goodbye(reason: reason, sender: sender).encoded)
@@ -114,7 +113,7 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
 
     // MARK: On the socket's loop
 
-    /// Begins to listen; `firstBytes` were read already.
+    /// Starts reading frames, beginning with the already received `firstBytes`.
     func begin(firstBytes: ByteBuffer = ByteBuffer()) {
         socket.events = self
         isOpen = true
@@ -123,9 +122,10 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         if firstBytes.readableBytes > 0 { received(firstBytes) }
     }
 
-    /// Gives up on an end that has not said who it is.
+    /// Closes the connection if the peer has not sent a handshake.
     ///
-    /// One that was dialed is told that a line ends here: a web server waits for that before it answers.
+    /// An outbound connection first sends a blank line. A plain HTTP server responds to that, which
+    /// allows a more helpful error.
     private func endSilence() {
         guard !hasGreeting, isOpen else { return }
         if dialed != nil { write(ByteBuffer(bytes: Array("\r\n\r\n".utf8))) }
@@ -147,10 +147,10 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         }
     }
 
-    /// Half a connection is of no use.
+    /// Closes the connection, because the protocol does not use half-close.
     func inputClosed() { socket.close() }
 
-    /// The transport dials again at once.
+    /// Closes a connection with outdated TLS settings, so that the transport reconnects.
     func outdated() { fail("the TLS settings changed") }
 
     func closed(_ error: SocketError?) {
@@ -199,7 +199,7 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
     }
 }
 
-/// What a well-formed frame has no business being.
+/// A well-formed frame that violates the protocol.
 enum ProtocolFault: Error, CustomStringConvertible {
     case notGreeted
 

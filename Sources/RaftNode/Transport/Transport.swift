@@ -3,29 +3,30 @@ import Log
 import Raft
 import Sockets
 
-/// The connections of one master and the way to each other node.
+/// Maintains the connections to other masters and routes messages over them.
 ///
 /// Not thread-safe: used on the driver's loop.
 final class Transport {
-    /// Bytes that may wait in one connection; raft messages beyond are dropped.
+    /// The number of queued bytes per connection at which Raft messages are dropped.
     static let queueLimit = 8 << 20
-    /// Bytes that wait in a connection to which signs of life are sent beside the usual one.
+    /// The number of queued bytes at which a secondary connection gets no duplicate heartbeats or
+    /// votes.
     private static let signLimit = 64 << 10
 
-    /// One connection as the driver sees it.
+    /// An open connection and its handshake state.
     struct Link {
         let connection: PeerConnection
-        /// Who is there, as far as it said so.
+        /// The peer's latest handshake, if any.
         var hello: Hello?
-        /// Takes no raft messages.
+        /// Whether this is a short-lived connection without Raft messages.
         var isProbe = false
-        /// What was last said to it.
+        /// The handshake last sent to the peer.
         var said: Hello?
-        /// Written in this turn.
+        /// The output queued until the next `flush`.
         var buffer = ByteBuffer()
     }
 
-    /// An address that is to be connected.
+    /// The reconnection state of an address to stay connected to.
     struct Dial {
         enum State {
             case idle, connecting, connected
@@ -34,37 +35,37 @@ final class Transport {
 
         let address: String
         var state = State.idle
-        /// Failures since somebody last said who he is there.
+        /// The number of failures since the last handshake.
         var failures = 0
-        /// Who answered there last.
+        /// The node that last responded at this address.
         var node: NodeID?
-        /// Whether a connection to ``node`` was lost and it was not heard of since.
+        /// Whether all connections to ``node`` were lost, with no handshake since.
         var isLost = false
-        /// What was said last of an end before anybody answered as a master: it may come many times a second.
+        /// The handshake failures already logged, which may recur many times a second.
         var complaints: Set<String> = []
     }
 
-    /// What the driver does for its transport.
+    /// The callbacks into the driver.
     struct Actions {
-        /// From any thread: what a connection brought.
+        /// Delivers a connection's event; callable from any thread.
         var deliver: @Sendable (PeerConnection, Received) -> Void
-        /// From any thread: runs this in a turn of the driver.
+        /// Runs a closure on the driver's loop; callable from any thread.
         var post: @Sendable (@escaping @Sendable (Transport) -> Void) -> Void
-        /// Dialing failed.
+        /// Reports a failed connection attempt.
         var unreachable: (_ address: String, _ reason: String) -> Void
-        /// A node's connection is lost and nothing listens at its address.
+        /// Reports that a node's connections are lost and its address refuses new ones.
         var gone: (NodeID) -> Void
         var nextNumber: @Sendable () -> UInt64
     }
 
     let loop: Loop
-    /// Bytes that nobody acknowledges for so long end a connection.
+    /// How long sent data may remain unacknowledged before a connection is closed.
     let stallLimit: Milliseconds
-    /// Longest pause between two attempts at one address.
+    /// The upper bound of the reconnect backoff.
     var redialLimit: Milliseconds = 1000
     let logger: Logger
     var actions: Actions
-    /// Where findings about other masters are published.
+    /// The state through which the driver publishes peer issues.
     var watch: PeerWatch?
     private(set) var links: [Link] = []
     private var dials: [Dial] = []
@@ -79,7 +80,7 @@ final class Transport {
 
     // MARK: Sending
 
-    /// Queues a message; false when there is no way or no room.
+    /// Queues a message; returns `false` if the recipient is not connected or its queue is full.
     func send(_ message: Message) -> Bool {
         guard let index = route(to: message.to) else { return false }
         let waiting = links[index].connection.queuedBytes + links[index].buffer.readableBytes
@@ -87,7 +88,7 @@ final class Transport {
         let frame = Frame(kind: .message, payload: message.encoded)
         write(frame, at: index)
         guard message.isSignOfLife else { return true }
-        // where packets get lost one connection may stand still while the other does not
+        // Duplicate heartbeats and votes on the other connections, since packet loss may stall one.
         for other in links.indices where other != index && leads(other, to: message.to) {
             write(frame, at: other)
         }
@@ -99,7 +100,7 @@ final class Transport {
             && links[index].connection.queuedBytes < Transport.signLimit
     }
 
-    /// Queues a frame on the connection with this number, if it is there.
+    /// Queues a frame on the connection with this number, if it is still open.
     func write(_ frame: Frame, to number: UInt64) {
         guard let index = links.firstIndex(where: { $0.connection.number == number }) else {
             return
@@ -115,7 +116,7 @@ final class Transport {
         }
     }
 
-    /// Says who we are to everybody who last heard something else of importance.
+    /// Resends this node's handshake on every connection for which it has changed.
     func greet(_ hello: (_ node: NodeID?, _ dialedAs: String) -> Hello) {
         for index in links.indices where !links[index].isProbe { greet(hello, at: index) }
     }
@@ -129,7 +130,7 @@ final class Transport {
 
     private func write(_ frame: Frame, at index: Int) { frame.write(to: &links[index].buffer) }
 
-    /// The connection for a node's messages: one dialed, else the newest it opened.
+    /// Returns the link for a node's messages: an outbound one, else the newest inbound one.
     private func route(to node: NodeID) -> Int? {
         var found: Int?
         for index in links.indices where links[index].hello?.node == node && !links[index].isProbe {
@@ -144,7 +145,7 @@ final class Transport {
         route(to: node).map { links[$0].connection.number }
     }
 
-    /// Bytes that wait in the connection with this number; `nil` if it is gone.
+    /// Returns the number of bytes queued on a connection, or `nil` if it has closed.
     func queuedBytes(in number: UInt64) -> Int? {
         links.first { $0.connection.number == number }
             .map { $0.connection.queuedBytes + $0.buffer.readableBytes }
@@ -155,7 +156,7 @@ final class Transport {
 
     // MARK: Connections
 
-    /// Greets a new connection; `hello` is what to say.
+    /// Registers a new connection and queues the handshake.
     func opened(
         _ connection: PeerConnection, saying hello: (_ node: NodeID?, _ dialedAs: String) -> Hello
     ) {
@@ -172,7 +173,7 @@ final class Transport {
         greet(hello, at: links.count - 1)
     }
 
-    /// Notes who is at the other end; returns who was there before.
+    /// Records a peer's handshake, and returns the previous one on that connection.
     func heard(_ hello: Hello, isProbe: Bool, on connection: PeerConnection) -> Hello? {
         guard let index = links.firstIndex(where: { $0.connection === connection }) else {
             return nil
@@ -191,25 +192,24 @@ final class Transport {
         return before
     }
 
-    /// A connection that is open.
     func link(of connection: PeerConnection) -> Link? {
         links.first { $0.connection === connection }
     }
 
-    /// Who was met at an address.
+    /// Returns the node connected at a dialed address.
     func node(at address: String) -> NodeID? {
         links.first { $0.connection.dialed == address }?.hello?.node
     }
 
-    /// The process a node's messages go to.
+    /// Returns the boot id of the process that receives a node's messages.
     func boot(of node: NodeID) -> UInt64? { route(to: node).flatMap { links[$0].hello?.boot } }
 
-    /// Who a connection's other end is, if it said so.
+    /// Returns the peer's latest handshake on a connection.
     func hello(of connection: PeerConnection) -> Hello? {
         links.first { $0.connection === connection }?.hello
     }
 
-    /// Forgets a connection that is gone; dials again.
+    /// Removes a closed connection and schedules the reconnect.
     func closed(_ connection: PeerConnection, reason: String) {
         guard let index = links.firstIndex(where: { $0.connection === connection }) else { return }
         let link = links.remove(at: index)
@@ -242,14 +242,15 @@ final class Transport {
         guard let dial = dials.firstIndex(where: { $0.address == connection.dialed }) else {
             return true
         }
-        // one that is refused hears of it in words, or finds the connection gone, by turns
+        // Remember several reasons, because a rejection may arrive as a `Goodbye` or as a bare
+        // close.
         if dials[dial].complaints.count >= 16 { dials[dial].complaints = [] }
         return dials[dial].complaints.insert(complaint).inserted
     }
 
     // MARK: Dialing
 
-    /// The addresses to be connected with.
+    /// Sets the addresses to stay connected to, and closes outbound connections to any others.
     func setTargets(_ addresses: [String]) {
         guard !isClosed, addresses != dials.map(\.address) else { return }
         for index in dials.indices.reversed() where !addresses.contains(dials[index].address) {
@@ -263,13 +264,13 @@ final class Transport {
             dials.append(Dial(address: address))
             schedule(dials.count - 1)
         }
-        // the order given, so that the comparison above finds nothing to do next time
+        // Keep the caller's order, so that the next call with the same list returns early.
         dials.sort { a, b in
             (addresses.firstIndex(of: a.address) ?? 0) < (addresses.firstIndex(of: b.address) ?? 0)
         }
     }
 
-    /// Dials an address now, if it waits for its next turn.
+    /// Dials an address immediately if it is in backoff.
     func dialNow(_ address: String) {
         if let index = dials.firstIndex(where: { $0.address == address }) { dialSoon(index) }
     }
@@ -300,7 +301,8 @@ final class Transport {
         connect(index)
     }
 
-    /// At once, soon, then 50 ms to 1 s, never all masters at the same moment.
+    /// Returns the reconnect delay in milliseconds: 0, then 10, then exponential with jitter from
+    /// 50 up to `redialLimit`.
     private func delay(failures: Int) -> Int64 {
         switch failures {
         case 0: return 0
@@ -349,7 +351,7 @@ final class Transport {
         actions.unreachable(address, reason)
     }
 
-    /// Closes everything; nothing is dialed any more.
+    /// Closes all connections and stops dialing.
     func close() {
         isClosed = true
         for dial in dials {
@@ -362,7 +364,7 @@ final class Transport {
 }
 
 extension Message {
-    /// Whether leaders are made or kept by it; small, and harmless twice.
+    /// Whether this is a heartbeat or election message, which is small and safe to duplicate.
     fileprivate var isSignOfLife: Bool {
         switch body {
         case .heartbeat, .heartbeatReply, .preVote, .preVoteReply, .vote, .voteReply: true

@@ -1,28 +1,29 @@
 import Bytes
 import Platform
 
-/// What a connection between masters begins with, in place of an HTTP request.
+/// The preface that distinguishes a Raft connection from HTTP on the master's port.
 public enum RaftPreface {
-    /// The first byte is that of no HTTP method; the last is the version of the protocol.
+    /// The preface's bytes; the first cannot begin an HTTP method, and the last is the protocol
+    /// version.
     public static let magic: [UInt8] = [0xD3] + Array("WEEDRF".utf8) + [1]
 }
 
-/// Why a connection's bytes are no frames; the connection is of no more use.
+/// A framing error, after which the connection is unusable.
 public enum FrameError: Error, Sendable, Hashable, CustomStringConvertible {
     /// The connection does not begin with ``RaftPreface/magic``.
     case preface
-    /// It answers as a web server does.
+    /// The peer sent an HTTP response.
     case webServer
-    /// More bytes than this connection may send at once.
+    /// The payload exceeds the connection's limit.
     case tooLong(length: Int, limit: Int)
-    /// Of another version.
+    /// The frame has an unsupported version.
     case version(UInt8)
-    /// Of a kind this program does not know.
+    /// The frame has an unknown kind.
     case kind(UInt8)
-    /// Its checksum is another.
+    /// The checksum does not match.
     case checksum(stored: UInt32, computed: UInt32)
 
-    /// What is wrong, what was expected.
+    /// The error message.
     public var description: String {
         switch self {
         case .preface: "invalid Raft protocol preface: not a compatible master"
@@ -45,23 +46,23 @@ enum Hex {
     static func text(_ value: UInt32) -> String { String(value, radix: 16) }
 }
 
-/// One unit of what masters say to each other.
+/// The unit of the wire protocol between masters.
 ///
-/// On the wire: length of the payload 4, CRC-32C of all that follows it 4, version 1, kind 1,
-/// payload; numbers big-endian.
+/// The layout is: payload length (4 bytes), CRC-32C of the rest (4), version (1), kind (1),
+/// payload. Numbers are big-endian.
 struct Frame: Sendable, Hashable {
     static let version: UInt8 = 1
     static let headerBytes = 10
-    /// Payload, at most: a snapshot without its pages fits.
+    /// The maximum payload size, enough for a snapshot without its pages.
     static let limit = 17 << 20
-    /// Payload, at most, of a connection that has not said who it is.
+    /// The maximum payload size before the handshake, and for membership requests.
     static let greetingLimit = 64 << 10
 
-    /// What the payload is.
+    /// The payload's type.
     enum Kind: UInt8, Sendable, CaseIterable {
-        /// A `Hello` of a connection that raft messages may use.
+        /// The `Hello` of a connection that carries Raft messages.
         case hello = 1
-        /// A `Hello` of a connection made to ask one thing.
+        /// The `Hello` of a short-lived connection; see ``Inquiry``.
         case probe = 2
         /// A `Message`.
         case message = 3
@@ -71,9 +72,9 @@ struct Frame: Sendable, Hashable {
         case readdressAnswer = 7
         case adminRequest = 8
         case adminAnswer = 9
-        /// Why the sender closes the connection.
+        /// A `Goodbye`, with the reason for closing the connection.
         case goodbye = 10
-        /// A `SnapshotPart`; the first release does not know it.
+        /// A `SnapshotPart`, which release 0.1 does not support.
         case snapshotPart = 11
     }
 
@@ -101,18 +102,17 @@ struct Frame: Sendable, Hashable {
 struct FrameReader {
     private var pending = ByteBuffer()
     private var awaitsPreface: Bool
-    /// What an answer over HTTP begins with.
+    /// The first four bytes of an HTTP response.
     private static let webAnswer = "HTTP".utf8.reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
-    /// Payload of the next frame, at most.
+    /// The maximum payload size of the next frame.
     var limit = Frame.greetingLimit
 
-    /// A reader of a stream that begins with the preface, or does not.
     init(awaitsPreface: Bool) { self.awaitsPreface = awaitsPreface }
 
-    /// Bytes not yet used.
+    /// The number of buffered bytes not yet parsed.
     var pendingBytes: Int { pending.readableBytes }
 
-    /// Takes bytes; copies them, as they lie in a buffer that others go on using.
+    /// Copies received bytes, because the caller reuses its buffer.
     mutating func append(_ bytes: ByteBuffer) {
         pending.discardReadBytes()
         pending.writeImmutableBuffer(bytes)

@@ -1,17 +1,17 @@
 import Raft
 
-/// Why a master closes a connection.
+/// The last frame of a connection, which tells the peer why it is being closed.
 ///
-/// On the wire: the reason in UTF-8, then, where the sender says who it is, a zero byte, its node id 8 and the
-/// number of its process 8, big-endian.
+/// The payload is the reason in UTF-8, optionally followed by a zero byte and the sender's node id
+/// and boot id (8 bytes each, big-endian).
 struct Goodbye: Sendable, Hashable {
-    /// Who says so.
+    /// The process that closes the connection.
     struct Sender: Sendable, Hashable {
         var node: NodeID
         var boot: UInt64
     }
 
-    /// Bytes of a reason; the rest is cut.
+    /// The length in bytes to which a reason is truncated.
     static let reasonLimit = 512
 
     var reason: String
@@ -22,7 +22,7 @@ struct Goodbye: Sendable, Hashable {
         self.sender = sender
     }
 
-    /// Takes any bytes: they come from whoever listens at an address.
+    /// Decodes leniently and never fails, because the peer could be any program.
     init(decoding payload: [UInt8]) {
         let end = payload.firstIndex(of: 0) ?? payload.endIndex
         reason = String(decoding: payload[..<end].prefix(Goodbye.reasonLimit), as: UTF8.self)

@@ -2,7 +2,7 @@ import Model
 import Raft
 
 extension RaftEncoder {
-    /// Writes entries that follow `previous` without a gap.
+    /// Writes the number of entries, followed by the entries.
     fileprivate mutating func put(_ entries: [Entry]) {
         put(UInt32(entries.count))
         for entry in entries {
@@ -29,7 +29,7 @@ extension RaftDecoder {
         var last = previous
         for _ in 0..<count {
             let index: LogIndex = try integer()
-            // a wrapped index is no index
+            // Indexes must be contiguous and must not overflow.
             guard last < .max, index == last + 1 else {
                 throw invalid("an entry's index", "\(index) after \(last)")
             }
@@ -43,7 +43,7 @@ extension RaftDecoder {
 
     fileprivate mutating func snapshot() throws(RaftCodingError) -> Snapshot {
         let index: LogIndex = try integer()
-        // a log has to be able to go on from there
+        // Leave room for later indexes, so that they cannot overflow.
         guard index < .max / 2 else { throw invalid("a snapshot's index", "\(index)") }
         let term: Term = try integer()
         let identity = try identity()
@@ -57,7 +57,7 @@ extension RaftDecoder {
 extension Message {
     private static let version: UInt8 = 1
 
-    /// The numbers of the bodies on the wire.
+    /// The wire tags of the message types.
     private enum Tag: UInt8 {
         case preVote = 1, preVoteReply, vote, voteReply, append, appended, appendRejected
         case heartbeat, heartbeatReply, snapshot, timeoutNow, removed
@@ -121,7 +121,7 @@ extension Message {
         return out.bytes
     }
 
-    /// Reads such a payload.
+    /// Decodes the payload of a message frame.
     init(decoding bytes: [UInt8]) throws(RaftCodingError) {
         var input = RaftDecoder(bytes, of: "a message")
         try input.version(Message.version)

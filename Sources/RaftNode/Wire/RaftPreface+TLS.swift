@@ -4,7 +4,7 @@ extension RaftPreface {
     /// The ALPN name by which a TLS client asks the master's HTTP port for Raft.
     public static let applicationProtocol = "weed-raft"
 
-    /// What is sent to a client whose connection the TLS settings of Raft do not admit.
+    /// The frame sent to a client whose connection does not meet Raft's TLS requirements.
     public static var tlsRefusal: [UInt8] {
         let reason = "Raft requires mutual TLS: set grpc.ca and a certificate in security.toml"
         var bytes = ByteBuffer()

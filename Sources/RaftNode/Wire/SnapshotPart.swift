@@ -3,12 +3,13 @@ import Raft
 
 /// One frame of a snapshot that has pages.
 ///
-/// On the wire: version 1, sequence 4, count 4, then number 8 and bytes of each page, then the message as a
-/// byte string. Only the last part has a message: the snapshot without its pages.
+/// The layout is: version (1 byte), sequence (4), page count (4), each page's number (8) and bytes,
+/// then the message as a byte string. Only the last part has a message, which holds the snapshot
+/// without its pages.
 struct SnapshotPart: Sendable, Hashable {
     private static let version: UInt8 = 1
 
-    /// Counts the parts of one transfer from 0.
+    /// The part's position in its transfer, starting at 0.
     var sequence: UInt32
     var pages: [UInt64: [UInt8]] = [:]
     var message: Message?
@@ -47,14 +48,14 @@ struct SnapshotPart: Sendable, Hashable {
 
 /// Cuts a snapshot message into parts.
 struct SnapshotSplitter {
-    /// Bytes of pages after which a part ends.
+    /// The target size of a part, in bytes.
     static let partBytes = 128 << 10
 
     private var message: Message?
     private var pages: ArraySlice<(number: UInt64, bytes: [UInt8])>
     private var sequence: UInt32 = 0
 
-    /// `nil` for any message but a snapshot with pages.
+    /// Returns `nil` unless the message is a snapshot with pages.
     init?(_ message: Message) {
         guard case .snapshot(var snapshot) = message.body, !snapshot.pages.isEmpty else {
             return nil
@@ -88,9 +89,10 @@ struct SnapshotAssembler {
     private var expected: UInt32 = 0
     private var bytes = 0
 
-    /// Returns the whole message with its last part.
+    /// Adds a part, and returns the complete message after the last one.
     ///
-    /// A first part replaces the transfer under way, whose leader then sends it again if it still leads.
+    /// A part with sequence 0 aborts any transfer in progress, whose sender retries if it is still
+    /// the leader.
     mutating func add(_ part: SnapshotPart, from connection: UInt64) -> Message? {
         if part.sequence == 0 { self = SnapshotAssembler(connection: connection) }
         guard connection == self.connection else { return nil }
