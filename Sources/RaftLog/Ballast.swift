@@ -1,7 +1,7 @@
 import Glibc
 import Platform
 
-/// A file that only takes up room, so that a full disk can be given some back.
+/// A file that reserves disk space, and is deleted when the disk fills up.
 struct Ballast: Sendable {
     static let bytes: UInt64 = 4 << 20
     private let path, directory: String
@@ -12,10 +12,10 @@ struct Ballast: Sendable {
         path = directory + "/ballast"
     }
 
-    /// Takes up the room unless it does already; best effort.
+    /// Creates or grows the file, ignoring errors.
     ///
-    /// The next snapshot may change every page, so it grows with their bytes. It takes at most a quarter of
-    /// the free space: it must not fill what it is to protect.
+    /// The size grows with `pageBytes`, because the next snapshot may rewrite every page. It is
+    /// capped at a quarter of the free space, so that the ballast itself does not fill the disk.
     func make(for pageBytes: Int = 0) {
         let held = held
         let steps = 1 + (UInt64(pageBytes) + Self.bytes / 2) / Self.bytes
@@ -30,7 +30,7 @@ struct Ballast: Sendable {
         }
     }
 
-    /// Gives the room back; false when there was none.
+    /// Deletes the file, and returns whether space was freed.
     func free() -> Bool {
         guard held >= Self.bytes else { return false }
         do throws(DiskError) {
@@ -42,7 +42,7 @@ struct Ballast: Sendable {
         }
     }
 
-    /// Bytes that it takes up.
+    /// The number of bytes allocated to the file.
     private var held: UInt64 {
         var status = stat()
         return unsafe stat(path, &status) == 0 ? UInt64(status.st_blocks) * 512 : 0

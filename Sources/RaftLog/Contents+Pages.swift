@@ -8,7 +8,7 @@ import Platform
 /// Every page has two slots. A new version goes to the one that the stored snapshot does not use, so
 /// pages can be written in many small transactions before one transaction switches to all of them.
 struct PageReference: Equatable {
-    /// The key in `sm`: twice the page's number, plus the slot.
+    /// The key in the `sm` table: twice the page's number, plus the slot.
     var key: UInt64
     var crc: UInt32
 
@@ -17,7 +17,7 @@ struct PageReference: Equatable {
 
 // The pages of snapshots.
 extension Contents {
-    /// Bytes that one round of ``stagePages(of:from:_:_:)`` writes, about.
+    /// The approximate number of bytes written by one call of ``stagePages(of:from:_:_:)``.
     static let stagingBytes = 4 << 20
 
     /// Reads and verifies pages.
@@ -59,7 +59,7 @@ extension Contents {
         return nil
     }
 
-    /// Writes the pages that are not there yet, and removes all that the snapshot does not have.
+    /// Writes the snapshot's remaining pages, and deletes all stored pages that it does not use.
     func putPages(
         of snapshot: Snapshot, _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
     ) throws(LMDBError) -> [PageReference] {

@@ -58,9 +58,9 @@ extension Standing {
     }
 }
 
-// The one-way steps from blank to member.
+// Phase transitions, none of which can be undone.
 extension Contents {
-    /// Writes entry 1 and nothing else; see ``RaftLog/pledge(_:)``.
+    /// Writes the genesis as entry 1 and enters the pledged phase; see ``RaftLog/pledge(_:)``.
     func pledge(
         _ genesis: Genesis, of node: NodeID, _ txn: borrowing WriteTransaction,
         _ refuse: inout Refusals

@@ -2,12 +2,14 @@ import Raft
 import LMDB
 
 extension Contents {
-    /// Takes over the log of a lone master of an earlier release, in one durable transaction.
+    /// Upgrades a version 1 log, written by a single master, in one durable transaction.
     ///
-    /// That release had no members, phases or snapshots: `sm` held `state` (applied index 8, crc 4,
-    /// state), replaced with every commit. It becomes a snapshot in which this node is the only
-    /// member, at an address still to be announced. A cluster that was named and never used
-    /// becomes a pledge. Anything else is refused and left as it is.
+    /// Version 1 had no membership, phases or snapshots. Its `sm` table held one record, `state`:
+    /// applied index (8 bytes), CRC (4) and the state. That record becomes a snapshot with this
+    /// node as the only member and an empty address.
+    ///
+    /// A log with a cluster id but no entries gets a genesis entry for that cluster. An
+    /// inconsistent log is refused and left unchanged.
     func upgrade() throws(RaftLogError) {
         try transact { (txn, refuse) throws(LMDBError) in
             let node = try nodeID(txn.reading, &refuse)
@@ -43,7 +45,7 @@ extension Contents {
             }
             try removeLoneState(txn)
             try putVersion(Schema.version, txn)
-            // What is damaged is refused before anything of it is changed.
+            // Verify before committing, so that a corrupt log is left unchanged.
             _ = try image(txn.reading, &refuse)
         }
     }
@@ -78,7 +80,7 @@ extension Contents {
         unsafe try txn.delete(key.span.bytes, in: tables.state)
     }
 
-    /// A pledge begins on a blank node.
+    /// Deletes the cluster id, because `pledge` requires a blank node.
     private func forgetCluster(_ txn: borrowing WriteTransaction) throws(LMDBError) {
         let key = Array(Schema.Meta.clusterID.rawValue.utf8)
         unsafe try txn.delete(key.span.bytes, in: tables.meta)

@@ -2,7 +2,7 @@ import Raft
 import LMDB
 
 extension Contents {
-    /// The version of the records; `nil` when nothing was ever written.
+    /// Returns the schema version, or `nil` if the database is empty.
     func storedVersion() throws(RaftLogError) -> UInt32? {
         try inspect { (txn, refuse) throws(LMDBError) in
             var records = 0
@@ -18,14 +18,15 @@ extension Contents {
         }
     }
 
-    /// Whose log this is, and how far it got.
+    /// Returns the id and the stored phase of the node that owns the log.
     func owner() throws(RaftLogError) -> (node: NodeID, standing: Standing) {
         try inspect { (txn, refuse) throws(LMDBError) in
             (try nodeID(txn, &refuse), try standing(txn, &refuse))
         }
     }
 
-    /// Reads everything: checksums, chain, order of indexes and terms, what points into the log.
+    /// Reads the whole log, and verifies its checksums, its ordering and the records that refer to
+    /// it.
     func image() throws(RaftLogError) -> LogImage {
         try inspect { (txn, refuse) throws(LMDBError) in try image(txn, &refuse) }
     }
@@ -48,7 +49,8 @@ extension Contents {
         return image
     }
 
-    /// A record whose name is damaged is not found under it, as if it had never been written.
+    /// Rejects unknown keys, because a record with a corrupt key would otherwise just appear
+    /// absent.
     private func checkNames(
         _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
     ) throws(LMDBError) {
@@ -109,7 +111,7 @@ extension Contents {
         return entries
     }
 
-    /// What must be true of the records together.
+    /// Checks the invariants that span several records.
     private func check(
         _ image: LogImage, _ start: Schema.Start, _ last: Schema.Link, _ standing: Standing,
         _ refuse: inout Refusals
@@ -158,7 +160,7 @@ extension Contents {
         }
     }
 
-    /// Why an entry cannot be of the node's cluster; `nil` if it can.
+    /// Returns why an entry is invalid for this node's cluster, or `nil` if it is valid.
     static func objection(to entry: Entry, in standing: Standing) -> String? {
         do throws(RaftCodingError) {
             switch EntryType(rawValue: entry.type) {
@@ -175,7 +177,7 @@ extension Contents {
         return nil
     }
 
-    /// Why something of a cluster and epoch cannot be the node's; `nil` if it can.
+    /// Returns why data of this cluster and epoch cannot be in the node's log, or `nil` if it can.
     static func objection(to identity: ClusterIdentity, in standing: Standing) -> String? {
         guard let own = standing.identity else { return "cluster \(identity.cluster), none chosen" }
         guard identity.cluster == own.cluster else { return "cluster \(identity.cluster)" }

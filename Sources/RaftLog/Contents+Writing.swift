@@ -1,16 +1,16 @@
 import Raft
 import LMDB
 
-/// What a transaction keeps at hand while batches are applied.
+/// The state carried from one batch to the next within a transaction.
 private struct Tail {
     var standing: Standing
     var hardState: HardState
     var link: Schema.Link
-    /// Whether a snapshot that was installed names this node.
+    /// Whether an installed snapshot lists this node as a member.
     var isNamed = false
 }
 
-// Batches of the core.
+// Writing the core's batches.
 extension Contents {
     /// Applies batches in order; see ``RaftLog/persist(_:)``.
     func persist(
@@ -22,7 +22,8 @@ extension Contents {
             standing: try standing(txn.reading, &refuse), hardState: before,
             link: try last(txn.reading, &refuse))
         for batch in batches { try apply(batch, to: &tail, of: node, txn, &refuse) }
-        // Also when it is unchanged: that is how a slow disk is measured again.
+        // Write even an unchanged hard state, because the core uses such writes to measure the
+        // disk.
         if tail.hardState != before || batches.contains(where: { $0.hardState != nil }) {
             try putHardState(tail.hardState, txn)
         }
@@ -68,7 +69,7 @@ extension Contents {
         }
     }
 
-    /// Whether what is committed makes a pledged or joining node a member.
+    /// Returns whether the committed entries make a pledged or joining node a member.
     private func isMember(
         _ node: NodeID, _ tail: Tail, since commit: LogIndex,
         _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
@@ -169,7 +170,7 @@ extension Contents {
         try putSnapshot(snapshot, txn, &refuse)
     }
 
-    /// Replaces the snapshot by a later one of the log's own; see
+    /// Stores a snapshot taken from this node's own log; see
     /// ``RaftLog/saveSnapshot(_:compactTo:)``.
     func save(
         _ snapshot: Snapshot, _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
@@ -199,7 +200,7 @@ extension Contents {
         }
     }
 
-    /// The term of an entry, also of the one before the first; `nil` if the log does not know.
+    /// Returns the term of a stored entry or of the last compacted one, otherwise `nil`.
     func term(
         at index: LogIndex, _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
     ) throws(LMDBError) -> Term? {
@@ -208,7 +209,7 @@ extension Contents {
         return try entry(index, txn, &refuse)?.entry.term
     }
 
-    /// Entries one round of compaction removes, at most.
+    /// The maximum number of entries removed in one round of compaction.
     static let compactionBatch: UInt64 = 8192
 
     /// Removes entries that the snapshot covers, up to an index.

@@ -1,18 +1,18 @@
 import Raft
 import LMDB
 
-/// The records of the tables, read inside transactions.
+/// Reads and writes the records of ``Schema`` within LMDB transactions.
 struct Contents {
     let environment: Environment
     let tables: RaftLog.Tables
     var path: String { environment.path }
 
-    /// Carries an error of ours out of a transaction, whose own errors are the database's.
+    /// Carries a `RaftLogError` out of a transaction body, which can throw only `LMDBError`.
     struct Refusals {
         let path: String
         var error: RaftLogError?
 
-        /// What cannot follow what is stored.
+        /// Records that a write is invalid, and returns the error that aborts the transaction.
         mutating func callAsFunction(_ reason: String) -> LMDBError {
             self(.refused(path: path, reason: reason))
         }
@@ -22,7 +22,7 @@ struct Contents {
             return .rejected(path: path, reason: error.description)
         }
 
-        /// Runs what throws our errors.
+        /// Runs `body`, recording and converting any error that it throws.
         mutating func passing<R>(
             _ body: () throws(RaftLogError) -> R
         ) throws(LMDBError) -> R {
@@ -30,7 +30,7 @@ struct Contents {
         }
     }
 
-    /// Runs `body` in one durable transaction; it may run again.
+    /// Runs `body` in one durable write transaction; `body` may be retried.
     func transact<R>(
         _ body: (borrowing WriteTransaction, inout Refusals) throws(LMDBError) -> R
     ) throws(RaftLogError) -> R {
@@ -45,7 +45,7 @@ struct Contents {
         }
     }
 
-    /// Runs `body` on a snapshot.
+    /// Runs `body` in a read transaction.
     func inspect<R>(
         _ body: (borrowing ReadTransaction, inout Refusals) throws(LMDBError) -> R
     ) throws(RaftLogError) -> R {
@@ -181,7 +181,7 @@ extension Contents {
         unsafe try txn.put(value.span.bytes, for: key.span.bytes, in: tables.state)
     }
 
-    /// The first records of a new directory.
+    /// Initializes an empty database, and returns the new random node id.
     func begin() throws(RaftLogError) -> NodeID {
         let node = NodeID.random(in: 1 ... .max)
         try transact { (txn, _) throws(LMDBError) in
@@ -205,7 +205,7 @@ extension Contents {
 
 // Records of `log`.
 extension Contents {
-    /// The entry at an index, verified, `nil` if it is not there.
+    /// Returns the verified entry at `index`, or `nil` if there is none.
     func entry(
         _ index: UInt64, _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
     ) throws(LMDBError) -> (entry: Entry, crc: UInt32)? {
@@ -216,7 +216,7 @@ extension Contents {
         }
     }
 
-    /// The last entry's place in the chain; that of the entry before the first if the log is empty.
+    /// Returns the index, term and checksum of the last entry, even if it was compacted.
     func last(
         _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
     ) throws(LMDBError) -> Schema.Link {

@@ -2,14 +2,14 @@ import Raft
 import Glibc
 import Platform
 
-/// The text file `IDENTITY`: whose directory this is, also when the log is gone.
+/// The text file `IDENTITY`, which identifies the directory's node even if the log is lost.
 ///
 /// ```
 /// node 0123456789abcdef
 /// cluster 01234567-89ab-4def-8123-456789abcdef
 /// created 2026-01-03T10:11:12Z
 /// ```
-/// `cluster none` until the node belongs to one.
+/// The file says `cluster none` until the node belongs to a cluster.
 struct Identity: Equatable {
     static let fileName = "IDENTITY"
     var node: UInt64
@@ -67,20 +67,20 @@ struct Identity: Equatable {
         }
     }
 
-    /// The time now, `2026-01-03T10:11:12Z`.
+    /// Returns the current time, formatted like `2026-01-03T10:11:12Z`.
     static func now() -> String { DateText.second(unixSeconds: UInt64(WallClock.seconds)) }
 }
 
-/// Dates as people read them, UTC.
+/// Formats Unix times as ISO 8601 in UTC.
 public enum DateText {
-    /// `2026-01-03`.
+    /// Returns a date such as `2026-01-03`.
     public static func day(unixSeconds: UInt64) -> String {
         String(second(unixSeconds: unixSeconds).prefix(10))
     }
 
-    /// `2026-01-03T10:11:12Z`.
+    /// Returns a timestamp such as `2026-01-03T10:11:12Z`.
     public static func second(unixSeconds: UInt64) -> String {
-        // Beyond the year 9999 nothing was recorded by a working clock.
+        // Clamp implausible times to the end of the year 9999.
         var seconds = time_t(min(unixSeconds, 253_402_300_799))
         var parts = unsafe tm()
         unsafe gmtime_r(&seconds, &parts)

@@ -3,14 +3,14 @@ import Raft
 import LMDB
 
 extension RaftLog {
-    /// Nodes whose addresses are remembered, at most.
+    /// The maximum number of nodes with address hints.
     public static let maxHintedNodes = 64
-    /// Addresses remembered of a node, at most.
+    /// The maximum number of hints per node.
     public static let maxHintsPerNode = 4
-    /// Bytes of an address, at most.
+    /// The maximum length of an address, in bytes.
     public static let maxAddressBytes = 512
 
-    /// How this node wanted to be reached at its last start; `nil` before the first.
+    /// The address that this node last advertised, or `nil` before its first start.
     public var advertise: AdvertiseRecord? {
         get throws(RaftLogError) {
             let contents = contents
@@ -20,7 +20,7 @@ extension RaftLog {
         }
     }
 
-    /// Records how this node wants to be reached; a version below the recorded one is refused.
+    /// Records the advertised address; a version below the recorded one is refused.
     public func setAdvertise(_ record: AdvertiseRecord) throws(RaftLogError) {
         try checkAddress(record.address)
         let contents = contents
@@ -33,15 +33,15 @@ extension RaftLog {
         }
     }
 
-    /// Where nodes may be found, by node, the newest first.
+    /// Returns the address hints, grouped by node and newest first.
     ///
-    /// Advice: a record that cannot be read is left out.
+    /// Hints are advisory, so unreadable records are skipped.
     public func hints() throws(RaftLogError) -> [RecordedHint] {
         let contents = contents
         return try contents.inspect { (txn, _) throws(LMDBError) in try contents.hints(txn) }
     }
 
-    /// Adds hints; of a node the newest few stay, of many nodes those heard of last.
+    /// Adds hints, evicting the oldest beyond ``maxHintsPerNode`` and ``maxHintedNodes``.
     public func remember(_ hints: [RecordedHint]) throws(RaftLogError) {
         for hint in hints { try checkAddress(hint.address) }
         let contents = contents
@@ -138,7 +138,7 @@ extension Schema {
         return value + body.bytes
     }
 
-    /// `nil` for bytes that are not what `encode` makes.
+    /// Decodes a node's hints, or returns `nil` if the record is corrupt.
     static func decodeHints(_ value: [UInt8], of node: NodeID) -> [RecordedHint]? {
         var key: [UInt8] = []
         key.append(number: node)

@@ -34,9 +34,10 @@ extension RaftLog {
         }
     }
 
-    /// Everything there is, verified: checksums, chain, order, what points where.
+    /// Reads and verifies the hard state, the snapshot and all entries.
     ///
-    /// What the snapshot covers is committed, whatever the hard state says: its commit is raised.
+    /// The returned commit index is at least the snapshot's index, since a snapshot covers only
+    /// committed entries.
     public func load() throws(RaftLogError) -> LogImage { try contents.image() }
 
     /// The snapshot, verified; `nil` if none was ever saved.
@@ -49,7 +50,7 @@ extension RaftLog {
         }
     }
 
-    /// Term of an entry, also of the one before the first; `nil` if the log does not know.
+    /// Returns the term of a stored entry or of the last compacted one, otherwise `nil`.
     public func term(at index: LogIndex) throws(RaftLogError) -> Term? {
         let contents = contents
         return try contents.inspect { (txn, refuse) throws(LMDBError) in
@@ -57,11 +58,11 @@ extension RaftLog {
         }
     }
 
-    /// How much room the log takes.
+    /// Returns the log's disk usage.
     public func sizes() throws(RaftLogError) -> LogSizes {
         do throws(LMDBError) {
             let whole = try environment.statistics()
-            // Not opened: closing it again would drop LMDB's own locks.
+            // Use the path, because opening and closing the file would drop LMDB's locks.
             var status = stat()
             let isFound = unsafe stat(environment.path, &status) == 0
             return LogSizes(
@@ -73,9 +74,10 @@ extension RaftLog {
         }
     }
 
-    /// Entries from an index on, verified, as many as both limits allow but at least one.
+    /// Returns verified entries starting at `from`, within both limits; the first may exceed
+    /// `maxBytes`.
     ///
-    /// Empty beyond the last entry. Throws `.refused` if `from` was compacted away.
+    /// The result is empty beyond the last entry. Throws `.refused` if `from` was compacted.
     public func entries(
         from: UInt64, maxCount: Int = 128, maxBytes: Int = 1 << 20
     ) throws(RaftLogError) -> [Entry] {

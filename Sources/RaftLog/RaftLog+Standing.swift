@@ -2,10 +2,10 @@ public import Raft
 import LMDB
 
 extension RaftLog {
-    /// Binds the node to one cluster's beginning, once and for ever: entry 1, of term 1.
+    /// Permanently commits the node to a new cluster by writing its genesis as entry 1.
     ///
-    /// The same again is harmless. Refused: another, also after a restart; one in which this node
-    /// has no vote; any once the node has chosen a cluster to join.
+    /// The call is idempotent. It throws if the node has pledged to another genesis, is joining a
+    /// cluster, or is not a voter in `genesis`.
     public func pledge(_ genesis: Genesis) throws(RaftLogError) {
         let (contents, nodeID) = (contents, nodeID)
         try change { (txn, refuse) throws(LMDBError) in
@@ -13,7 +13,7 @@ extension RaftLog {
         }
     }
 
-    /// What the node has pledged itself to; `nil` if it has not, or once that entry is compacted.
+    /// The genesis in entry 1, or `nil` if that entry is absent or compacted.
     public var genesis: Genesis? {
         get throws(RaftLogError) {
             let contents = contents
@@ -32,11 +32,11 @@ extension RaftLog {
         }
     }
 
-    /// Binds a blank node to a cluster that is to make it a member.
+    /// Records that a blank node is joining an existing cluster.
     ///
-    /// The same again is harmless, also on a node that is bound to that cluster in another way.
-    /// Refused: another cluster; another epoch, unless the node still waits with an empty log; a
-    /// node that was removed.
+    /// The call does nothing if the node already has this identity. It throws if the node was
+    /// removed or has another cluster or epoch, except that a joining node with an empty log may
+    /// move to a higher epoch.
     public func markJoining(_ identity: ClusterIdentity) throws(RaftLogError) {
         let contents = contents
         try change { (txn, refuse) throws(LMDBError) in
@@ -44,9 +44,9 @@ extension RaftLog {
         }
     }
 
-    /// Notes that an entry removed this node from its cluster: it never campaigns again.
+    /// Records that entry `index` removed this node, which then never campaigns again.
     ///
-    /// The same again is harmless, the first index stays.
+    /// Repeated calls keep the first index.
     public func markRemoved(at index: LogIndex) throws(RaftLogError) {
         let contents = contents
         try change { (txn, refuse) throws(LMDBError) in
@@ -54,7 +54,7 @@ extension RaftLog {
         }
     }
 
-    /// Runs a change of standing; `IDENTITY` follows.
+    /// Commits a phase transition, then updates `IDENTITY` if the cluster has changed.
     private func change(
         _ body: (borrowing WriteTransaction, inout Contents.Refusals) throws(LMDBError) -> Standing
     ) throws(RaftLogError) {

@@ -2,13 +2,17 @@ public import Raft
 import LMDB
 
 extension RaftLog {
-    /// Makes batches durable in one commit, in their order.
+    /// Writes batches in order, in one durable transaction.
     ///
-    /// Refused, with nothing written: entries that leave a gap, fall in term or are of another
-    /// cluster; truncation of what is committed or in the snapshot; a term or commit that falls; a
-    /// second vote in a term; a snapshot older than what is committed; any log before the node has
-    /// chosen a cluster. Turns a pledged or joining node into a member when what is committed says
-    /// so.
+    /// A pledged or joining node becomes a member once the committed entries show it as one.
+    ///
+    /// The call throws, and writes nothing, if a batch would:
+    ///
+    /// - Append entries that leave a gap, decrease the term or belong to another cluster.
+    /// - Truncate entries that are committed or covered by the snapshot.
+    /// - Decrease the term or the commit index, or cast a second vote in a term.
+    /// - Install a snapshot older than the commit index.
+    /// - Store entries or a snapshot before the node has chosen a cluster.
     public func persist(_ batches: [PersistBatch]) throws(RaftLogError) {
         for batch in batches { try checkLimits(batch) }
         let (contents, nodeID) = (contents, nodeID)
@@ -18,19 +22,18 @@ extension RaftLog {
         adopt(after)
     }
 
-    /// Replaces the snapshot by a later one of this log, then removes entries it covers up to an
-    /// index; returns the first index left.
+    /// Stores a snapshot, compacts the log up to `index`, and returns the first remaining index.
     ///
-    /// The snapshot is durable before the first entry goes; each commit removes a bounded number.
-    /// Refused: a snapshot beyond the log, older than the stored one, of another term than its
-    /// entry, of another cluster.
+    /// The snapshot is durable before any entry is removed, and each transaction removes a bounded
+    /// number. The call throws if the snapshot matches no entry's index and term, is older than the
+    /// stored one, or belongs to another cluster.
     @discardableResult
     public func saveSnapshot(
         _ snapshot: Snapshot, compactTo index: LogIndex
     ) throws(RaftLogError) -> LogIndex {
         try save(snapshot)
         while true {
-            // Ends: every round but the last removes entries.
+            // The loop terminates, because every round but the last removes entries.
             let (first, isDone) = try compactOnce(to: index)
             if isDone { return first }
         }
@@ -55,7 +58,7 @@ extension RaftLog {
         }
     }
 
-    /// Whether the stored snapshot is a later one.
+    /// Returns whether the stored snapshot is newer than `snapshot`.
     func supersedes(_ snapshot: Snapshot) throws(RaftLogError) -> Bool {
         let contents = contents
         return try contents.inspect { (txn, _) throws(LMDBError) in

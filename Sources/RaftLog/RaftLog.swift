@@ -7,20 +7,20 @@ import Synchronization
 /// A master's durable log, votes, snapshot and identity in one directory, `<mdir>/raft/`.
 ///
 /// - The directory's lock is taken before anything in it is opened; one process owns it.
-/// - What a call wrote is durable when it returns. If it throws, nothing of it is kept.
-/// - Everything is verified when it is opened. A record that fails its checksum is never cut off.
-/// - Calls block; any thread may make them, writes run one after the other.
+/// - A write is durable when its call returns. A transaction that fails leaves no changes.
+/// - Opening verifies all records. A record that fails its checksum is never truncated.
+/// - Calls block and may come from any thread. Writes are serialized.
 public final class RaftLog: Sendable {
-    /// Bytes of an entry's payload, at most.
+    /// The maximum size of an entry's payload.
     public static let maxPayloadBytes = 1 << 20
-    /// Bytes of the state in a snapshot, apart from its pages, at most.
+    /// The maximum size of a snapshot's state, excluding its pages.
     public static let maxStateBytes = 16 << 20
-    /// Entries of a batch, at most.
+    /// The maximum number of entries in a batch.
     public static let maxBatchEntries = 4096
 
     /// The directory as given.
     public let directory: String
-    /// The node's identity: random, made with the directory, never from an address.
+    /// The node's id, chosen randomly when the log was created.
     public let nodeID: NodeID
     let environment: Environment
     let tables: Tables
@@ -35,19 +35,20 @@ public final class RaftLog: Sendable {
 
     /// How a directory is opened.
     enum Opening {
-        /// Begins a log where there is none, takes over an earlier release's.
+        /// Creates the log if it is missing, and upgrades an older schema.
         case start
         /// Like `start`, but there must be a log.
         case existing
-        /// Changes nothing.
+        /// Opens the log read-only.
         case inspection
     }
 
-    /// Opens the log, or begins one in an empty or missing directory, and verifies all of it.
+    /// Opens and verifies the log, creating it if the directory is empty or missing.
     ///
-    /// The log of a lone master of an earlier release is taken over in one durable step. Blocks.
-    /// Throws `.inUse`, `.lostLog`, `.damaged`, `.mixed` and what else stands in the way; an
-    /// existing log is never changed by a failed opening.
+    /// An older schema is upgraded atomically. The call blocks, and a failure leaves an existing
+    /// log unchanged.
+    ///
+    /// - Throws: `.inUse`, `.lostLog`, `.damaged` or `.mixed`, among others.
     public convenience init(directory: String) throws(RaftLogError) {
         try self.init(directory: directory, .start)
     }
@@ -80,7 +81,7 @@ public final class RaftLog: Sendable {
         let current = Identity(node: owner.0, cluster: owner.1.identity?.cluster, created: created)
         if let identity { try Self.compare(identity, current, directory) }
         if version != nil { _ = try contents.image() }
-        // Also after a crash between the log's first record, or its cluster's, and this file.
+        // This also repairs `IDENTITY` after a crash between writing the log and writing the file.
         if identity != current, opening != .inspection { try current.store(directory, disk) }
         self.directory = directory
         self.environment = environment
@@ -96,20 +97,20 @@ public final class RaftLog: Sendable {
     /// The cluster the node belongs to, `nil` until that is known.
     public var clusterID: ClusterID? { standing.identity?.cluster }
 
-    /// The node's identity in text, 16 hexadecimal digits.
+    /// The node id as 16 hexadecimal digits.
     public var nodeName: String { Hexadecimal.text(nodeID) }
 
-    /// Notes what a transaction made of the standing.
+    /// Updates the cached phase and identity after a transaction.
     func adopt(_ standing: Standing) { stand.withLock { $0 = standing } }
 
-    /// Writes `IDENTITY` anew after the log has learned the cluster.
+    /// Rewrites `IDENTITY` with the current cluster id.
     func storeIdentity() throws(RaftLogError) {
         try Identity(node: nodeID, cluster: clusterID, created: created).store(directory, disk)
     }
 
-    /// Closes the log and gives the directory free.
+    /// Closes the log and releases the directory's lock.
     ///
-    /// Later calls throw. Harmless twice.
+    /// Closing again does nothing; later reads and writes throw.
     public func close() {
         environment.close()
         lock.withLock { $0 = nil }
@@ -152,7 +153,8 @@ extension RaftLog {
     static func takeLock(_ directory: String) throws(RaftLogError) -> DirectoryLock {
         let path = directory + "/owner.lock"
         let isNew = !PosixDisk().exists(path)
-        // an offline command that root runs must not lock the service out
+        // Give a new lock file to the database's owner, so that an offline command run as root does
+        // not lock the service out.
         defer { if isNew { FileOwner(of: directory + "/data.mdb")?.give(path) } }
         do throws(DirectoryLock.Failure) {
             return try DirectoryLock(path: path)
@@ -203,7 +205,7 @@ extension RaftLog {
             node: Hexadecimal.text(identity.node), cluster: identity.clusterText, detail: detail)
     }
 
-    /// `IDENTITY` may lag behind the log by a cluster, not differ.
+    /// Checks that `IDENTITY` matches the log; the file may still lack the cluster id.
     private static func compare(
         _ file: Identity, _ log: Identity, _ directory: String
     ) throws(RaftLogError) {

@@ -1,35 +1,38 @@
 public import LMDB
 public import Platform
 
-/// What keeps a master from opening or writing its log.
+/// An error in opening, reading or writing the Raft log.
 public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// Another process, or this one, has the directory open; its process id, when it could be read.
+    /// The directory is locked; `process` is the id of the locking process, if known.
     case inUse(directory: String, process: Int?)
-    /// The directory once held a node, whose log is missing or cut short.
+    /// The directory has an `IDENTITY` file, but its log is missing or truncated.
     case lostLog(node: String, cluster: String, detail: String)
     /// `IDENTITY` and the log name different nodes or clusters.
     case mixed(directory: String, field: String, identity: String, log: String)
-    /// `IDENTITY` cannot be understood.
+    /// `IDENTITY` cannot be parsed.
     case unreadableIdentity(path: String, reason: String)
-    /// A record is not what was written.
+    /// A record is corrupt.
     case damaged(path: String, record: String, expected: String, found: String)
     /// No master ever ran in the directory.
     case blankDirectory(String)
-    /// The log was written by an earlier program and is only looked at.
+    /// The log has an older schema, which a read-only open cannot upgrade.
     case olderVersion(path: String, version: UInt32)
     /// An entry of a type this program does not know.
     case unknownEntry(path: String, index: UInt64, type: UInt8)
     /// The log was written by a newer program.
     case unknownVersion(path: String, record: String, version: UInt32)
-    /// An entry, state or vote that cannot follow what is stored; nothing was written.
+    /// The operation is inconsistent with the stored state; nothing was written.
     case refused(path: String, reason: String)
     /// A payload, state or batch above its limit; nothing was written.
     case tooLarge(path: String, what: String, size: Int, limit: Int)
     /// No space left; nothing was written.
     case diskFull(path: String)
-    /// A failure of the database. Unless it is about readers, stop: what is on disk is uncertain.
+    /// LMDB failed.
+    ///
+    /// Unless the error concerns readers, the node must stop, because the state on disk is
+    /// uncertain.
     case database(LMDBError)
-    /// A failure of another file of the directory.
+    /// An operation on another file in the directory failed.
     case disk(DiskError)
 
     init(_ error: LMDBError) {
@@ -47,7 +50,7 @@ public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {
         self = error.isNoSpace ? .diskFull(path: error.path) : .disk(error)
     }
 
-    /// What, where, expected and found, and what to do next.
+    /// The error message, including the remedy.
     public var description: String {
         switch self {
         case .inUse(let directory, let process):

@@ -2,19 +2,18 @@ public import Raft
 import Platform
 import Synchronization
 
-/// The one thread that writes a log: what queues up during a commit shares the next one.
+/// The thread that writes a log, grouping the batches queued during one commit into the next.
 ///
-/// - Completions run on that thread, each exactly once, in the order of the calls.
-/// - A full disk is given room (a ballast file goes, the log is compacted) and the write repeated
-///   once. Every other failure, and a disk that stays full, is final: nothing is written or
-///   repeated after it, every later completion gets it. What was to be sent after the write must
-///   then never be sent, so the node has to end.
+/// - Completions run on this thread, exactly once and in the order of the calls.
+/// - If the disk is full, the thread deletes the ballast file, compacts the log and retries once.
+/// - Any other failure, or a failed retry, is fatal: all later calls fail with the same error. The
+///   node must then stop without sending the messages that waited for the write.
 public final class RaftStorageThread: Sendable {
-    /// Calls that may wait; one more is a failure.
+    /// The maximum number of queued calls; exceeding it is fatal.
     public static let queueLimit = 4096
-    /// Batches that share a commit, at most.
+    /// The maximum number of batches in one commit.
     public static let mergedBatches = 256
-    /// Bytes of payload that share a commit, at most; one batch may have more.
+    /// The maximum payload size of one commit, unless it has only one batch.
     public static let mergedBytes = 8 << 20
 
     /// The completion of a call.
@@ -47,17 +46,17 @@ public final class RaftStorageThread: Sendable {
         lane.submit { ballast.make() }
     }
 
-    /// Why nothing more is written; `nil` while all is well.
+    /// The fatal error that stopped all writes, if any.
     public var failure: RaftLogError? { shared.withLock { $0.failure } }
 
     /// Makes a batch durable after all before it; see ``RaftLog/persist(_:)``.
     ///
-    /// A refusal is final too: the caller's log is no longer the one on disk.
+    /// A refused batch is fatal too, because the caller's log then differs from the one on disk.
     public func submit(_ batch: PersistBatch, completion: @escaping Completion<Void>) {
         enqueue(.batch(batch, completion)) { completion(.failure($0)) }
     }
 
-    /// Saves a snapshot and compacts, batches going in between; see
+    /// Saves a snapshot and compacts the log in steps, between which batches are written; see
     /// ``RaftLog/saveSnapshot(_:compactTo:)``.
     public func saveSnapshot(
         _ snapshot: Snapshot, compactTo index: LogIndex, completion: @escaping Completion<LogIndex>
@@ -104,9 +103,9 @@ public final class RaftStorageThread: Sendable {
         completion(result.map(\.first))
     }
 
-    /// Runs a change of the log, such as a pledge, in its turn.
+    /// Queues an arbitrary operation on the log.
     ///
-    /// A refusal is the caller's to deal with, not final.
+    /// If the log refuses the operation, the error goes to `completion` and is not fatal.
     public func run<R: Sendable>(
         _ body: @escaping @Sendable (RaftLog) throws(RaftLogError) -> R,
         completion: @escaping Completion<R>
@@ -119,7 +118,7 @@ public final class RaftStorageThread: Sendable {
         enqueue(job) { completion(.failure($0)) }
     }
 
-    /// Does what is queued, ends the thread and closes the log.
+    /// Finishes the queued work, stops the thread and closes the log.
     ///
     /// Blocks. Later calls fail.
     public func close() {
@@ -170,7 +169,7 @@ extension RaftStorageThread {
         }
     }
 
-    /// The next call, or the next batches that share a commit.
+    /// Dequeues the next call, or the next batches to commit together.
     private func take() -> [Job]? {
         shared.withLock { shared in
             var count = 0
@@ -191,7 +190,7 @@ extension RaftStorageThread {
         }
     }
 
-    /// Runs a write; a full disk gets room and one more try.
+    /// Runs a write; if the disk is full, frees space and retries once.
     private func attempt<R>(
         _ body: () throws(RaftLogError) -> R
     ) -> Result<R, RaftLogError> {
@@ -209,7 +208,8 @@ extension RaftStorageThread {
         _ = ballast.free()
         var isDone = false
         while !isDone {
-            // Ends: every round but the last removes entries. If it fails the write fails too.
+            // Every round but the last removes entries. Errors are left for the retried write to
+            // report.
             isDone = (try? log.compactOnce(to: .max))?.isDone ?? true
         }
     }
@@ -220,7 +220,7 @@ extension RaftStorageThread {
 }
 
 extension PersistBatch {
-    /// Bytes that have to be written, about.
+    /// The approximate number of bytes to write.
     fileprivate var payloadBytes: Int {
         entries.reduce(snapshot.map { $0.state.count + $0.pageBytes } ?? 0) {
             $0 + $1.payload.count
@@ -229,7 +229,7 @@ extension PersistBatch {
 }
 
 extension RaftLogError {
-    /// Whether what is on disk is uncertain, or nothing can be written any more.
+    /// Whether the error is fatal, because the disk is full or its contents are uncertain.
     fileprivate var isFinal: Bool {
         switch self {
         case .diskFull, .database, .disk, .damaged: true

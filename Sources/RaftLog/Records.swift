@@ -1,15 +1,15 @@
 public import Raft
 
-/// Where a node stands, as its directory says.
+/// A node's persisted phase and cluster identity.
 public struct Standing: Sendable, Hashable {
-    /// How far it got.
+    /// The node's progress towards membership.
     public var phase: Phase
-    /// Its cluster and epoch; `nil` while blank.
+    /// The cluster's id and epoch, or `nil` while the node is blank.
     public var identity: ClusterIdentity?
-    /// The entry that removed it; `nil` unless ``phase`` is ``Phase/removed``.
+    /// The index of the entry that removed the node; set only in ``Phase/removed``.
     public var removedAt: LogIndex?
 
-    /// A standing with these fields.
+    /// Creates a state, by default that of a blank node.
     public init(
         phase: Phase = .blank, identity: ClusterIdentity? = nil, removedAt: LogIndex? = nil
     ) {
@@ -23,14 +23,14 @@ public struct Standing: Sendable, Hashable {
 public enum AddressSource: UInt8, Sendable, Hashable, CustomStringConvertible {
     /// `-ip` and `-port`.
     case flags = 1
-    /// Nobody said: this host's guess.
+    /// Autodetection.
     case guess = 2
     /// `weed raft readdress`.
     case command = 3
-    /// Somebody answered there.
+    /// A connection to another master.
     case met = 4
 
-    /// In words.
+    /// The source as shown to operators.
     public var description: String {
         switch self {
         case .flags: "from flags"
@@ -41,18 +41,18 @@ public enum AddressSource: UInt8, Sendable, Hashable, CustomStringConvertible {
     }
 }
 
-/// How a node wants to be reached, as recorded at its last start.
+/// The stored address that this node advertises.
 public struct AdvertiseRecord: Sendable, Hashable {
-    /// `host:port` of its HTTP side.
+    /// The `host:port` of the node's HTTP server.
     public var address: String
-    /// Counts announcements: higher than that of every earlier one.
+    /// A counter that increases with every change of address.
     public var version: UInt64
-    /// When it was recorded, unix seconds.
+    /// When the address was recorded, in Unix seconds.
     public var date: UInt64
-    /// Who said so.
+    /// The origin of the address.
     public var source: AddressSource
 
-    /// A record with these fields.
+    /// Creates a record.
     public init(address: String, version: UInt64, date: UInt64, source: AddressSource) {
         self.address = address
         self.version = version
@@ -61,18 +61,18 @@ public struct AdvertiseRecord: Sendable, Hashable {
     }
 }
 
-/// Where a node may be found; advice, never trusted.
+/// A stored address at which a node may be reachable, which is only advisory.
 public struct RecordedHint: Sendable, Hashable {
-    /// Who.
+    /// The node's id.
     public var node: NodeID
-    /// `host:port` of its HTTP side.
+    /// The `host:port` of the node's HTTP server.
     public var address: String
-    /// When that was learned, unix seconds.
+    /// When the address was learned, in Unix seconds.
     public var date: UInt64
-    /// How that was learned.
+    /// The origin of the address.
     public var source: AddressSource
 
-    /// A hint with these fields.
+    /// Creates a hint.
     public init(node: NodeID, address: String, date: UInt64, source: AddressSource) {
         self.node = node
         self.address = address
@@ -81,21 +81,21 @@ public struct RecordedHint: Sendable, Hashable {
     }
 }
 
-/// How much room a log takes.
+/// The disk usage of a log.
 public struct LogSizes: Sendable, Hashable {
-    /// Bytes of the database file.
+    /// The size of the database file.
     public var fileBytes: UInt64
-    /// Bytes of it that are or were in use.
+    /// The high-water mark of the bytes in use.
     public var usedBytes: UInt64
-    /// Bytes it may have before its map has to grow.
+    /// The current size of LMDB's memory map.
     public var mapBytes: UInt64
-    /// Entries in the log.
+    /// The number of entries in the log.
     public var entries: UInt64
 
-    /// Half of the map is used: something keeps the log from being compacted.
+    /// Whether at least half of the map is used, which suggests that compaction is not keeping up.
     public var isAlarming: Bool { usedBytes >= mapBytes / 2 }
 
-    /// Sizes with these fields.
+    /// Creates a value from the given sizes.
     public init(fileBytes: UInt64, usedBytes: UInt64, mapBytes: UInt64, entries: UInt64) {
         self.fileBytes = fileBytes
         self.usedBytes = usedBytes

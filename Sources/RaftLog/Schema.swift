@@ -3,7 +3,7 @@ import Raft
 import LMDB
 import Platform
 
-/// The bytes of the database file.
+/// The record formats of the Raft database, with field sizes in bytes.
 ///
 /// All numbers are big-endian; every value carries a CRC-32C, because LMDB checks nothing.
 ///
@@ -15,16 +15,20 @@ import Platform
 /// | `sm`   | page key 8   | crc 4, bytes; the CRC covers the page's number too; see ``PageReference`` |
 /// | `addr` | node id 8    | crc 4, address hints; the CRC covers the key too |
 ///
-/// An entry's CRC covers its index and everything after the CRC, so also the CRC of the entry
-/// before: a chain. `meta` holds `version` (4), `node_id` (8), `phase` (phase 1, index of the
-/// removal 8), `cluster_id` (16) and `epoch` (8), both absent while blank, `hard_state` (term 8,
-/// vote 8, commit 8), `first_index` (first index 8, then term 8 and crc 4 of the entry before it)
-/// and `advertise` (version 8, date 8, source 1, address).
+/// An entry's CRC covers its index and the rest of its value. That includes the previous entry's
+/// CRC, so the entries form a chain. The `meta` table holds:
+///
+/// - `version` (4) and `node_id` (8).
+/// - `phase`: phase 1, index of the removal 8.
+/// - `cluster_id` (16) and `epoch` (8), both absent while the node is blank.
+/// - `hard_state`: term 8, vote 8, commit 8.
+/// - `first_index`: index 8, then term 8 and crc 4 of the preceding entry.
+/// - `advertise`: version 8, date 8, source 1, address.
 enum Schema {
     static let version: UInt32 = 2
-    /// The version while `sm` has pages, which the first release must not open.
+    /// The version while `sm` has pages, which keeps release 0.1 from opening the log.
     static let pagedVersion: UInt32 = 3
-    /// The version a lone master of an earlier release wrote; see ``Contents/upgrade()``.
+    /// The version of the earlier single-master format; see ``Contents/upgrade()``.
     static let loneVersion: UInt32 = 1
     static let entryVersion: UInt8 = 1
     static let snapshotVersion: UInt8 = 1
@@ -33,20 +37,20 @@ enum Schema {
     static let tables = ["meta", "log", "sm", "addr"]
     static let snapshotKey = "snapshot"
 
-    /// Names in `meta`.
+    /// The keys of the `meta` table.
     enum Meta: String, CaseIterable {
         case version, nodeID = "node_id", clusterID = "cluster_id", epoch, phase
         case hardState = "hard_state", firstIndex = "first_index", advertise
     }
 
-    /// Where the log begins, and what the entry before that was.
+    /// The log's first index, with the term and checksum of the preceding entry.
     struct Start: Equatable {
         var index: UInt64 = 1
         var previousTerm: UInt64 = 0
         var previousCRC: UInt32 = 0
     }
 
-    /// An entry's place in the chain.
+    /// An entry's position in the checksum chain.
     struct Link: Equatable {
         var index, term: UInt64
         var crc: UInt32
@@ -69,7 +73,7 @@ enum Schema {
         return (value, crc)
     }
 
-    /// Decodes and verifies; the chain is the caller's to check against `previousCRC`.
+    /// Decodes an entry and verifies its checksum; the caller checks `previousCRC`.
     static func decode(
         _ value: [UInt8], index: UInt64, path: String
     ) throws(RaftLogError) -> (entry: Entry, crc: UInt32, previousCRC: UInt32) {
@@ -131,7 +135,7 @@ enum Schema {
         return value + body.bytes
     }
 
-    /// The snapshot without its pages, and where those are.
+    /// Decodes the snapshot record, which holds references to the pages instead of their bytes.
     static func decodeSnapshot(
         _ value: [UInt8], path: String
     ) throws(RaftLogError) -> (snapshot: Snapshot, pages: [PageReference]) {
@@ -159,7 +163,9 @@ enum Schema {
         }
     }
 
-    /// A value's bytes behind its checksum, verified; `covered` is covered too, in front of them.
+    /// Verifies a value's leading checksum and returns the rest.
+    ///
+    /// The checksum is computed over `covered` followed by the returned bytes.
     static func body(
         of value: [UInt8], _ record: String, covered: [UInt8], _ path: String
     ) throws(RaftLogError) -> [UInt8] {

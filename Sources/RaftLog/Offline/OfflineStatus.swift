@@ -1,44 +1,44 @@
 public import Raft
 import Platform
 
-/// What a master's directory holds, as far as it can be read while no master runs there.
+/// The readable state of a stopped master's directory.
 public struct OfflineStatus: Sendable {
-    /// The directory looked at.
+    /// The inspected directory.
     public let directory: String
-    /// Who lives there, 16 hexadecimal digits; from `IDENTITY` when the log cannot be read.
+    /// The node id in hexadecimal, taken from `IDENTITY` if the log is unreadable.
     public let node: String?
-    /// Its cluster, or `none`.
+    /// The cluster id, or `none`.
     public let cluster: String?
     /// When the directory was made.
     public let created: String?
-    /// What the log holds; `nil` when it cannot be used.
+    /// The log's contents, or `nil` if the log is unusable.
     public let log: Contents?
-    /// Why the log cannot be used: the first thing that is wrong.
+    /// The first error found, if the log is unusable.
     public let problem: RaftLogError?
 
-    /// A log that was read to its end, every checksum right.
+    /// The contents of a fully verified log.
     public struct Contents: Sendable {
-        /// Phase, cluster, epoch.
+        /// The node's phase, cluster and epoch.
         public let standing: Standing
-        /// Term, vote, commit.
+        /// The term, vote and commit index.
         public let hardState: HardState
-        /// The first entry, or where it will be.
+        /// The index of the first entry, or of the next one if the log is empty.
         public let firstIndex: LogIndex
-        /// The last entry, or what the log follows on.
+        /// The index of the last entry, even if it was compacted.
         public let lastIndex: LogIndex
-        /// That entry's term.
+        /// The term at ``lastIndex``.
         public let lastTerm: Term
-        /// The last entry of the snapshot, 0 without one.
+        /// The snapshot's index, or 0 if there is no snapshot.
         public let snapshotIndex: LogIndex
-        /// The members as of the newest entry that sets them.
+        /// The latest membership.
         public let membership: Membership
-        /// That entry's index; 0 without one.
+        /// The index at which ``membership`` was set, or 0.
         public let membershipIndex: LogIndex
-        /// How this node wanted to be reached.
+        /// The address that this node last advertised.
         public let advertise: AdvertiseRecord?
-        /// Where nodes may be found.
+        /// The stored address hints.
         public let hints: [RecordedHint]
-        /// How much room it takes.
+        /// The log's disk usage.
         public let sizes: LogSizes
         /// The snapshot and the entries.
         public let image: LogImage
@@ -61,7 +61,7 @@ extension OfflineStatus.Contents {
 }
 
 extension LogImage {
-    /// The members the newest entry or the snapshot sets, and its index.
+    /// The latest membership, and the index of the entry or snapshot that set it.
     var newestMembership: (Membership, LogIndex) {
         for entry in entries.reversed() where entry.index > snapshot?.index ?? 0 {
             if let members = Contents.members(entry) { return (members, entry.index) }
@@ -71,9 +71,10 @@ extension LogImage {
 }
 
 extension RaftOffline {
-    /// Reads everything and changes nothing.
+    /// Inspects a directory without modifying it.
     ///
-    /// Throws `.inUse` and `.blankDirectory`; whatever else is wrong is in the answer.
+    /// Throws `.inUse` or `.blankDirectory`. Other errors are returned in
+    /// ``OfflineStatus/problem``.
     public static func status(_ directory: String) throws(RaftLogError) -> OfflineStatus {
         do throws(RaftLogError) {
             let log = try RaftLog(directory: directory, .inspection)

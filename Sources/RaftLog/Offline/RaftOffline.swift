@@ -2,14 +2,14 @@ public import Raft
 import LMDB
 import Platform
 
-/// What can be done with a master's directory while no master runs there.
+/// Maintenance operations on the directory of a stopped master.
 ///
-/// Everything takes the directory's lock, and refuses with a text that says what is in the way.
+/// Each operation takes the directory's lock, and so fails while a master is running.
 public enum RaftOffline {
-    /// Notes another address of a node, for its next start.
+    /// Records a new address of a member or of this node, for use at the next start.
     ///
-    /// Writes hints, and for the directory's own node how it wants to be reached; never the log, so
-    /// it cannot part this node from the others. Refuses nodes that are no members.
+    /// Only the hints and this node's advertised address change. No entry is written, so the log
+    /// cannot diverge from those of the other members.
     public static func readdress(
         _ directory: String, node: NodeID, to address: String
     ) throws(RaftLogError) {
@@ -48,7 +48,7 @@ public enum RaftOffline {
         while path.utf8.count > 1, path.hasSuffix("/") { path.removeLast() }
         let stamp = Identity.now().filter { $0 != "-" && $0 != ":" }
         var name = "\(path).reset-\(stamp)"
-        // Ends: each round that finds the name taken counts a directory that is there.
+        // The loop terminates, because only finitely many names exist already.
         var count = 1
         while disk.exists(name) {
             count += 1

@@ -3,32 +3,32 @@ import Glibc
 import LMDB
 import Platform
 
-/// What a forced recovery did.
+/// The result of a forced recovery.
 public struct RecoveryReport: Sendable {
     /// This directory's node.
     public let node: NodeID
-    /// Whether its log is the one that goes on; else it was emptied to be filled again.
+    /// Whether this node's log was kept; otherwise it was emptied, to be replicated again.
     public let isLogKept: Bool
-    /// The last entry the log had, and its term.
+    /// The last index and term before the recovery.
     public let lastIndex: LogIndex, lastTerm: Term
-    /// What it knew to be committed.
+    /// The commit index before the recovery.
     public let commit: LogIndex
-    /// The members before.
+    /// The membership before the recovery.
     public let before: Membership
-    /// The members from now on.
+    /// The membership after the recovery.
     public let after: Membership
     /// The cluster and its new epoch.
     public let identity: ClusterIdentity
-    /// A copy of the database as it was.
+    /// The path of the database backup taken before the recovery.
     public let copy: String
 }
 
 extension ClusterIdentity {
-    /// The same cluster in its next epoch; `nil` after the last one.
+    /// Returns this cluster's identity in the next epoch, or `nil` on overflow.
     ///
-    /// The upper half of an epoch counts recoveries. The lower half, `mark`, tells those apart that
-    /// did not know of each other: one of them is higher, and masters of the others give way.
-    /// Earlier releases had the count alone.
+    /// The upper 32 bits of an epoch count recoveries. The lower 32, `mark`, break the tie between
+    /// independent recoveries, so that the masters with the lower epoch stop. Earlier releases
+    /// stored only the count.
     public func next(mark: UInt32) -> ClusterIdentity? {
         let count = epoch >> 32 == 0 ? epoch : epoch >> 32
         guard count < UInt32.max else { return nil }
@@ -37,19 +37,17 @@ extension ClusterIdentity {
 }
 
 extension RaftOffline {
-    /// Lets a cluster whose majority is lost go on with some of its members, in a new epoch.
+    /// Restarts a cluster that has lost its quorum, in a new epoch with the members in `keep`.
     ///
-    /// To be run in the directory of every node of `keep`, with the same list: another list makes
-    /// another epoch, and the lower one of two is left behind.
+    /// Run it on every node in `keep` with the same list. Different lists produce different epochs,
+    /// and the nodes with the lower epoch stop.
     ///
-    /// The log of the first one goes on: give the one whose last entry has the highest term, of
-    /// those with the highest index, or acknowledged commands are lost. It becomes the only voter,
-    /// by an entry that names the new epoch. The others' logs are emptied, they keep their ids and
-    /// wait to be filled and promoted: no vote of theirs decides anything until they hold
-    /// everything. Whoever is not in the list finds a higher epoch than its own and stops; `reset`
-    /// makes a new node of it.
+    /// Only the first node keeps its log, so it must be the most up-to-date (highest last term,
+    /// then highest last index), or acknowledged commands are lost. It appends an entry that starts
+    /// the epoch with itself as the only voter, followed by `commands`.
     ///
-    /// `commands` follow in the log that goes on.
+    /// The other nodes keep their ids, empty their logs, and are learners until they have caught
+    /// up. A node that is not listed stops when it sees the new epoch, and needs `reset` to rejoin.
     public static func recover(
         _ directory: String, keep: [NodeID], commands: [[UInt8]]
     ) throws(RaftLogError) -> RecoveryReport {
@@ -82,18 +80,19 @@ extension RaftOffline {
             copy: copy)
     }
 
-    /// Makes an empty directory that of the first master of a cluster whose masters are all lost.
+    /// Initializes the first master of a cluster that has lost all its masters, and returns its
+    /// node id.
     ///
-    /// `identity` is what volume servers remember, in a new epoch, `address` where the master is to be
-    /// reached; `commands` are the first in its log. The directory and those above it are made when
-    /// missing. Returns the id of the node.
+    /// `identity` is the cluster id that the volume servers remember, with a new epoch. `address`
+    /// is the master's address, and `commands` are its first commands. Missing directories are
+    /// created.
     public static func adopt(
         _ directory: String, _ identity: ClusterIdentity, address: String, commands: [[UInt8]]
     ) throws(RaftLogError) -> NodeID {
         try makeParents(of: directory)
         let log = try RaftLog(directory: directory)
         defer { log.close() }
-        // one that was cut off before has made an empty log
+        // A blank log is accepted, since an interrupted attempt leaves one behind.
         guard log.standing.phase == .blank else {
             throw .refused(
                 path: directory,
@@ -109,7 +108,8 @@ extension RaftOffline {
                 Entry(
                     index: LogIndex($0) + 2, term: 1, type: EntryType.command.rawValue, payload: $1)
             })
-        // Both or nothing: without the commands it would begin with ids that are taken.
+        // Use one transaction: without the commands, the cluster would reassign ids that are in
+        // use.
         try contents.transact { (txn, refuse) throws(LMDBError) in
             _ = try contents.pledge(genesis, of: node, txn, &refuse)
             _ = try contents.persist([batch], of: node, txn, &refuse)
@@ -127,7 +127,7 @@ extension RaftOffline {
         }
     }
 
-    /// The identity after the recovery; refuses one that makes no sense.
+    /// Validates a recovery and returns the cluster's new identity.
     private static func check(
         _ log: RaftLog, _ keep: [NodeID], _ members: Membership
     ) throws(RaftLogError) -> ClusterIdentity {
@@ -172,10 +172,10 @@ extension RaftOffline {
 }
 
 extension Contents {
-    /// Appends an entry that begins a new epoch, and commands.
+    /// Appends a genesis entry for the new epoch, followed by `commands`.
     ///
-    /// It takes effect like every change of the members, by being in the log; its term is above
-    /// every term this node has seen.
+    /// Like any membership change, it takes effect once appended. Its term is higher than any that
+    /// this node has seen.
     fileprivate func force(
         _ genesis: Genesis, _ commands: [[UInt8]], of node: NodeID,
         _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
@@ -196,9 +196,9 @@ extension Contents {
         try putStanding(Standing(phase: .member, identity: genesis.identity), txn)
     }
 
-    /// Empties the log of a node that is to be filled by another.
+    /// Empties the log, so that the new leader can replicate its own.
     ///
-    /// Terms and votes belong to an epoch, so they begin anew too.
+    /// The term and vote are reset too, because they are valid only within an epoch.
     fileprivate func empty(
         _ identity: ClusterIdentity, _ txn: borrowing WriteTransaction
     ) throws(LMDBError) {
