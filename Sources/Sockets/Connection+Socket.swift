@@ -1,15 +1,17 @@
 internal import CPosix
 internal import Glibc
 
-/// The calls of the system; a test's stand-in answers in its place.
+/// The system calls of a connection.
+///
+/// In tests, a `ScriptedSocket` replaces them.
 extension Connection {
-    /// Bytes received; 0 at the end, a negative `errno` when there are none.
+    /// Returns the number of bytes received, 0 at end of input, or a negative `errno`.
     func receive(into buffer: UnsafeMutableRawBufferPointer) -> Int {
         if let tls { return unsafe tls.receive(into: buffer) }
         return unsafe receiveFromSocket(into: buffer)
     }
 
-    /// The next byte, which stays in the socket; a negative `errno` when there is none.
+    /// Returns the next byte without consuming it, or a negative `errno`.
     func peekAtSocket() -> Int {
         var byte: UInt8 = 0
         let count = unsafe withUnsafeMutableBytes(of: &byte) {
@@ -26,7 +28,7 @@ extension Connection {
         return count >= 0 ? count : -Int(errno)
     }
 
-    /// Bytes that the system took, or a negative `errno`.
+    /// Returns the number of bytes sent, or a negative `errno`.
     func send(_ parts: UnsafeMutableBufferPointer<iovec>, moreFollows: Bool) -> Int {
         if let tls { return unsafe tls.send(parts, moreFollows: moreFollows) }
         return unsafe sendToSocket(parts, moreFollows: moreFollows)
@@ -34,7 +36,7 @@ extension Connection {
 
     func sendToSocket(_ parts: UnsafeMutableBufferPointer<iovec>, moreFollows: Bool) -> Int {
         if let script { return unsafe script.send(parts) }
-        // a connection that is gone is an error and no signal
+        // With MSG_NOSIGNAL, a broken connection returns an error instead of raising SIGPIPE.
         let flags = CInt(MSG_NOSIGNAL) | (moreFollows ? CInt(MSG_MORE) : 0)
         var count: Int
         if parts.count == 1 {
@@ -54,9 +56,9 @@ extension Connection {
         if let tls { return tls.send(file, count: limit) }
         if let script { return script.send(file, count: limit) }
         var offset = off_t(file.offset)
-        // the loop's thread blocks SIGPIPE: this call has no flag against it
+        // `sendfile` has no MSG_NOSIGNAL flag, so the loop's thread blocks SIGPIPE.
         let count = unsafe sendfile(descriptor, file.descriptor, &offset, limit)
-        // the file is shorter than whoever wrote it thought
+        // The file ends before the slice does.
         if count == 0 { return -Int(EIO) }
         if count > 0 { return count }
         return errno == EINTR ? 0 : -Int(errno)
@@ -67,14 +69,14 @@ extension Connection {
         _ = shutdown(descriptor, CInt(SHUT_WR))
     }
 
-    /// Why the socket failed; `nil` when it did not.
+    /// Returns and clears the socket's pending error, if any.
     func pendingError() -> SocketError? {
         guard script == nil else { return nil }
         let code = socketError(descriptor)
         return code == 0 ? nil : SocketError(code: code)
     }
 
-    /// Ends the connection when what was sent is not acknowledged in this time.
+    /// Makes the connection fail if sent data stays unacknowledged for `time`.
     public func setAcknowledgeLimit(_ time: Duration) {
         guard script == nil else { return }
         var milliseconds = CInt(clamping: max(1, time.nanoseconds / 1_000_000))
@@ -93,10 +95,10 @@ extension Connection {
             descriptor, SOL_SOCKET, SO_LINGER, &option, socklen_t(MemoryLayout<linger>.size))
     }
 
-    /// Sends what is not acknowledged again after this time, from Linux 6.15 on; the usual least is 200 ms.
+    /// Sets the minimum retransmission timeout (normally 200 ms) on Linux 6.15 or later.
     public func setRetransmitPause(_ time: Duration) {
         guard script == nil else { return }
-        // TCP_RTO_MIN_US, which headers do not have yet
+        // This is TCP_RTO_MIN_US, which the system headers do not define yet.
         let option: CInt = 45
         var microseconds = CInt(clamping: max(1, time.nanoseconds / 1000))
         _ = unsafe setsockopt(
@@ -104,13 +106,15 @@ extension Connection {
             socklen_t(MemoryLayout<CInt>.size))
     }
 
-    /// The address of the other side, without a port; an IPv4 one as such also on a socket for both.
+    /// The peer's IP address.
+    ///
+    /// An IPv4-mapped address is formatted as IPv4.
     public var remoteAddress: String { peer.text }
 
-    /// Whether the other side is on this machine.
+    /// Whether the peer has a loopback address.
     public var isFromLoopback: Bool { peer.address.isLoopback }
 
-    /// Whether the other side has closed its output, also behind bytes that have not been received yet.
+    /// Whether the peer has closed its output, even if unread bytes remain in the socket.
     package var hasPeerClosed: Bool {
         // poll and epoll share these bits.
         var request = pollfd(fd: descriptor, events: Int16(EPOLLRDHUP.rawValue), revents: 0)
@@ -118,10 +122,10 @@ extension Connection {
         return unsafe poll(&request, 1, 0) > 0
     }
 
-    /// The port of the other side.
+    /// The peer's port.
     public var remotePort: Int { Int(peer.port) }
 
-    /// The address that the other side reached us at.
+    /// The local IP address of the connection.
     public var localAddress: String {
         if let localName { return localName }
         let name = script == nil ? PeerName(localOf: descriptor).text : "127.0.0.1"
@@ -130,7 +134,7 @@ extension Connection {
     }
 }
 
-/// The error that a socket has stored, which is taken from it.
+/// Returns and clears the pending error (`SO_ERROR`) of a socket.
 func socketError(_ descriptor: CInt) -> CInt {
     var code: CInt = 0
     var length = socklen_t(MemoryLayout<CInt>.size)

@@ -4,18 +4,18 @@ internal import Glibc
 
 /// A TCP connection, with or without TLS.
 ///
-/// Confined to its loop: every call is made there. Writing gathers until the end of the loop's turn, or
-/// until ``flush()``.
+/// All calls must be made on the connection's event loop. Writes are buffered until the end of the
+/// loop's turn or until ``flush()``.
 public final class Connection {
-    /// The loop that it lives on.
+    /// The event loop that owns the connection.
     public let loop: Loop
-    /// Whoever is told what happens; let go of after the last call.
+    /// The event handler, which is released after its `closed` callback.
     public var events: (any ConnectionEvents)?
 
     let descriptor: CInt
-    /// A test's stand-in for the socket.
+    /// The mock socket, in tests.
     let script: ScriptedSocket?
-    /// Tells this connection's events from those of one that had its descriptor before.
+    /// Distinguishes this connection's events from those of an earlier user of its descriptor.
     var generation: UInt32 = 0
     let peer: PeerName
     var localName: String?
@@ -24,17 +24,19 @@ public final class Connection {
     var tls: TLSSession?
     /// Gets the socket's input until the connection is handed to its owner.
     var handshake: (any Handshake)?
-    /// Whose policy it follows.
+    /// The endpoint whose TLS policy applies to this connection.
     var endpoint: TLSEndpoint?
     var isCountedAsPlaintext = false
     /// Whether it was dialed with TLS settings that have been replaced since.
     public internal(set) var isOutdated = false
     private var isBufferedInputScheduled = false
 
-    /// What the system tells us of, beside the end.
+    /// The registered epoll events.
+    ///
+    /// Hang-ups and errors are always reported.
     private(set) var interest = EPOLLIN.rawValue
     private var hasInputEnded = false
-    /// The buffer that the next bytes go to, and how many are still to come.
+    /// The destination buffer of the current `fill`, which needs `fillCount` more bytes.
     private var filling = ByteBuffer()
     private(set) var fillCount = 0
 
@@ -47,9 +49,9 @@ public final class Connection {
     private(set) var isClosed = false
     private var failure: SocketError?
 
-    /// Whether bytes are received.
+    /// Whether the connection reads from its socket.
     ///
-    /// While false the sender is held back, once the system's buffers are full.
+    /// Set this to false to apply back-pressure to the sender.
     public var isReading = true {
         didSet {
             guard isReading, !oldValue else { return }
@@ -57,25 +59,27 @@ public final class Connection {
             scheduleBufferedInput()
         }
     }
-    /// False from 64 KiB of unsent bytes on, until less than 32 KiB are left.
+    /// False once more than 64 KiB are unsent, and true again when less than 32 KiB remain.
     public private(set) var isWritable = true
 
     static let highWater = 64 << 10
     static let lowWater = 32 << 10
 
-    /// Takes a connected socket over; it begins to receive with ``begin()``.
+    /// Takes ownership of a connected socket.
+    ///
+    /// Reading starts with ``begin()``.
     init(descriptor: CInt, peer: PeerName, loop: Loop) {
         self.descriptor = descriptor
         self.peer = peer
         self.loop = loop
         script = nil
         var on: CInt = 1
-        // an answer must not wait for the acknowledgement of the one before it
+        // Disable Nagle's algorithm, so a response never waits for the ACK of the previous one.
         _ = unsafe setsockopt(
             descriptor, CInt(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<CInt>.size))
     }
 
-    /// A connection that a test moves.
+    /// Creates a connection on a mock socket.
     init(script: ScriptedSocket, loop: Loop) {
         descriptor = -1
         peer = PeerName(script.remoteAddress, port: script.remotePort)
@@ -83,7 +87,7 @@ public final class Connection {
         self.loop = loop
     }
 
-    /// Lets the loop tell of it.
+    /// Registers the connection with its event loop.
     func begin() {
         guard !isClosed else { return }
         loop.add(self)
@@ -93,9 +97,9 @@ public final class Connection {
 
     // MARK: - Events
 
-    /// Takes what the system says of the socket.
+    /// Handles the epoll events of the socket.
     func ready(_ events: UInt32) {
-        // what is written meanwhile leaves below, in one go
+        // Writes made by the callbacks are sent together at the end of this method.
         isScheduled = true
         if events & EPOLLOUT.rawValue != 0 { send() }
         if events & (EPOLLIN.rawValue | EPOLLHUP.rawValue | EPOLLERR.rawValue) != 0, !isClosed {
@@ -103,7 +107,7 @@ public final class Connection {
                 if let handshake { handshake.advance() } else { receive() }
                 scheduleBufferedInput()
             } else if events & (EPOLLHUP.rawValue | EPOLLERR.rawValue) != 0 {
-                // it would be told again and again, and nothing can come or go any more
+                // No more I/O is possible, and epoll would keep reporting the event.
                 end(pendingError())
             } else {
                 updateInterest()
@@ -112,7 +116,7 @@ public final class Connection {
         sendScheduled()
     }
 
-    /// Input that OpenSSL has taken from the socket raises no event.
+    /// Schedules a read of input that OpenSSL has buffered, which raises no epoll event.
     private func scheduleBufferedInput() {
         guard tls?.hasBufferedInput == true, isReading, !isBufferedInputScheduled else { return }
         isBufferedInputScheduled = true
@@ -141,7 +145,7 @@ public final class Connection {
         if count <= 0 { received(nothing: count) }
     }
 
-    /// - Returns: whether more of this body is likely to be there.
+    /// Reads into the `fill` buffer and returns whether more input is likely to be available.
     private func receiveIntoFilling() -> Bool {
         var buffer = ByteBuffer()
         swap(&buffer, &filling)
@@ -167,10 +171,12 @@ public final class Connection {
         return count == Connection.fillBytes
     }
 
-    /// Bytes that are received at once into a body: its checksum finds them in the cache.
+    /// The maximum size of one read into a body, small enough to checksum from the CPU cache.
     static let fillBytes = 256 << 10
-    /// Such pieces before other connections have their turn: a body that is finished soon is still in the
-    /// cache when it is used, and leaves its memory to the next.
+    /// The maximum number of body reads before yielding to other connections.
+    ///
+    /// A body that completes quickly is still in the CPU cache when it is used, and frees its
+    /// memory sooner.
     static let fillsInTurn = 16
 
     private func received(nothing result: Int) {
@@ -185,10 +191,10 @@ public final class Connection {
 
     private func fail(_ result: Int) { end(tls?.failure ?? SocketError(code: CInt(-result))) }
 
-    /// The next `count` bytes go to the end of `buffer`; ``ConnectionEvents/filled(_:)`` gives it back.
+    /// Receives the next `count` bytes directly into `buffer`, which avoids copying a body.
     ///
-    /// A body is received so into the memory that it is used from, without a copy. The buffer grows when it
-    /// has too little room.
+    /// The bytes are appended, and the buffer grows as needed. ``ConnectionEvents/filled(_:)``
+    /// returns it to the caller.
     public func fill(_ buffer: consuming ByteBuffer, count: Int) {
         precondition(count > 0 && fillCount == 0, "a buffer is filled already")
         filling = buffer
@@ -208,16 +214,16 @@ public final class Connection {
 
     // MARK: - Writing
 
-    /// Sends bytes, after all that was written before.
+    /// Queues bytes for sending.
     public func write(_ bytes: ByteBuffer) {
         guard !isClosed, bytes.readableBytes > 0 else { return }
         outgoing.append(bytes)
         schedule()
     }
 
-    /// Sends a part of a file, after all that was written before.
+    /// Queues a file range for sending.
     ///
-    /// The loop waits for what the page cache does not hold: see to it first.
+    /// Load the range into the page cache first, or the event loop blocks on disk I/O.
     public func write(file: FileSlice) {
         guard !isClosed, file.length > 0 else { return }
         outgoing.append(file)
@@ -236,7 +242,7 @@ public final class Connection {
         if !waitsForRoom { send() }
     }
 
-    /// Sends what was written, as far as the system takes it.
+    /// Sends as much queued data as the socket accepts.
     public func flush() { if !waitsForRoom { send() } }
 
     private func send() {
@@ -266,21 +272,24 @@ public final class Connection {
     /// Whether anything waits for the socket, handshake messages and alerts included.
     private var hasUnsent: Bool { !outgoing.isEmpty || tls?.hasOutput == true }
 
-    /// Bytes written that the system has not taken yet.
+    /// The number of queued bytes that the socket has not accepted yet.
     public var unsentBytes: Int { outgoing.count }
 
-    /// Calls `then` with true once all that was written so far has left, with false if it never will.
+    /// Calls `then` with true once the data queued so far is sent, or with false on an earlier
+    /// close.
     ///
-    /// At once if nothing is unsent.
+    /// The call is immediate if nothing is queued.
     public func whenWritten(_ then: @escaping (Bool) -> Void) {
         if isClosed { return then(false) }
         if outgoing.isEmpty { return then(true) }
         outgoing.whenWritten(then)
     }
 
-    // MARK: - The end
+    // MARK: - Closing
 
-    /// Closes our side once everything written has left; the other may go on sending.
+    /// Half-closes the connection once all queued data is sent.
+    ///
+    /// The peer may keep sending.
     public func closeOutput() {
         guard !isClosed, !mustCloseOutput else { return }
         if outgoing.isEmpty, tls == nil { return shutdownOutput() }
@@ -288,15 +297,13 @@ public final class Connection {
         schedule()
     }
 
-    /// Closes once everything written has left.
+    /// Closes the connection once all queued data is sent.
     public func closeWhenWritten() {
         if outgoing.isEmpty { return close() }
         mustClose = true
     }
 
-    /// Closes at once; what has not left is lost.
-    ///
-    /// Harmless when it is closed already.
+    /// Closes the connection, if it is open, and discards unsent data.
     public func close() { end(nil) }
 
     private func end(_ error: SocketError?) {
@@ -313,7 +320,9 @@ public final class Connection {
         loop.ended.append(self)
     }
 
-    /// Tells everybody who waits, after the calls that the end may have come from.
+    /// Notifies the write callbacks and the event handler that the connection has closed.
+    ///
+    /// This runs at the end of the turn, so that closing never re-enters the caller.
     func tellEnd() {
         for then in outgoing.takeAll() { then(false) }
         let events = events

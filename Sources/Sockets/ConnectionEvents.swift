@@ -1,37 +1,41 @@
 public import Bytes
 
-/// What happens to a connection; called on its loop, one call at a time.
+/// The callbacks of a connection, which run serially on its event loop.
 public protocol ConnectionEvents: AnyObject {
-    /// Bytes have come, at most 64 KiB.
+    /// Called with up to 64 KiB of input.
     ///
-    /// They lie in the loop's own buffer: whoever keeps a slice of it after this returns keeps all of
-    /// its memory, so copy what is small and stays.
+    /// The bytes are in the loop's shared buffer. A retained slice keeps that whole buffer alive,
+    /// so copy small values that outlive the call.
     func received(_ bytes: ByteBuffer)
-    /// So many bytes more have come to the end of the buffer given to ``Connection/fill(_:count:)``.
+    /// Called after `count` bytes were appended to the buffer of ``Connection/fill(_:count:)``.
     ///
-    /// The place for a checksum: they are in the processor's cache. Nothing of the buffer may be kept.
+    /// Compute checksums here, while the bytes are in the CPU cache. Do not retain the buffer.
     func filling(_ buffer: ByteBuffer, new count: Int)
-    /// All bytes that ``Connection/fill(_:count:)`` asked for are in its buffer, which is the caller's again.
+    /// Called when ``Connection/fill(_:count:)`` completes, to return ownership of its buffer.
     func filled(_ buffer: consuming ByteBuffer)
-    /// The other side sends no more; it may still read.
-    func inputClosed()
-    /// Most of what was written has left, after ``Connection/isWritable`` was false.
-    func becameWritable()
-    /// The TLS settings that it was dialed with were replaced: close it when its work allows.
-    func outdated()
-    /// The connection is gone: the last call.
+    /// Called when the peer has closed its output.
     ///
-    /// Without an error it was closed on purpose, by either side.
+    /// The peer may still be reading.
+    func inputClosed()
+    /// Called when ``Connection/isWritable`` becomes true again.
+    func becameWritable()
+    /// Called when the TLS settings that the connection was dialed with have been replaced.
+    ///
+    /// The handler should close the connection as soon as its work allows.
+    func outdated()
+    /// Called last, after the connection has closed.
+    ///
+    /// `error` is `nil` if either side closed it deliberately.
     func closed(_ error: SocketError?)
 }
 
 extension ConnectionEvents {
-    /// Needs no answer.
+    /// Does nothing by default.
     public func filling(_ buffer: ByteBuffer, new count: Int) {}
-    /// Needs no answer.
+    /// Does nothing by default.
     public func filled(_ buffer: consuming ByteBuffer) {}
-    /// Needs no answer.
+    /// Does nothing by default.
     public func becameWritable() {}
-    /// Needs no answer.
+    /// Does nothing by default.
     public func outdated() {}
 }

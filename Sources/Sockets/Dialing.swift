@@ -3,12 +3,14 @@ internal import Glibc
 public import Platform
 
 extension Loop {
-    /// Connects to a host, by name or number.
+    /// Connects to a host name or IP address.
     ///
-    /// Every address of a name is tried, the next one when the one before it has failed or was silent for
-    /// 250 ms. `limit` begins when the addresses are known: a name that was never resolved waits up to 30 s
-    /// for its lookup, any other at most 50 ms. `then` is called once, on this loop; the connection that it
-    /// gets receives nothing before `then` has returned. On the loop only.
+    /// The addresses of a name are tried in order. The next attempt starts when the previous one
+    /// fails or after 250 ms. The timeout `limit` excludes the DNS lookup, which is awaited for up
+    /// to 30 s, or 50 ms if addresses are cached.
+    ///
+    /// Must be called on the loop. `then` runs once, also on the loop, and the connection delivers
+    /// no input before `then` returns.
     public func connect(
         host: String, port: Int, within limit: Duration,
         _ then: @escaping (Result<Connection, SocketError>) -> Void
@@ -18,7 +20,7 @@ extension Loop {
             then)
     }
 
-    /// The same with a given resolver and source addresses.
+    /// Connects using the given resolver and source addresses.
     func connect(
         host: String, port: Int, within limit: Duration, resolver: Resolver,
         from sources: [SocketAddress], _ then: @escaping (Result<Connection, SocketError>) -> Void
@@ -30,9 +32,9 @@ extension Loop {
         resolver.lookUp(host, then: returning { dialing.resolved($0) })
     }
 
-    /// Does `work` on a thread that may block and gives what it made to `then`, on this loop.
+    /// Runs blocking `work` on `pool` and passes its result to `then` on this loop.
     ///
-    /// `then` gets an error when the pool refuses the work. On the loop only.
+    /// `then` receives an error if the pool rejects the work. Must be called on the loop.
     public func run<R: Sendable>(
         _ work: @escaping @Sendable () throws -> R, on pool: WorkerPool,
         then: @escaping (Result<R, any Error>) -> Void
@@ -41,9 +43,9 @@ extension Loop {
         pool.schedule { refusal in finish(refusal.map { .failure($0) } ?? Result { try work() }) }
     }
 
-    /// A way back to this loop for what other threads find out.
+    /// Wraps `work` in a closure that any thread can call to run it in a later turn of this loop.
     ///
-    /// Made on the loop; what it is called with, on any thread, `work` gets in a later turn.
+    /// This method itself must be called on the loop.
     public func returning<Value: Sendable>(
         _ work: @escaping (Value) -> Void
     ) -> @Sendable (Value) -> Void {
@@ -53,14 +55,14 @@ extension Loop {
     }
 }
 
-/// Carries a value past other threads, back to the loop that it came from.
+/// Lets a non-`Sendable` value pass through other threads on the way back to its loop.
 private struct LoopBox<Value>: @unchecked Sendable {
-    // `@unchecked`: made on a loop, and used on that loop only.
+    // `@unchecked`: the value is used only on the loop that created it.
     let value: Value
     init(_ value: Value) { self.value = value }
 }
 
-/// One connection in the making, on its loop.
+/// An outgoing connection attempt that races the addresses of a host, confined to its loop.
 private final class Dialing {
     private let loop: Loop
     private let then: (Result<Connection, SocketError>) -> Void
@@ -75,9 +77,11 @@ private final class Dialing {
     private var limit: LoopTimer?
     private var next: LoopTimer?
 
-    /// How long an address may be silent before the next one is tried beside it.
+    /// The delay before the next address is tried in parallel.
     private static let attemptDelay = Duration.milliseconds(250)
-    /// How long a connection waits for the first lookup of its name; a later answer serves the next one.
+    /// The timeout for the first lookup of a name.
+    ///
+    /// A late result is still cached.
     private static let lookupTimeout = Duration.seconds(30)
 
     init(
@@ -109,7 +113,9 @@ private final class Dialing {
         }
     }
 
-    /// Tries these numeric hosts too; the first call starts the timeout.
+    /// Adds IP addresses to try.
+    ///
+    /// The first call starts the connect timeout.
     func add(_ found: [String]) {
         guard !isOver else { return }
         if hosts.isEmpty {
@@ -118,7 +124,7 @@ private final class Dialing {
         }
         let addresses = found.filter { hosts.insert($0).inserted }
             .compactMap { SocketAddress($0, port: port) }
-        // First those that can be reached from the address that peers know this server by.
+        // Prefer destinations that are reachable from this server's preferred source address.
         for hasSource in [true, false] {
             for address in addresses
             where SourceAddress.matching(sources, address).isEmpty != hasSource {
@@ -153,7 +159,7 @@ private final class Dialing {
     }
 
     private func failed(_ code: CInt) {
-        // A refusal says more than another address of the host that has no route.
+        // Keep ECONNREFUSED, which is more informative than another address being unreachable.
         if failure.code != ECONNREFUSED { failure = SocketError(code: code) }
         tryNext()
     }

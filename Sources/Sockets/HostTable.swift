@@ -1,11 +1,11 @@
-/// Tells whether a caller's address belongs to one of some hosts, given by name or number.
+/// Checks whether a caller's IP address belongs to a set of host names or addresses.
 ///
-/// The names are looked up again when a caller is at none of their known addresses, because a host
-/// may have moved. An address counts until a successful lookup no longer has it.
+/// On a miss the names are resolved again, because a host may have moved. An address stays valid
+/// until a successful lookup no longer returns it.
 public struct HostTable: Sendable {
     private let resolver: Resolver
 
-    /// A table that asks `resolver`.
+    /// Creates a table that uses `resolver`.
     public init(resolver: Resolver = .shared) { self.resolver = resolver }
 
     /// Starts lookups of hosts that are expected to call.
@@ -13,9 +13,9 @@ public struct HostTable: Sendable {
         for host in hosts { resolver.lookUp(host) }
     }
 
-    /// Whether one of the hosts is known to have an address; never waits.
+    /// Returns whether `address` is a cached address of one of `hosts`, without waiting.
     ///
-    /// If none has, the names are looked up for the caller's next attempt.
+    /// A miss starts lookups, so that the caller's next attempt can succeed.
     public func isKnown(_ address: String, in hosts: Set<String>) -> Bool {
         guard let address = IPAddress(address) else { return false }
         if address.isLoopback, hosts.contains("localhost"),
@@ -28,7 +28,7 @@ public struct HostTable: Sendable {
         return isKnown
     }
 
-    /// Whether one of the hosts has an address; waits for lookups until the first one matches.
+    /// Returns whether one of `hosts` resolves to `address`, waiting for lookups if necessary.
     public func contains(_ address: String, in hosts: Set<String>) async -> Bool {
         if isKnown(address, in: hosts) { return true }
         guard let address = IPAddress(address) else { return false }

@@ -1,8 +1,12 @@
 internal import Glibc
 
-/// A numeric address; an IPv4 address that is written as IPv6 (`::ffff:10.0.0.1`) is an IPv4 address.
+/// An IPv4 or IPv6 address.
+///
+/// An IPv4-mapped address (`::ffff:10.0.0.1`) is treated as IPv4.
 public struct IPAddress: Sendable, Hashable {
-    /// 16 bytes of an IPv6 address, or `::ffff:` and an IPv4 one.
+    /// The two halves of the 128-bit address.
+    ///
+    /// IPv4 is stored in mapped form.
     let high: UInt64
     let low: UInt64
 
@@ -11,9 +15,9 @@ public struct IPAddress: Sendable, Hashable {
         self.low = low
     }
 
-    /// Reads an address; an interface behind it (`fe80::1%eth0`) does not count.
+    /// Parses an address, ignoring a zone suffix as in `fe80::1%eth0`.
     public init?(_ text: some StringProtocol) {
-        // Every write asks, and searching a generic text is slow.
+        // This runs for every write request, and searching a generic string is slow.
         var bare = String(text)
         if let zone = bare.utf8.firstIndex(of: 0x25) { bare = String(bare[..<zone]) }
         if bare.utf8.contains(0x3a) {
@@ -29,7 +33,7 @@ public struct IPAddress: Sendable, Hashable {
 
     var isIPv4: Bool { high == 0 && low >> 32 == 0xffff }
 
-    /// Whether only this machine itself has it.
+    /// Whether this is a loopback address.
     public var isLoopback: Bool {
         isIPv4 ? low >> 24 & 0xff == 127 : high == 0 && low == 1
     }
@@ -38,10 +42,10 @@ public struct IPAddress: Sendable, Hashable {
 /// A range of addresses: `10.0.0.0/8`, or one address.
 public struct IPNetwork: Sendable, Hashable {
     private let first: IPAddress
-    /// How many of an IPv6 address's 128 bits are compared.
+    /// The prefix length, relative to the 128-bit form of the address.
     private let bits: Int
 
-    /// Reads an address or a network; `localhost` is 127.0.0.1.
+    /// Parses an address or CIDR range; `localhost` means 127.0.0.1.
     public init?(_ text: String) {
         let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
         guard let first = IPAddress(parts[0] == "localhost" ? "127.0.0.1" : parts[0]) else {
@@ -53,7 +57,7 @@ public struct IPNetwork: Sendable, Hashable {
             return
         }
         let length = first.isIPv4 ? 32 : 128
-        // no sign, which integers would take
+        // Check for digits first, because `Int` would accept a sign.
         guard parts[1].utf8.allSatisfy({ $0 >= 0x30 && $0 <= 0x39 }), let bits = Int(parts[1]),
             bits <= length
         else { return nil }
@@ -62,13 +66,15 @@ public struct IPNetwork: Sendable, Hashable {
 
     /// Whether this is a loopback network with 127.0.0.1 and the address is `::1`.
     ///
-    /// Both are `localhost`, and a client of that name does not choose which one it comes from.
+    /// `localhost` resolves to both, and a client that dials it may end up using either.
     func isLocalhost(as address: IPAddress) -> Bool {
         address.isLoopback && !address.isIPv4 && first.isLoopback
             && contains(IPAddress(high: 0, low: 0xffff_7f00_0001))
     }
 
-    /// Whether an address lies inside; no IPv4 address lies in a network of IPv6.
+    /// Returns whether `address` is in the network.
+    ///
+    /// An IPv6 network contains no IPv4 addresses.
     public func contains(_ address: IPAddress) -> Bool {
         let high = ~(UInt64.max >> min(bits, 64))
         let low = ~(UInt64.max >> max(bits - 64, 0))

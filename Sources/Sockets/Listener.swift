@@ -2,13 +2,13 @@ internal import CPosix
 internal import Glibc
 internal import Synchronization
 
-/// A port that connections come in by.
+/// Accepts TCP connections on a port.
 ///
-/// One loop accepts and hands the connections out in turn: with a socket for each loop a second server on
-/// the same port would get half of the first one's requests, and one socket that all loops wait for gives
-/// nearly every connection to the same of them.
+/// One loop accepts, and distributes the connections round-robin. A socket per loop would let a
+/// second server bind the same port and take half of the requests. A socket polled by all loops
+/// would give nearly every connection to the same loop.
 public final class Listener: Sendable {
-    /// The port bound.
+    /// The bound port.
     public let port: Int
     private let state: LoopConfined<[Accepting]>
     private let loops: Loops
@@ -21,10 +21,10 @@ public final class Listener: Sendable {
 
     /// Binds `host:port` (port 0 picks a free one) and accepts until ``close()``.
     ///
-    /// Of a name, every address that this machine has is bound; `::` takes IPv4 connections, too.
-    /// `accept` is called on the connection's loop and sets its `events`. `refused` is told, at most once a
-    /// second, why connections could not be taken in: out of descriptors, mostly. With `tls`, `accept`
-    /// gets only connections that its policy admits, after their handshake.
+    /// For a host name, all of its local addresses are bound; `::` also accepts IPv4. `accept` runs
+    /// on the connection's loop and must set its `events`. `refused` reports accept errors, usually
+    /// descriptor exhaustion, at most once a second. With `tls`, `accept` is called after the
+    /// handshake, and only for connections that the policy admits.
     public static func start(
         host: String, port: Int, on loops: Loops, tls: TLSAcceptor? = nil,
         refused: @escaping @Sendable (SocketError) -> Void = { _ in },
@@ -51,13 +51,13 @@ public final class Listener: Sendable {
 
     /// Stops listening.
     ///
-    /// Whoever the system has let in already is accepted first: closing would reset them, and they have sent
-    /// requests.
+    /// Connections in the backlog are accepted first, because closing the socket would reset
+    /// clients that have already sent requests.
     public func close() async {
         await withCheckedContinuation { continuation in
             loops.all[0].execute { [state, loops] in
                 for socket in state.value { socket.end() }
-                // each loop has been given its last connections before this
+                // Jobs run in order, so each loop sets up its last connections before this job.
                 let last = LastOnes(count: loops.all.count) { continuation.resume() }
                 for loop in loops.all { loop.execute { last.leave() } }
             }
@@ -65,14 +65,14 @@ public final class Listener: Sendable {
     }
 }
 
-/// A value that is touched on one loop only.
+/// A value that is accessed on only one loop.
 private struct LoopConfined<Value>: @unchecked Sendable {
-    // `@unchecked`: only jobs of the listener's loop look into it.
+    // `@unchecked`: only the listener's loop accesses the value.
     let value: Value
     init(_ value: Value) { self.value = value }
 }
 
-/// Calls back when so many have left.
+/// A countdown latch that runs a callback after `count` calls of `leave()`.
 private final class LastOnes: Sendable {
     private let count: Atomic<Int>
     private let then: @Sendable () -> Void
@@ -87,21 +87,21 @@ private final class LastOnes: Sendable {
     }
 }
 
-/// Takes connections in, on the listener's loop.
+/// Accepts connections from one listening socket, on the listener's loop.
 private final class Accepting {
     private let loops: Loops
     private let descriptor: CInt
     private let pacing: Pacing?
     private let refused: @Sendable (SocketError) -> Void
     private let accept: @Sendable (Connection) -> Void
-    /// Held back, so that a connection can be refused when there are no more descriptors.
+    /// A spare descriptor, used to reject connections when the process has run out.
     private var reserve = Accepting.openReserve()
     private var isOver = false
     private var lastRefusal: ContinuousClock.Instant?
-    /// The loop that accepts, while it does.
+    /// The accepting loop, or `nil` when not listening.
     private var loop: Loop?
 
-    /// How many are accepted before others get their turn.
+    /// The maximum number of connections accepted per turn.
     private static let atOnce = 64
 
     init(
@@ -163,8 +163,9 @@ private final class Accepting {
         }
     }
 
-    /// Takes the next connection with the descriptor held back, and closes it: an error for one client, where
-    /// the loop would else be told of it again and again.
+    /// Uses the spare descriptor to accept the next connection and close it.
+    ///
+    /// Otherwise epoll would keep reporting the pending connection, and the loop would spin.
     private func refuse(_ error: SocketError) -> Bool {
         tell(error)
         guard reserve >= 0 else {
@@ -185,7 +186,7 @@ private final class Accepting {
         refused(error)
     }
 
-    /// Somebody else has taken the last descriptor: the clients wait a moment.
+    /// Suspends accepting briefly, because the spare descriptor could not be reopened.
     private func pause() {
         guard let loop, !isOver else { return }
         loop.unwatch(descriptor)

@@ -5,12 +5,12 @@ enum ListeningSockets {
     /// A listening socket and its numeric address.
     typealias Bound = (descriptor: CInt, host: String)
 
-    /// Connections that the system keeps until they are accepted.
+    /// The maximum number of connections waiting to be accepted.
     private static let backlog: CInt = 4096
-    /// Free ports that are tried when the one picked for the first address is taken on another.
+    /// The number of attempts to find an ephemeral port that is free on all addresses.
     private static let portAttempts = 8
 
-    /// Binds those of `hosts` that this machine has; throws if it has none, or if one cannot be bound.
+    /// Binds the local addresses among `hosts`; throws if there is none or a bind fails.
     static func open(_ hosts: [String], port: Int) throws(SocketError) -> [Bound] {
         for _ in 1..<portAttempts where port == 0 {
             if let bound = try? openOnce(hosts, port: port) { return bound }

@@ -3,7 +3,7 @@ internal import Glibc
 internal import Synchronization
 
 extension Loop {
-    /// Takes turns until ``stop()``.
+    /// Runs the loop until ``stop()``.
     func run() {
         thread.store(UInt(pthread_self()), ordering: .relaxed)
         var events = [UInt32](repeating: 0, count: Loop.eventsAtOnce)
@@ -17,7 +17,8 @@ extension Loop {
                         CInt(Loop.eventsAtOnce), timeout)
                 }
             }
-            // before the events: a timer that is due by a later clock would overtake the end of an input
+            // Read the clock before dispatching. With a later time, a timer could fire ahead of an
+            // end of input that arrived first but has not been polled yet.
             readClock()
             let dueBy = clock
             if count > 0 {
@@ -30,12 +31,12 @@ extension Loop {
 
     static let eventsAtOnce = 256
 
-    /// How many milliseconds to wait for events; -1: until there are any; `nil`: the loop ends.
+    /// Returns the epoll timeout in milliseconds, -1 for no timeout, or `nil` to stop the loop.
     private func waitTimeout() -> CInt? {
         let hasWork = !laterWork.isEmpty || !ended.isEmpty || !unsent.isEmpty
         let (isCalled, isOver) = inbox.withLock { inbox in
             let isCalled = !inbox.jobs.isEmpty
-            // from here on whoever hands work in has to ring
+            // If the loop is about to sleep, the next `post` must wake it.
             inbox.isAwake = isCalled || hasWork
             return (isCalled, inbox.mustStop && !isCalled && !hasWork)
         }
@@ -44,11 +45,11 @@ extension Loop {
         guard let due = timers.nextDue else { return -1 }
         readClock()
         guard due > clock else { return 0 }
-        // up: a turn before the time would have nothing to do
+        // Round up, so that the loop does not wake before the timer is due.
         return CInt(clamping: (due - clock + 999_999) / 1_000_000)
     }
 
-    /// Tells the loop to end when it has done what was handed in.
+    /// Asks the loop to exit after it has run all submitted work.
     func stop() {
         inbox.withLock { $0.mustStop = true }
         execute {}
@@ -59,14 +60,14 @@ extension Loop {
         let descriptor = Int(token & 0xffff_ffff)
         let generation = UInt32(truncatingIfNeeded: token >> 32)
         if descriptor < connections.count, let connection = connections[descriptor] {
-            // an event of the turn in which the socket before this one was closed
+            // Ignore a stale event for a descriptor that was closed and reused in this turn.
             if connection.generation == generation { connection.ready(events) }
         } else if let watcher = watchers[CInt(descriptor)] {
             watcher(events)
         }
     }
 
-    /// What follows the events of a turn.
+    /// Runs due timers and queued work, flushes writes, and reports closed connections.
     func finishTurn(dueBy: Int64) {
         tls.handshakeSteps = 0
         while let timer = timers.take(dueBy: dueBy) {
@@ -102,7 +103,7 @@ extension Loop {
 
     private func sendAll() {
         var index = 0
-        // a callback may write to others
+        // `unsent` can grow here, because a callback may write to other connections.
         while index < unsent.count {
             unsent[index].sendScheduled()
             index += 1
@@ -112,7 +113,7 @@ extension Loop {
 
     // MARK: - Sockets
 
-    /// Registers a socket that is no connection; `ready` gets its events.
+    /// Registers a listening or connecting socket, and calls `ready` with its events.
     func watch(_ descriptor: CInt, _ events: UInt32, _ ready: @escaping (UInt32) -> Void) {
         watchers[descriptor] = ready
         _ = weed_epoll_set(
@@ -140,7 +141,7 @@ extension Loop {
 
     func remove(_ connection: Connection) {
         if connection.script == nil {
-            // one that was closed before it began has no place
+            // A connection that was closed before `begin()` was never registered.
             if connection.generation > 0 { connections[Int(connection.descriptor)] = nil }
         } else {
             scripted.removeAll { $0 === connection }

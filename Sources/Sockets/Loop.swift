@@ -4,17 +4,16 @@ internal import Glibc
 internal import Platform
 internal import Synchronization
 
-/// A thread that waits for many sockets at once, and does all the work of their connections.
+/// An event loop: one thread that polls sockets with epoll and runs their callbacks.
 ///
-/// A connection lives and dies on one loop, so nothing about it needs a lock. Work from other threads
-/// comes in by ``execute(_:)``. Nothing that runs on a loop may block: every other connection of that
-/// loop would wait, too.
+/// A connection stays on one loop, so its state needs no lock. Other threads submit work with
+/// ``execute(_:)``. Code on a loop must not block, because that stalls all its connections.
 ///
-/// One turn: events of sockets, timers that are due, work that was handed in, then everything
-/// written is sent.
+/// A *turn* is one iteration: handle socket events, fire due timers, run submitted work, and flush
+/// writes.
 public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
-    // `@unchecked`: `inbox` and `thread` may be touched by any thread, constants by all; everything else on
-    // the loop's own thread only.
+    // `@unchecked`: `inbox` has a lock and `thread` is atomic. All other mutable state is accessed
+    // only on the loop's thread.
 
     enum Job: Sendable {
         case work(@Sendable () -> Void)
@@ -23,7 +22,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
 
     struct Inbox {
         var jobs: [Job] = []
-        /// Whether the loop looks in here before it sleeps the next time.
+        /// Whether the loop will check the inbox before it sleeps, and so needs no wakeup.
         var isAwake = false
         var mustStop = false
     }
@@ -33,36 +32,36 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
     let thread = Atomic<UInt>(0)
     let epoll: CInt
     private let bell: CInt
-    /// Whether a test gives the turns, and makes time pass.
+    /// Whether a test drives the turns and the clock.
     let isManual: Bool
 
     /// Connections by their descriptors.
     var connections: [Connection?] = []
-    /// Other sockets by theirs: those that listen, and those that are being connected.
+    /// The event handlers of listening and connecting sockets, by descriptor.
     var watchers: [CInt: (UInt32) -> Void] = [:]
-    /// Tells an event of a descriptor from one of the socket that had its number before.
+    /// Incremented for each connection, to detect stale events after a descriptor is reused.
     var generation: UInt32 = 0
     /// Connections with bytes to send at the end of the turn.
     var unsent: [Connection] = []
-    /// Connections that have ended and whose owners do not know yet.
+    /// Closed connections whose handlers have not been notified yet.
     var ended: [Connection] = []
-    /// Connections moved by a test.
+    /// Connections on mock sockets.
     var scripted: [Connection] = []
     var timers = TimerQueue()
     private var timerNumber: UInt64 = 0
-    /// What `later` took for the next turn.
+    /// The work queued by `later`.
     var laterWork: [() -> Void] = []
     /// Nanoseconds since the loop began, read once a turn.
     var clock: Int64 = 0
     private let birth = ContinuousClock.now
     private let birthNanoseconds = Loop.monotonic()
 
-    /// Where everything that arrives is received first.
+    /// The receive buffer shared by the loop's connections.
     ///
-    /// Lent to whoever gets the bytes: the memory is used again when nobody has kept it.
+    /// Its memory is reused unless a handler retains a slice.
     var input = ByteBuffer()
     var tls = TLSScratch()
-    /// Bytes that are received at once.
+    /// The size of the receive buffer.
     static let inputBytes = 64 << 10
 
     init(isManual: Bool) {
@@ -71,7 +70,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
         bell = isManual ? -1 : eventfd(0, CInt(EFD_CLOEXEC | EFD_NONBLOCK))
         guard !isManual else { return }
         precondition(epoll >= 0 && bell >= 0, "no event loop could be made: errno \(errno)")
-        // told once for each ring, so it need not be read
+        // The eventfd is edge-triggered, so it never has to be drained.
         let events = EPOLLIN.rawValue | EPOLLET.rawValue
         _ = weed_epoll_set(epoll, EPOLL_CTL_ADD, bell, events, Loop.bellToken)
     }
@@ -84,10 +83,10 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
 
     static let bellToken = UInt64.max
 
-    /// The time of this turn.
+    /// The cached time of the current turn.
     public var now: ContinuousClock.Instant { birth.advanced(by: .nanoseconds(clock)) }
 
-    /// The time.
+    /// The current time.
     public static var now: ContinuousClock.Instant { .now }
 
     static func monotonic() -> Int64 {
@@ -100,7 +99,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
 
     // MARK: - Work
 
-    /// Does `work` in a later turn, after what was handed in before.
+    /// Runs `work` in a later turn, in submission order.
     ///
     /// May be called on any thread, the loop's own included.
     public func execute(_ work: @escaping @Sendable () -> Void) { post(.work(work)) }
@@ -114,26 +113,26 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
         if mustWake { wake() }
     }
 
-    /// Does `work` in the next turn, after the events of other connections.
+    /// Defers `work` until the events of other connections have been handled.
     ///
-    /// On the loop only.
+    /// Must be called on the loop.
     public func later(_ work: @escaping () -> Void) {
         preconditionCurrent()
         laterWork.append(work)
     }
 
-    /// Does `work` once, when so much time has passed.
+    /// Runs `work` once after `delay`.
     ///
-    /// On the loop only.
+    /// Must be called on the loop.
     @discardableResult
     public func after(_ delay: Duration, _ work: @escaping () -> Void) -> LoopTimer {
         add(delay.nanoseconds, interval: nil, work)
     }
 
-    /// Does `work` again and again, the first time when `interval` has passed.
+    /// Runs `work` periodically, starting after one `interval`.
     ///
-    /// On the loop only. A loop that was held up makes up for nothing: the next call is an interval after
-    /// the late one.
+    /// Must be called on the loop. Missed runs are skipped: the next run is one interval after a
+    /// late one.
     @discardableResult
     public func every(_ interval: Duration, _ work: @escaping () -> Void) -> LoopTimer {
         add(interval.nanoseconds, interval: max(1, interval.nanoseconds), work)
@@ -141,7 +140,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
 
     private func add(_ delay: Int64, interval: Int64?, _ work: @escaping () -> Void) -> LoopTimer {
         preconditionCurrent()
-        // the turn's clock may be old by now
+        // The cached clock may be stale by now.
         readClock()
         timerNumber += 1
         let timer = LoopTimer(
@@ -156,7 +155,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
     /// Whether the caller runs on this loop.
     public var isCurrent: Bool { thread.load(ordering: .relaxed) == UInt(pthread_self()) }
 
-    /// Ends the process when the caller does not run on this loop: it would touch what is not protected.
+    /// Traps unless the caller runs on this loop.
     public func preconditionCurrent() {
         precondition(isCurrent, "called on another thread than that of the event loop")
     }
@@ -168,15 +167,15 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
 
     // MARK: - Tasks
 
-    /// Runs a part of a task in a later turn.
+    /// Runs a Swift concurrency job in a later turn.
     public func enqueue(_ job: consuming ExecutorJob) { post(.task(UnownedJob(job))) }
 
-    /// This loop as the executor of an actor.
+    /// Returns this loop as an actor executor.
     public func asUnownedSerialExecutor() -> UnownedSerialExecutor {
         unsafe UnownedSerialExecutor(ordinary: self)
     }
 
-    /// Ends the process unless the caller runs on this loop.
+    /// Traps unless the caller runs on this loop.
     public func checkIsolated() { preconditionCurrent() }
 
     func perform(_ job: Job) {
@@ -190,7 +189,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
 }
 
 extension Duration {
-    /// Whole nanoseconds, as far as they fit.
+    /// The duration in whole nanoseconds, clamped to avoid overflow.
     var nanoseconds: Int64 {
         let (seconds, attoseconds) = components
         let (scaled, isTooLong) = seconds.multipliedReportingOverflow(by: 1_000_000_000)

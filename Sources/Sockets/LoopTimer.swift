@@ -1,12 +1,10 @@
-/// Work that a loop does at a time to come.
-///
-/// On its loop only.
+/// A one-shot or repeating timer, confined to its event loop.
 public final class LoopTimer {
-    /// When it is due, in the loop's nanoseconds.
+    /// The deadline, in nanoseconds on the loop's clock.
     var due: Int64
-    /// Orders those that are due at once.
+    /// A sequence number that orders timers with equal deadlines.
     let number: UInt64
-    /// How long after one call the next follows; `nil`: there is one call.
+    /// The period in nanoseconds, or `nil` for a one-shot timer.
     let interval: Int64?
     private(set) var work: (() -> Void)?
 
@@ -17,7 +15,7 @@ public final class LoopTimer {
         self.work = work
     }
 
-    /// Sees to it that the work is not done any more, and lets go of it.
+    /// Cancels the timer and releases its closure.
     public func cancel() { work = nil }
 
     func isBefore(_ other: LoopTimer) -> Bool {
@@ -25,11 +23,11 @@ public final class LoopTimer {
     }
 }
 
-/// Timers by the time they are due: a binary heap.
+/// A binary min-heap of timers, ordered by deadline.
 struct TimerQueue {
     private var heap: [LoopTimer] = []
 
-    /// When the next is due.
+    /// The earliest deadline.
     var nextDue: Int64? { heap.first?.due }
 
     mutating func insert(_ timer: LoopTimer) {
@@ -43,7 +41,7 @@ struct TimerQueue {
         }
     }
 
-    /// Takes the next out if it is due by `now`.
+    /// Removes and returns the earliest timer if it is due by `now`.
     mutating func take(dueBy now: Int64) -> LoopTimer? {
         guard let first = heap.first, first.due <= now else { return nil }
         let last = heap.removeLast()
@@ -62,7 +60,7 @@ struct TimerQueue {
         }
     }
 
-    /// Drops those that were cancelled; they would wait for their time otherwise.
+    /// Removes cancelled timers, which would otherwise stay in the heap until their deadlines.
     mutating func dropCancelled() {
         guard heap.contains(where: { $0.work == nil }) else { return }
         let kept = heap.filter { $0.work != nil }

@@ -1,9 +1,9 @@
 internal import Platform
 internal import Synchronization
 
-/// Event loops that share the work, a thread each.
+/// A group of event loops, each with its own thread.
 public final class Loops: Sendable {
-    /// All of them.
+    /// The loops of the group.
     public let all: [Loop]
     private let turn = Atomic<UInt>(0)
     private let threads: Mutex<[SystemThread.Handle]>
@@ -24,18 +24,18 @@ public final class Loops: Sendable {
         threads = Mutex([])
     }
 
-    /// Loops for commands and tests, never stopped: one for each of two processors.
+    /// A process-wide group for commands and tests, which is never shut down.
     public static let shared = Loops(count: 2, name: "shared-loop")
 
-    /// The next in turn.
+    /// Returns the next loop in round-robin order.
     public func next() -> Loop {
         guard all.count > 1 else { return all[0] }
         return all[Int(turn.wrappingAdd(1, ordering: .relaxed).oldValue % UInt(all.count))]
     }
 
-    /// Ends the loops once they have done all that was handed in.
+    /// Stops the loops after they have run all submitted work.
     ///
-    /// Connections that are still open are forgotten: close them first.
+    /// This does not close open connections, so close them first.
     public func shutdown() async {
         let ending = threads.withLock { threads in
             defer { threads = [] }
@@ -44,7 +44,7 @@ public final class Loops: Sendable {
         guard !ending.isEmpty else { return }
         for loop in all { loop.stop() }
         await withCheckedContinuation { continuation in
-            // joining blocks: on a thread of its own
+            // Joining blocks, so it runs on a separate thread.
             SystemThread.detach(name: "loops-end") {
                 for thread in ending { thread.join() }
                 continuation.resume()
@@ -52,11 +52,11 @@ public final class Loops: Sendable {
         }
     }
 
-    /// A loop without a thread, for tests: it takes a turn when told to, and its time is what the test makes it.
+    /// Returns one loop without a thread, whose turns and clock are driven by a test.
     public static func manual() -> Loops { Loops(manual: Loop(isManual: true)) }
 }
 
-/// A value for each of some loops, touched on that loop only.
+/// One value per event loop, each accessible only on its own loop.
 public struct PerLoop<Value>: @unchecked Sendable {
     // `@unchecked`: the table is constant; each value is handed out on its own loop only.
     private let values: [ObjectIdentifier: Value]

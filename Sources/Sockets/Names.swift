@@ -35,7 +35,7 @@ enum Names {
     }
 }
 
-/// An address and a port as calls of the system take them.
+/// An IP address and port in `sockaddr` form.
 struct SocketAddress: Sendable {
     private(set) var storage = sockaddr_storage()
     private let length: socklen_t
@@ -47,7 +47,7 @@ struct SocketAddress: Sendable {
         }
     }
 
-    /// Reads a numeric host; `nil` for a name.
+    /// Parses an IP address; returns `nil` for a host name.
     init?(_ host: String, port: Int) {
         guard let found = try? Names.query(host, port: port, flags: AI_NUMERICHOST).get().first
         else { return nil }
@@ -66,7 +66,7 @@ struct SocketAddress: Sendable {
         return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
     }
 
-    /// Lends the address to a call.
+    /// Invokes `call` with a pointer to the `sockaddr` and its length.
     func withAddress(_ call: (UnsafePointer<sockaddr>, socklen_t) -> CInt) -> CInt {
         unsafe withUnsafePointer(to: storage) {
             unsafe $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { unsafe call($0, length) }

@@ -1,16 +1,16 @@
 internal import Synchronization
 
-/// Addresses and networks that are let in; can be exchanged while servers ask.
+/// A thread-safe allowlist of IP networks that can be replaced at run time.
 public final class NetworkList: Sendable {
     private let networks: Mutex<[IPNetwork]>
 
-    /// A list of these.
+    /// Creates a list that allows `networks`.
     public init(_ networks: [IPNetwork]) { self.networks = Mutex(networks) }
 
-    /// Whether nobody is on it.
+    /// Whether the list has no entries.
     public var isEmpty: Bool { networks.withLock(\.isEmpty) }
 
-    /// Whether an address is on it; `nil` when nobody is.
+    /// Returns whether the list allows the address `text`, or `nil` if the list is empty.
     public func admits(_ text: String) -> Bool? {
         networks.withLock { networks in
             guard !networks.isEmpty else { return nil }
@@ -19,6 +19,6 @@ public final class NetworkList: Sendable {
         }
     }
 
-    /// Puts others in the place of those that are on it.
+    /// Replaces all entries atomically.
     public func replace(with networks: [IPNetwork]) { self.networks.withLock { $0 = networks } }
 }

@@ -2,16 +2,16 @@ internal import Bytes
 internal import CPosix
 internal import Glibc
 
-/// A part of a file that is open.
+/// A byte range of an open file.
 public struct FileSlice {
     let descriptor: CInt
     private(set) var offset: UInt64
-    /// Bytes in it.
+    /// The length in bytes.
     public private(set) var length: Int
     /// Keeps the file open.
     let owner: AnyObject
 
-    /// `length` bytes from `offset` of the file behind `descriptor`, which is open as long as `owner` lives.
+    /// Creates a slice of `descriptor`, which must stay open for as long as `owner` lives.
     public init(descriptor: CInt, offset: UInt64, length: Int, owner: AnyObject) {
         self.descriptor = descriptor
         self.offset = offset
@@ -25,27 +25,27 @@ public struct FileSlice {
     }
 }
 
-/// What a connection has to send.
+/// The send queue of a connection.
 struct Outgoing {
     private enum Part {
         case bytes(ByteBuffer)
         case file(FileSlice)
     }
 
-    /// The first bytes; an answer is mostly all there is, and needs no list.
+    /// The first buffer, stored inline so that a typical response needs no array.
     private var first = ByteBuffer()
     private var rest: [Part] = []
-    /// How many of `rest` have been moved to `first` or sent.
+    /// The number of parts at the front of `rest` that have been sent.
     private var done = 0
     /// Bytes not sent yet.
     private(set) var count = 0
-    /// Bytes sent since the beginning.
+    /// The total number of bytes sent.
     private var sent: UInt64 = 0
     private var waiting: [(at: UInt64, then: (Bool) -> Void)] = []
 
     var isEmpty: Bool { count == 0 }
 
-    /// Files are sent in such pieces, so that others get their turn.
+    /// The maximum size of one file send, so that other connections are not starved.
     private static let fileBytes = 1 << 20
     private static let partsAtOnce = 16
 
@@ -59,7 +59,7 @@ struct Outgoing {
         count += file.length
     }
 
-    /// Sends until the socket takes no more; a negative `errno` when it failed or is full.
+    /// Sends queued data and returns 0, or a negative `errno` if the socket failed or is full.
     mutating func send(to connection: Connection) -> Int {
         var budget = Outgoing.fileBytes * 2
         while count > 0 {
@@ -79,7 +79,7 @@ struct Outgoing {
             count -= result
             sent += UInt64(result)
             budget -= result
-            // the rest when the socket says that it has room: others get their turn
+            // Yield to other connections. The next EPOLLOUT event resumes sending.
             if budget <= 0 { break }
         }
         if done == rest.count, done > 0 {
@@ -94,7 +94,7 @@ struct Outgoing {
             parts in
             var used = 0
             var moreFollows = false
-            // the memory stays where it is: the buffers are held here until their bytes have left
+            // The pointers stay valid, because the queue retains each buffer until it is sent.
             func add(_ bytes: ByteBuffer) {
                 unsafe bytes.withUnsafeReadableBytes {
                     unsafe parts[used] = iovec(
@@ -122,7 +122,7 @@ struct Outgoing {
             let count = min(left, first.readableBytes)
             first.moveReaderIndex(forwardBy: count)
             left -= count
-            // the buffer is its owner's again
+            // Release the buffer, so that its owner can reuse the memory.
             if first.readableBytes == 0 { first = ByteBuffer() }
         }
         while left > 0, done < rest.count, case .bytes(var bytes) = rest[done] {
@@ -134,13 +134,13 @@ struct Outgoing {
         }
     }
 
-    // MARK: - Who waits
+    // MARK: - Write callbacks
 
     mutating func whenWritten(_ then: @escaping (Bool) -> Void) {
         waiting.append((sent + UInt64(count), then))
     }
 
-    /// Those whose bytes have left.
+    /// Removes and returns the callbacks whose bytes have been sent.
     mutating func takeWritten() -> [(Bool) -> Void] {
         guard let next = waiting.first, next.at <= sent else { return [] }
         let written = waiting.prefix { $0.at <= sent }
@@ -148,7 +148,7 @@ struct Outgoing {
         return written.map(\.then)
     }
 
-    /// Those whose bytes will never leave.
+    /// Removes and returns all remaining callbacks.
     mutating func takeAll() -> [(Bool) -> Void] {
         defer { waiting = [] }
         return waiting.map(\.then)

@@ -1,12 +1,12 @@
 internal import Glibc
 
-/// An address and a port as the system gives them, without memory of their own.
+/// The IP address and port of one end of a connection, stored without heap allocation.
 struct PeerName: Sendable {
-    /// Zeros for none.
+    /// All zeros if the address is unknown.
     let address: IPAddress
     let port: UInt16
 
-    /// An address of 16 bytes.
+    /// Creates a value from a 16-byte IPv6 or IPv4-mapped address.
     init(_ bytes: [UInt8], port: UInt16) {
         address = IPAddress(
             high: bytes.prefix(8).reduce(0) { $0 << 8 | UInt64($1) },
@@ -14,13 +14,15 @@ struct PeerName: Sendable {
         self.port = port
     }
 
-    /// Reads a numeric address; none when it is not one.
+    /// Parses an IP address.
+    ///
+    /// Invalid text yields the unknown address.
     init(_ text: String, port: UInt16) {
         address = IPAddress(text) ?? IPAddress(high: 0, low: 0)
         self.port = port
     }
 
-    /// Our own end of a connection.
+    /// Reads the local address of a socket.
     init(localOf descriptor: CInt) {
         var storage = sockaddr_storage()
         var length = socklen_t(MemoryLayout<sockaddr_storage>.size)
@@ -36,7 +38,6 @@ struct PeerName: Sendable {
         self.init(storage)
     }
 
-    /// An address as calls of the system have it.
     init(_ storage: sockaddr_storage) {
         let bytes = unsafe withUnsafeBytes(of: storage) { unsafe Array($0) }
         let port = UInt16(bytes[2]) << 8 | UInt16(bytes[3])
@@ -48,7 +49,7 @@ struct PeerName: Sendable {
         }
     }
 
-    /// The address as people write it; empty when there is none.
+    /// The address in standard notation, or an empty string if it is unknown.
     var text: String {
         let (high, low) = (address.high, address.low)
         if address.isIPv4 {

@@ -13,13 +13,19 @@ public final class Resolver: Sendable {
     /// The resolver that all connections of this process use.
     public static let shared = Resolver()
 
-    /// Names that are remembered; the one used longest ago is dropped first.
+    /// The maximum number of cached names.
+    ///
+    /// The least recently used name is evicted first.
     static let nameLimit = 4096
-    /// Lookups that run at once; a further name fails temporarily.
+    /// The maximum number of concurrent lookups.
+    ///
+    /// Beyond it, an uncached name fails temporarily.
     static let lookupLimit = 128
-    /// Callers that wait for one lookup; further ones get the last good addresses at once.
+    /// The maximum number of waiters per lookup.
+    ///
+    /// Further callers get the cached result immediately.
     static let waiterLimit = 4096
-    /// Addresses that are kept for one name.
+    /// The maximum number of cached addresses per name.
     static let addressLimit = 32
     /// How long a connection waits for a lookup before it uses the last good addresses.
     static let grace = Duration.milliseconds(50)
@@ -54,10 +60,10 @@ public final class Resolver: Sendable {
     private let query: @Sendable (String) -> Answer
     private let state = Mutex(State())
 
-    /// A resolver that asks the system.
+    /// Creates a resolver that uses `getaddrinfo`.
     public convenience init() { self.init { Names.lookUp($0) } }
 
-    /// A resolver that asks `query`, which may block, and reuses each outcome for `reuse`.
+    /// Creates a resolver that calls `query`, which may block, and caches each result for `reuse`.
     public init(reuse: Duration = .seconds(1), query: @escaping @Sendable (String) -> Answer) {
         self.reuse = reuse
         self.query = query
@@ -84,8 +90,8 @@ public final class Resolver: Sendable {
 
     /// Starts a lookup unless one is running or has just finished.
     ///
-    /// `then` is called once, on any thread and possibly before this returns, with what
-    /// ``addresses(of:)`` gives. It must not block.
+    /// `then` is called once with the same result as ``addresses(of:)``, on any thread and possibly
+    /// before this method returns. It must not block.
     public func lookUp(_ host: String, then: (@Sendable (Answer) -> Void)? = nil) {
         guard !Names.isNumeric(host) else {
             then?(.success([host]))

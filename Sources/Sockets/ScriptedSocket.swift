@@ -2,47 +2,51 @@ internal import CPosix
 internal import Glibc
 internal import Synchronization
 
-/// A test's stand-in for a socket: the test decides what arrives, in which pieces, and how much is taken.
+/// A mock socket that lets a test control the result of each receive and send call.
 ///
 /// Used with a loop without a thread (``Loops/manual()``), on the test's thread only.
 @safe public final class ScriptedSocket {
-    /// What the next calls to receive find.
+    /// The result of one receive call.
     public enum Arrival {
-        /// Bytes; what the caller has no room for stays for the next call.
+        /// Input data.
+        ///
+        /// Bytes that do not fit in the caller's buffer remain for the next call.
         case bytes([UInt8])
-        /// Nothing, though the loop was told that there is something.
+        /// A spurious wakeup (`EAGAIN`).
         case nothing
-        /// A signal came in between.
+        /// An interruption by a signal (`EINTR`).
         case interruption
-        /// The other side sends no more.
+        /// The end of input.
         case end
         /// The connection failed with an `errno` value.
         case failure(CInt)
     }
 
-    /// What is still to arrive.
+    /// The results of the upcoming receive calls.
     public var arrivals: [Arrival] = []
-    /// How many bytes of the next calls to send are taken; `.max` when the list is empty, 0: the socket is full.
+    /// The number of bytes that each upcoming send call accepts.
+    ///
+    /// Zero simulates a full socket. Sends are unlimited when the list is empty.
     public var room: [Int] = []
-    /// All that was sent.
+    /// The bytes sent so far.
     public private(set) var sent: [UInt8] = []
     /// Whether our side was closed for sending.
     public private(set) var isOutputClosed = false
     /// Whether the connection was closed by our side.
     public private(set) var isClosed = false
-    /// Whether the socket has failed, and the loop is told of it unasked.
+    /// Whether the socket reports `EPOLLERR`, regardless of the registered events.
     public var hasFailed = false
 
     let remoteAddress: String
     let remotePort: UInt16
 
-    /// A connection from an address.
+    /// Creates a socket with the given peer address.
     public init(remoteAddress: String = "127.0.0.1", remotePort: UInt16 = 40_000) {
         self.remoteAddress = remoteAddress
         self.remotePort = remotePort
     }
 
-    /// Takes what was sent.
+    /// Returns and clears the bytes sent so far.
     public func takeSent() -> [UInt8] {
         defer { sent = [] }
         return sent
@@ -102,21 +106,21 @@ internal import Synchronization
     func closeOutput() { isOutputClosed = true }
     func close() { isClosed = true }
 
-    /// What the system would tell the loop of, of what it is interested in.
+    /// Returns the events that epoll would report for the mask `interest`.
     func events(_ interest: UInt32) -> UInt32 {
         var events: UInt32 = 0
         if !arrivals.isEmpty { events |= EPOLLIN.rawValue }
         if room.first != 0 { events |= EPOLLOUT.rawValue }
         events &= interest
         if hasFailed { events |= EPOLLERR.rawValue }
-        // a full socket has room the next time that it is asked
+        // A full socket becomes writable at the next poll.
         if room.first == 0, interest & EPOLLOUT.rawValue != 0 { room.removeFirst() }
         return events
     }
 }
 
 extension Loop {
-    /// Does `work` as if it ran on this loop without a thread.
+    /// Runs `work` on the calling thread as if it were the thread of this manual loop.
     public func perform<R>(_ work: () throws -> R) rethrows -> R {
         precondition(isManual, "the loop has a thread of its own")
         let before = thread.exchange(UInt(pthread_self()), ordering: .relaxed)
@@ -124,7 +128,7 @@ extension Loop {
         return try work()
     }
 
-    /// Opens a connection that a test moves.
+    /// Opens a connection on a mock socket.
     public func open(_ socket: ScriptedSocket, _ accept: (Connection) -> Void) {
         perform {
             let connection = Connection(script: socket, loop: self)
@@ -133,9 +137,9 @@ extension Loop {
         }
     }
 
-    /// Takes a turn: every socket that has something to tell is told of, then come timers and work.
+    /// Runs one turn of a manual loop: socket events, then timers and queued work.
     ///
-    /// Gives whether there was anything to do.
+    /// - Returns: Whether there was any work.
     @discardableResult
     public func turn() -> Bool {
         perform {
@@ -155,13 +159,15 @@ extension Loop {
         }
     }
 
-    /// Takes turns until there is nothing left to do; at most `limit`, which a loop that spins would reach.
+    /// Runs turns until the loop is idle; traps if it is still busy after `limit` turns.
     public func settle(limit: Int = 100_000) {
         for _ in 0..<limit where !turn() { return }
         preconditionFailure("the loop still has work after \(limit) turns")
     }
 
-    /// Lets time pass; what is due comes with the next turn.
+    /// Advances the clock of a manual loop.
+    ///
+    /// Due timers fire in the next turn.
     public func advance(by duration: Duration) {
         precondition(isManual, "the loop has a clock of its own")
         perform { clock += duration.nanoseconds }

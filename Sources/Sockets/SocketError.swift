@@ -1,11 +1,11 @@
 internal import Glibc
 
-/// Why a socket could not be opened, or ended.
+/// An error from a socket, a DNS lookup or TLS.
 public struct SocketError: Error, Sendable, Equatable, CustomStringConvertible {
     /// The `errno` value; 0 for an unknown host, a negative `EAI_` value for another failed lookup.
     public let code: CInt
 
-    /// What went wrong in TLS.
+    /// The description of a TLS failure.
     private var tlsReason: String?
     /// Whether a TLS handshake failed: nothing that was written has reached the peer's application.
     public private(set) var isHandshakeFailure = false
@@ -35,18 +35,18 @@ public struct SocketError: Error, Sendable, Equatable, CustomStringConvertible {
 
     /// No name server knows the host.
     public static let noSuchHost = SocketError(code: 0)
-    /// No name server answered; a later lookup may succeed.
+    /// No name server responded; a later lookup may succeed.
     public static let lookupFailed = SocketError(code: EAI_AGAIN)
-    /// Nothing came in the time given.
+    /// The operation timed out.
     public static let timedOut = SocketError(code: ETIMEDOUT)
 
-    /// Whether time ran out.
+    /// Whether the error is a timeout.
     public var isTimeout: Bool { code == ETIMEDOUT }
 
     /// Whether a name could not be resolved.
     public var isLookupFailure: Bool { code <= 0 }
 
-    /// The reason as the system words it, `Connection refused`.
+    /// The error message, such as `Connection refused`.
     public var description: String {
         if let tlsReason { return tlsReason }
         if code == 0 { return "no such host" }

@@ -15,7 +15,9 @@ public enum SourceAddress {
         Resolver.shared.lookUp(host)
     }
 
-    /// The addresses of that host as far as known; no connection waits for them.
+    /// The cached addresses of the source host.
+    ///
+    /// Reading them never waits for a lookup.
     static var current: [SocketAddress] {
         guard let host = host.withLock({ $0 }) else { return [] }
         Resolver.shared.lookUp(host)
@@ -47,7 +49,8 @@ public enum SourceAddress {
         }
         guard let source = sources.first(where: { interface($0.address) != nil || isLocal($0) })
         else { return [nil] }
-        // The route leaves by another network, where the peer may have no way back to the source.
+        // If the route uses another interface, the peer may have no route back to `source`, so fall
+        // back to the kernel's choice.
         return interface(source.address) == interface(usual) ? [source] : [source, nil]
     }
 
@@ -60,7 +63,7 @@ public enum SourceAddress {
         _ = unsafe source.withAddress { unsafe Glibc.bind(descriptor, $0, $1) }
     }
 
-    /// Whether this machine has an address, on any interface: then it is its own source.
+    /// Returns whether `address` is local, in which case the kernel picks it as its own source.
     static func isLocal(_ address: SocketAddress) -> Bool {
         address.address.isLoopback || routed(to: address) == address.address
     }
