@@ -1,6 +1,6 @@
 public import Bytes
 
-// ASCII bytes by name, and the few byte questions that parsing asks.
+// ASCII constants and byte-level helpers for parsing.
 
 let tab: UInt8 = 0x09
 let lineFeed: UInt8 = 0x0a
@@ -8,12 +8,12 @@ let carriageReturn: UInt8 = 0x0d
 let blank: UInt8 = 0x20
 
 extension UInt8 {
-    /// The byte, an upper case letter turned into lower case.
+    /// The byte converted to ASCII lower case.
     @inline(__always) package var lowered: UInt8 { self &- 0x41 < 26 ? self | 0x20 : self }
 
-    /// Whether the byte may stand in a method or header name (RFC 9110, `tchar`).
+    /// Whether the byte is allowed in a method or header name (RFC 9110, `tchar`).
     @inline(__always) var isTokenByte: Bool {
-        // letters first: most names have nothing else
+        // Test for letters first, because most names contain nothing else.
         if (self | 0x20) &- 0x61 < 26 { return true }
         // Bit n of the pair says whether byte n is allowed.
         let low: UInt64 = 0x03ff_6cfa_0000_0000
@@ -22,7 +22,7 @@ extension UInt8 {
         return (self < 64 ? low &>> UInt64(self) : high &>> UInt64(self &- 64)) & 1 == 1
     }
 
-    /// Whether the byte may stand in a header value: visible, blank, tab or above ASCII.
+    /// Whether the byte is allowed in a header value: visible ASCII, space, tab or non-ASCII.
     @inline(__always) var isFieldByte: Bool { (self >= 0x20 && self != 0x7f) || self == tab }
 
     /// The value of a hexadecimal digit.
@@ -36,7 +36,7 @@ extension UInt8 {
     }
 }
 
-/// Whether the bytes of `range` are `text`, whose letters are lower case, in any case.
+/// Compares the bytes in `range` case-insensitively with `text`, which must be lower case.
 @inline(__always)
 package func matches(
     _ bytes: borrowing Span<UInt8>, _ range: Range<Int>, _ text: StaticString
@@ -54,7 +54,7 @@ package func matches(
     return true
 }
 
-/// The range without blanks and tabs at both ends.
+/// Returns `range` without leading and trailing spaces and tabs.
 package func trimmed(_ bytes: borrowing Span<UInt8>, _ range: Range<Int>) -> Range<Int> {
     var start = range.lowerBound
     var end = range.upperBound
@@ -69,11 +69,11 @@ package func text(_ bytes: borrowing Span<UInt8>, _ range: Range<Int>) -> String
     return unsafe part.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
 }
 
-/// How many bytes there are up to and with the empty line that ends a head; `nil` without one.
+/// Returns the length of an HTTP head including the final empty line, or `nil` if incomplete.
 package func endOfHead(_ bytes: Span<UInt8>) -> Int? {
     var i = 3
     while i < bytes.count {
-        // A byte that is no part of the end lets the three after it be skipped.
+        // If this byte is neither CR nor LF, CRLF CRLF cannot end within the next three bytes.
         switch bytes[i] {
         case 0x0a:
             if bytes[i - 1] == 0x0d, bytes[i - 2] == 0x0a, bytes[i - 3] == 0x0d { return i + 1 }
@@ -85,9 +85,9 @@ package func endOfHead(_ bytes: Span<UInt8>) -> Int? {
     return nil
 }
 
-/// Percent-decoded text.
+/// Percent-decodes the bytes in `range` into a string, leaving invalid escapes unchanged.
 ///
-/// Escapes that are none stay as they are; `plusIsBlank` is for queries.
+/// `plusIsBlank` decodes `+` as a space, as in a query string.
 func decodingPercents(
     _ bytes: borrowing Span<UInt8>, _ range: Range<Int>, plusIsBlank: Bool
 ) -> String {
@@ -100,7 +100,7 @@ func decodingPercents(
     return String(decoding: percentDecoded(bytes, range, plusIsBlank: plusIsBlank), as: UTF8.self)
 }
 
-/// The bytes that a range with percent escapes stands for.
+/// Returns the percent-decoded bytes of `range`.
 func percentDecoded(
     _ bytes: borrowing Span<UInt8>, _ range: Range<Int>, plusIsBlank: Bool
 ) -> [UInt8] {
@@ -123,16 +123,16 @@ func percentDecoded(
 }
 
 extension String {
-    /// The text with percent escapes decoded; escapes that are none stay as they are.
+    /// The percent-decoded string.
+    ///
+    /// Invalid escapes are left unchanged.
     public var percentDecoded: String {
         let bytes = Array(utf8)
         return decodingPercents(bytes.span, 0..<bytes.count, plusIsBlank: false)
     }
 }
 
-/// Whether one of eight bytes is below 0x20 or 0x7f.
-///
-/// (Tabs count too; the caller then looks closer.)
+/// Returns whether any of the eight bytes is a control character, including tab and DEL.
 @inline(__always)
 func hasControlByte(_ eight: UInt64) -> Bool {
     let deleted = eight ^ (eachByte &* 0x7f)
@@ -148,7 +148,7 @@ func hasByteBelowBlank(_ eight: UInt64) -> Bool {
 
 private let eachByte: UInt64 = 0x0101_0101_0101_0101
 
-/// Numbers in decimal digits.
+/// Formats decimal numbers without allocating.
 enum Decimal {
     /// How many digits a number has.
     @inline(__always)
@@ -183,7 +183,7 @@ extension ByteBuffer {
     public mutating func writeDecimal(_ number: UInt64) {
         let count = Decimal.digits(number)
         unsafe writeWithUnsafeMutableBytes(minimumWritableBytes: count) { bytes in
-            // at least `count` bytes were reserved
+            // In bounds: at least `count` bytes were reserved.
             if let start = bytes.baseAddress { unsafe Decimal.write(number, count, to: start) }
             return count
         }

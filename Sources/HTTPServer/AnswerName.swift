@@ -1,8 +1,9 @@
-/// What `X-Amz-Request-Id` says, another one for each answer: by it logs of clients and servers are matched.
+/// Generates `X-Amz-Request-Id` values, which correlate client and server logs.
 ///
-/// 24 digits: sixteen that an event loop draws once, and eight that it counts.
+/// An id has 24 hexadecimal digits: 16 chosen at random once per event loop, and an 8-digit
+/// counter.
 struct AnswerName {
-    /// The digits as they stand in memory, eight in each.
+    /// The ASCII digits in memory order, eight per word.
     private(set) var digits: (UInt64, UInt64, UInt64)
     private var count: UInt32 = 0
 
@@ -13,21 +14,21 @@ struct AnswerName {
         )
     }
 
-    /// The name of the next answer.
+    /// Increments the counter and returns the new id.
     mutating func next() -> AnswerName {
         count &+= 1
         digits.2 = AnswerName.digits(count)
         return self
     }
 
-    /// Eight hexadecimal digits, all computed at once.
+    /// Converts `number` to eight ASCII hexadecimal digits with word-wide arithmetic.
     private static func digits(_ number: UInt32) -> UInt64 {
-        // a digit to each byte, the highest first in memory
+        // Spread the nibbles out to one per byte, the most significant first in memory.
         var bytes = UInt64(number.byteSwapped)
         bytes = (bytes | bytes << 16) & 0x0000_ffff_0000_ffff
         bytes = (bytes | bytes << 8) & 0x00ff_00ff_00ff_00ff
         bytes = bytes >> 4 & 0x000f_000f_000f_000f | bytes << 8 & 0x0f00_0f00_0f00_0f00
-        // 1 where it is a letter: these begin seven places behind "9"
+        // Nibbles above 9 get an extra 7, which is the gap between "9" and "A" in ASCII.
         let letters = (bytes &+ 0x0606_0606_0606_0606) >> 4 & 0x0101_0101_0101_0101
         return (bytes &+ 0x3030_3030_3030_3030 &+ letters &* 7).littleEndian
     }

@@ -1,23 +1,23 @@
 public import Bytes
 
-/// Takes the chunked transfer coding (RFC 9112 section 7.1) apart.
+/// An incremental decoder for the chunked transfer coding (RFC 9112 section 7.1).
 ///
 /// Strict: lines end with CR LF, sizes are hexadecimal digits only, extensions and trailers are
 /// bounded and ignored.
 public struct ChunkedDecoder: Sendable {
-    /// What `next` found.
+    /// The result of `next`.
     public enum Step: Sendable, Equatable {
         /// More bytes are needed.
         case incomplete
-        /// Bytes of the body, never empty; they share the buffer received.
+        /// A non-empty part of the body, which shares memory with the input buffer.
         case piece(ByteBuffer)
         /// The body is complete; what follows belongs to the next request.
         case end
-        /// The coding is broken; says where.
+        /// The input is malformed, for the given reason.
         case failure(String)
     }
 
-    /// Bytes of all extensions, and of all trailers, of one body.
+    /// The size limit per body for chunk extensions, and separately for trailers.
     static let overheadBytes = 16 << 10
 
     private enum Phase: Equatable {
@@ -34,7 +34,7 @@ public struct ChunkedDecoder: Sendable {
     /// A decoder at the beginning of a body.
     public init() {}
 
-    /// Consumes bytes from `buffer` up to the next piece, the end or a fault.
+    /// Consumes bytes from `buffer` until it finds body data, the end of the body, or an error.
     public mutating func next(_ buffer: inout ByteBuffer) -> Step {
         while true {
             if phase == .data {
@@ -126,7 +126,7 @@ public struct ChunkedDecoder: Sendable {
         }
     }
 
-    /// Blanks are allowed between a size and its extensions, nowhere else.
+    /// Consumes whitespace, which is allowed only between a chunk size and its extensions.
     private mutating func takeBlank(_ byte: UInt8) -> StaticString? {
         switch byte {
         case 0x3b: return move(to: .extensions)

@@ -107,7 +107,7 @@ extension ConnectionHandler {
     private func bodyRunsDry() -> Bool {
         guard hasInputEnded else { return false }
         if case .discard = reader {
-            // The answer is under way; there is only nothing after it.
+            // Let the current response finish, and close the connection afterwards.
             keepAlive = false
             reader = .failed
         } else {
@@ -125,7 +125,7 @@ extension ConnectionHandler {
             discard(piece.readableBytes)
         case .stream(let sink):
             guard bodyReceived <= bodyLimit else { return failBody(.tooLarge(limit: bodyLimit)) }
-            // A sink may keep what it gets, and with a small piece of the loop's buffer all of that.
+            // Copy small pieces. A sink that retained one would pin the loop's whole buffer.
             let isSmall = isBorrowed && piece.readableBytes < Limits.joinedBytes
             sink.receive(isSmall ? ByteBuffer(copyOf: piece) : piece)
             if isLast { finishBody() }
@@ -144,7 +144,7 @@ extension ConnectionHandler {
         }
     }
 
-    /// Tells whoever reads the body that there will be no more of it.
+    /// Aborts the request body and reports `error` to its reader.
     func failBody(_ error: BodyError) {
         let failed = reader
         collected = ByteBuffer()
@@ -160,7 +160,7 @@ extension ConnectionHandler {
         failed.fail(error)
     }
 
-    /// Decides when answering what becomes of a body that has not been read to its end.
+    /// Decides, when the response starts, whether to drain an unread body or close the connection.
     func settleBody() {
         guard !framing.isComplete else { return }
         let budget = shared.limits.drainBytes
@@ -173,14 +173,14 @@ extension ConnectionHandler {
         }
         reader = .discard
         if awaitsContinue {
-            // The client may now send the body or not: only closing is clear to both sides.
+            // The client may or may not send the body now, so the connection cannot be reused.
             keepAlive = false
         } else if case .length(let remaining) = framing, remaining > UInt64(max(0, budget)) {
             keepAlive = false
         }
     }
 
-    /// Discards the rest of a body after the answer; false when more bytes are needed.
+    /// Discards the rest of a body after the response; returns false if more input is needed.
     func drainBody() -> Bool {
         if framing.isComplete {
             nextRequest()
@@ -196,13 +196,13 @@ extension ConnectionHandler {
     }
 }
 
-/// Bodies collected in one buffer.
+/// Collecting a request body in one buffer.
 extension ConnectionHandler {
     private func collect(_ piece: ByteBuffer, _ collection: BodyCollection) {
         if collected.capacity == 0 {
             var expected = UInt64(piece.readableBytes)
             if case .length(let remaining) = framing { expected += remaining }
-            // What the client announces is believed only in part.
+            // Content-Length is untrusted, so the initial allocation is capped.
             let believed = max(
                 Int(min(expected, UInt64(Limits.announcedBytes))), piece.readableBytes)
             collected = collection.makeBuffer(believed)
@@ -211,11 +211,11 @@ extension ConnectionHandler {
         collection.onPiece?(collected, piece.readableBytes)
     }
 
-    /// Has the next bytes received where they will stay.
+    /// Receives the next bytes directly into the body buffer.
     private func fill(_ collection: BodyCollection, _ remaining: UInt64) {
         var buffer = ByteBuffer()
         swap(&buffer, &collected)
-        // Believed only in part: as much again as has come.
+        // Content-Length is untrusted, so grow in proportion to the bytes received so far.
         let step = Int(min(remaining, UInt64(max(Limits.announcedBytes, buffer.readableBytes))))
         if buffer.capacity == 0 {
             buffer = collection.makeBuffer(step)
@@ -235,7 +235,7 @@ extension ConnectionHandler {
         switch reader {
         case .collect(let collection): collection.onPiece?(buffer, count)
         case .waiting, .stream, .discard, .failed:
-            // answered or given up meanwhile
+            // The handler has responded, or the body has failed, since the fill began.
             if phase == .lingering {
                 discardLeft -= count
             } else {
@@ -248,7 +248,7 @@ extension ConnectionHandler {
     func filled(_ buffer: consuming ByteBuffer) {
         isFilling = false
         if case .collect = reader {
-            // a second reference would have it copied when the next bytes are written to it
+            // A second reference would trigger copy-on-write at the next append.
             collected = consume buffer
             if framing.isComplete { finishBody() }
         }

@@ -10,7 +10,7 @@ extension ConnectionHandler {
             return false
         }
         if requestID == 0, let takeover = shared.takeover, isTaken(by: takeover) { return false }
-        // A client that does not read its answers gets no more of them.
+        // Stop serving pipelined requests while the client is not reading its responses.
         guard connection.isWritable, output.readableBytes < Limits.gatheredBytes else {
             if !awaitsWritability { stamp = shared.clock }
             awaitsWritability = true
@@ -47,7 +47,9 @@ extension ConnectionHandler {
         return false
     }
 
-    /// The request in `pending`, whose head is a copy: whoever keeps it must not keep the loop's buffer.
+    /// Parses the request in `pending`; returns `nil` if its head is incomplete.
+    ///
+    /// The head is copied, so that a retained request does not pin the loop's receive buffer.
     private func parse(_ parser: inout HTTPHeadParser) throws(HeadError) -> HTTPRequest? {
         let received = pending
         let bytes = received.readableBytesUInt8Span
@@ -94,7 +96,7 @@ extension ConnectionHandler {
         framing = .complete
     }
 
-    /// Answers a head that is none, then closes: where the next request begins is unknown.
+    /// Rejects an invalid head and closes the connection, because the request boundary is unknown.
     func refuse(_ error: HeadError) {
         startExchange()
         mustLinger = true
@@ -103,7 +105,7 @@ extension ConnectionHandler {
         }
     }
 
-    /// Answers for a handler that let go of its exchange without an answer.
+    /// Responds with 500 if the handler released its exchange without responding.
     func abandon(_ id: UInt64) {
         guard isCurrent(id), !hasResponded else { return }
         shared.logger.error("request not answered by its handler")
@@ -118,7 +120,7 @@ extension ConnectionHandler {
         keepAlive = false
     }
 
-    /// Looks at the time limits.
+    /// Enforces the timeout of the current phase.
     func sweep() {
         let limits = shared.limits
         let now = shared.clock
@@ -155,7 +157,7 @@ extension ConnectionHandler {
         refuse(.timedOut)
     }
 
-    /// Closes, unless the connection has sent bytes since it was last looked at.
+    /// Closes the connection unless sending has made progress since the last check.
     private func closeUnlessMoving() {
         let unsent = connection.unsentBytes
         if unsent > 0, unsent != unsentBefore {

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Sockets
 
 extension ConnectionHandler {
-    /// Writes an answer, or gives its body back when there is nobody to answer.
+    /// Writes a response, or discards `body` if the request is no longer waiting for one.
     func respond(
         _ id: UInt64, _ status: HTTPStatus, _ body: ResponseBody,
         _ headers: (inout HeaderWriter) -> Void
@@ -36,7 +36,7 @@ extension ConnectionHandler {
         process()
     }
 
-    /// Answers with a part of a record that was read into the loop's buffer behind free space.
+    /// Responds with the range `body` of `record`, a buffer that has headroom for the head.
     func respond(
         _ id: UInt64, _ status: HTTPStatus, _ record: consuming ByteBuffer, _ body: Range<Int>,
         _ headers: (inout HeaderWriter, ByteBuffer) -> Void
@@ -69,7 +69,9 @@ extension ConnectionHandler {
         process()
     }
 
-    /// Whether there is somebody to answer; settles what becomes of the connection.
+    /// Marks the response as started and decides whether to keep the connection alive.
+    ///
+    /// - Returns: False if the client has disconnected or the request already has a response.
     private func beginResponse(_ id: UInt64, _ status: HTTPStatus) -> Bool {
         guard isCurrent(id), !hasResponded else { return false }
         hasResponded = true
@@ -109,12 +111,12 @@ extension ConnectionHandler {
         finishOutput()
     }
 
-    /// The answer is complete in `output`, or with the connection.
+    /// Completes a response that is fully queued in `output` or on the connection.
     private func finishOutput() {
         if keepAlive { responseWritten() } else { finishWriting() }
     }
 
-    /// Goes on when all of the answer has left.
+    /// Completes the response once all of its bytes have been sent.
     private func finishWriting() {
         writeOutput()
         isWriting = true
@@ -129,7 +131,7 @@ extension ConnectionHandler {
         pump.run()
     }
 
-    /// The answer has left, or will without our doing.
+    /// Moves to the next phase after the response has been sent or fully queued.
     func responseWritten() {
         guard phase == .serving else { return }
         pump = nil
@@ -160,8 +162,9 @@ extension ConnectionHandler {
         stamp = shared.clock
     }
 
-    /// Closes our side and waits for the client to close its own: closing at once with bytes unread
-    /// would reset the connection and could take the answer away from the client.
+    /// Half-closes the connection and waits up to `time` for the client to close.
+    ///
+    /// Closing with unread input would send a reset, and the client could lose the response.
     func lingerOrClose(for time: Duration) {
         guard !hasInputEnded else { return closeAfterWrites() }
         phase = .lingering
@@ -220,7 +223,7 @@ extension ConnectionHandler {
     }
 }
 
-/// How the client knows where an answer ends.
+/// How the end of a response body is indicated.
 enum ResponseFraming: Equatable {
     case length(UInt64), chunked, untilClose, none
 }

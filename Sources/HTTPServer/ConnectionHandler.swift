@@ -2,20 +2,22 @@ internal import Bytes
 internal import Log
 internal import Sockets
 
-/// One connection: reads requests, gives them to the handler one at a time, writes the answers.
+/// The HTTP/1.1 state machine of one connection.
+///
+/// It parses requests, passes them to the `RequestHandler` one at a time, and writes the responses.
 final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
-    // `@unchecked`: constants apart, used on the connection's event loop only.
+    // `@unchecked`: mutable state is accessed only on the connection's event loop.
 
     enum Phase {
         /// Between requests or within a head.
         case head
-        /// A request is with the handler, or its answer is being written.
+        /// The handler is processing a request, or the response is being written.
         case serving
-        /// The answer is written; what is left of the request's body is discarded.
+        /// The response is written, and the rest of the request body is being discarded.
         case draining
         /// Nothing more will be written; the client gets time to read and to close.
         case lingering
-        /// Waits for the last bytes to leave, then closes.
+        /// The connection closes once the queued bytes are sent.
         case closing
         case closed
     }
@@ -24,24 +26,24 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     let connection: Connection
     private let released: () -> Void
 
-    /// Its place in `LoopContext.connections`; -1 when not there.
+    /// The index in `LoopContext.connections`, or -1 if not registered.
     var slot = -1
     var phase = Phase.head
-    /// Bytes received and not yet understood.
+    /// Received bytes that have not been consumed.
     ///
-    /// Reading stops while there are any that cannot be used.
+    /// Reading pauses while they cannot be processed.
     var pending = ByteBuffer()
-    /// Whether `pending` lies in the loop's buffer, which must be given back.
+    /// Whether `pending` shares the loop's receive buffer, and must be copied to be kept.
     var isBorrowed = false
-    /// The parser of a head that has come in part.
+    /// The parser state of a partially received head.
     var parser: HTTPHeadParser?
-    /// When the first part of that head came.
+    /// The time at which the first part of that head arrived.
     var headStart = Duration.zero
-    /// When something last moved.
+    /// The time of the last progress, for the idle and stall timeouts.
     var stamp = Duration.zero
     /// When draining or lingering ends.
     var deadline = Duration.zero
-    /// Bytes unsent when last looked at.
+    /// The number of unsent bytes at the last stall check.
     var unsentBefore = 0
     var hasInputEnded = false
     let inputEnd = InputEnd()
@@ -52,11 +54,11 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     var subject: UInt64 = 0
     var isHead = false
     var method = MethodCode.other
-    /// When it began; kept for ``LoopContext/traffic`` only.
+    /// The start time of the request, recorded only for ``LoopContext/traffic``.
     var began = ContinuousClock.Instant?.none
     var isHTTP10 = false
     var keepAlive = true
-    /// The `X-Amz-Request-Id` that it came with.
+    /// The `X-Amz-Request-Id` sent by the client.
     var givenName: String?
     var awaitsContinue = false
     var framing = BodyFraming.complete
@@ -64,26 +66,28 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     var bodyLimit: UInt64 = 0
     var bodyReceived: UInt64 = 0
     var collected = ByteBuffer()
-    /// Whether bytes go straight into the body's buffer, past `pending`.
+    /// Whether input is received directly into the body buffer, bypassing `pending`.
     var isFilling = false
     var discardLeft = 0
     var pauses = 0
 
-    // Its answer.
+    // The response being written.
     var hasResponded = false
-    /// Whether the time limit for writing runs.
+    /// Whether the stall timeout for writes applies.
     var isWriting = false
     var mustLinger = false
     var pump: ResponsePump?
-    /// Answers that the connection has not been given yet: those to a run of requests leave in one write.
+    /// Buffered response bytes, so that responses to pipelined requests share one write.
     var output = ByteBuffer()
 
     private var isProcessing = false
-    /// Whether the next request waits until the client has read earlier answers.
+    /// Whether the next request must wait until the client has read earlier responses.
     var awaitsWritability = false
     private var address: String?
 
-    /// Takes a connection over; `released` is called once, when it is gone.
+    /// Starts serving `connection`.
+    ///
+    /// `released` is called once, when it closes or is handed over.
     init(_ connection: Connection, shared: LoopContext, released: @escaping () -> Void) {
         self.connection = connection
         self.shared = shared
@@ -129,7 +133,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         letGo()
     }
 
-    /// Cleans up when the connection is gone, or somebody else's.
+    /// Cleans up after the connection was closed or handed over to another protocol.
     func letGo() {
         phase = .closed
         inputEnd.note()
@@ -142,7 +146,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
 
     // MARK: - Steps
 
-    /// Whether bytes from the client are of use now.
+    /// Whether the connection should read more input in the current state.
     private var wantsBytes: Bool {
         switch phase {
         case .head: !awaitsWritability || pending.readableBytes == 0
@@ -157,14 +161,14 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         }
     }
 
-    /// Does all that the bytes received and the state allow, then writes once.
+    /// Advances the state machine as far as possible, then writes the output in one batch.
     func process() {
         guard !isProcessing else { return }
         isProcessing = true
         repeat {
             while step() {}
             writeOutput()
-            // the connection may take more only when these are on their way
+            // Flushing may make the connection writable, which unblocks the next request.
             if awaitsWritability { connection.flush() }
         } while phase == .head && awaitsWritability && connection.isWritable
         isProcessing = false
@@ -180,7 +184,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         }
     }
 
-    /// One step; false when more bytes or an answer are needed.
+    /// Performs one step; returns false if it must wait for input or a response.
     private func step() -> Bool {
         switch phase {
         case .head: return takeHead()
@@ -197,7 +201,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         }
     }
 
-    /// Gives the connection what was written.
+    /// Moves `output` to the connection's send queue.
     func writeOutput() {
         guard output.readableBytes > 0 else { return }
         var bytes = ByteBuffer()
@@ -206,7 +210,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         shared.keepScratch(consume bytes)
     }
 
-    // MARK: - The end
+    // MARK: - Closing
 
     /// Closes at once; bytes not yet written are lost.
     func close() {
@@ -215,7 +219,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         connection.close()
     }
 
-    /// Closes when everything written has left.
+    /// Closes the connection once all queued bytes are sent.
     func closeAfterWrites() {
         guard phase != .closed, phase != .closing else { return }
         guard hasUnsentBytes else { return close() }
@@ -225,10 +229,9 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         connection.whenWritten { _ in self.close() }
     }
 
-    /// Whether bytes written have not left yet.
     var hasUnsentBytes: Bool { output.readableBytes > 0 || connection.unsentBytes > 0 }
 
-    /// Whether the exchange with this id is under way and the client there.
+    /// Returns whether request `id` is still being served on an open connection.
     func isCurrent(_ id: UInt64) -> Bool { phase == .serving && id == requestID }
 
     var remoteAddress: String {

@@ -1,13 +1,12 @@
 internal import Sockets
 internal import Synchronization
 
-/// Where connections begin.
+/// Admits new connections up to a limit and attaches a `ConnectionHandler` to each.
 struct Entrance: Sendable {
     private let contexts: PerLoop<LoopContext>
     private let limit: Int
     private let open = ConnectionCount()
 
-    /// An entrance to event loops for so many connections at a time.
     init(contexts: PerLoop<LoopContext>, limit: Int) {
         self.contexts = contexts
         self.limit = limit
@@ -26,7 +25,7 @@ struct Entrance: Sendable {
 private final class ConnectionCount: Sendable {
     private let count = Atomic(0)
 
-    /// Counts one more, unless there are `limit` already.
+    /// Increments the count, or returns false if it has reached `limit`.
     func enter(limit: Int) -> Bool {
         if count.wrappingAdd(1, ordering: .relaxed).newValue <= limit { return true }
         count.wrappingSubtract(1, ordering: .relaxed)

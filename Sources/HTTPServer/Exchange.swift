@@ -1,16 +1,15 @@
 public import Bytes
 public import Sockets
 
-/// One request and its answer.
+/// The handle through which a handler reads a request's body and sends its response.
 ///
-/// Confined to its event loop: every call is made there; `enqueue` leads there from other threads.
+/// All calls must be made on the exchange's event loop. Other threads use `enqueue`.
 ///
-/// Exactly one `respond` per exchange; later ones do nothing. If the connection is gone, calls do
-/// nothing. An exchange that is released without an answer is answered 500, so that its client does
-/// not wait for ever.
+/// Only the first `respond` has an effect, and calls do nothing after a disconnect. If an exchange
+/// is released without a response, the server sends 500 so that the client does not hang.
 public final class Exchange: @unchecked Sendable {
-    // `@unchecked`: used on one event loop only, which `respond` and `readBody` check. What may be
-    // used on other threads (`loop`, `enqueue`) does not change while anybody holds the exchange.
+    // `@unchecked`: confined to one event loop, which `respond` and `readBody` check. The state
+    // read by `loop` and `enqueue` does not change while a handler retains the exchange.
     private(set) var connection: ConnectionHandler
     private(set) var id: UInt64
     private var isAnswered = false
@@ -26,37 +25,37 @@ public final class Exchange: @unchecked Sendable {
         connection.loop.execute { connection.abandon(id) }
     }
 
-    /// Serves another request, after nobody has kept it from the last one.
+    /// Resets the exchange for a new request.
+    ///
+    /// The previous handler must not have retained it.
     func begin(_ connection: ConnectionHandler, _ id: UInt64) {
         if connection !== self.connection { self.connection = connection }
         self.id = id
         (isAnswered, wasDelayed) = (false, false)
     }
 
-    /// Whether the handler has let go of it without an answer.
+    /// Ends the exchange and returns true if the handler did not respond.
     func end() -> Bool {
         defer { isAnswered = true }
         return !isAnswered
     }
 
-    /// The loop all calls are made on.
+    /// The event loop of the exchange.
     ///
-    /// May be asked for on any thread.
+    /// Safe to read on any thread.
     public var loop: Loop { connection.loop }
 
-    /// Runs `work` on the event loop soon, in the order in which it was put in.
+    /// Runs `work` on the event loop, in submission order.
     ///
-    /// May be called on any thread. A loop is woken once for all that is put in meanwhile.
+    /// Safe to call on any thread. Consecutive submissions share one wakeup of the loop.
     public func enqueue(_ work: @escaping @Sendable (Exchange) -> Void) {
         loop.execute { work(self) }
     }
 
-    /// The client's address, `127.0.0.1`; for access rules and logs.
-    ///
-    /// Empty when it has none.
+    /// The client's IP address, or an empty string if it is unknown.
     public var remoteAddress: String { connection.remoteAddress }
 
-    /// Whether the client is on this machine, seen by its loopback address.
+    /// Whether the client has a loopback address.
     public var isFromLoopback: Bool { connection.connection.isFromLoopback }
 
     /// Whether the client presented a certificate that this port's authority has issued.
@@ -65,8 +64,7 @@ public final class Exchange: @unchecked Sendable {
     /// Whether the request came over TLS.
     public var isEncrypted: Bool { connection.connection.isEncrypted }
 
-    /// What the request is about, by a number of the handler's own, until it is answered; see
-    /// ``HTTPServer/underWay(_:)``.
+    /// A handler-defined tag by which ``HTTPServer/underWay(_:)`` counts in-flight requests.
     public var subject: UInt64 {
         get { isConnected ? connection.subject : 0 }
         set { if isConnected { connection.subject = newValue } }
@@ -75,10 +73,12 @@ public final class Exchange: @unchecked Sendable {
     /// Whether the client is still connected.
     public var isConnected: Bool { connection.isCurrent(id) }
 
-    /// The end of the connection's input; it is noticed once the request's body has been read.
+    /// The connection's end-of-input flag.
+    ///
+    /// The end is detected after the request body has been read.
     package var inputEnd: InputEnd { connection.inputEnd }
 
-    /// Notices an end of the input that has arrived and has not been read yet.
+    /// Polls the socket and sets `inputEnd` if the client has closed, even if input is unread.
     package func lookForInputEnd() {
         if isConnected, connection.connection.hasPeerClosed { inputEnd.note() }
     }
@@ -86,12 +86,12 @@ public final class Exchange: @unchecked Sendable {
     /// Set by the handler when it has kept the request waiting before it read the body.
     package var wasDelayed = false
 
-    // MARK: - The answer
+    // MARK: - The response
 
-    /// Sends the answer.
+    /// Sends the response.
     ///
-    /// `headers` adds lines beside those the server writes (`Content-Length`, `Connection`, `Date`,
-    /// `Transfer-Encoding`). Head and small bodies leave in one write.
+    /// The server writes `Content-Length`, `Connection`, `Date` and `Transfer-Encoding`; `headers`
+    /// adds the rest. A small body is sent in the same write as the head.
     public func respond(
         _ status: HTTPStatus, body: ResponseBody, headers: (inout HeaderWriter) -> Void = { _ in }
     ) {
@@ -100,22 +100,21 @@ public final class Exchange: @unchecked Sendable {
         connection.respond(id, status, body, headers)
     }
 
-    /// The loop's own buffer for a record that is read on the loop; `respond(_:record:body:headers:)` sends a part
-    /// of it.
+    /// Borrows a pooled buffer for reading a stored record on the loop.
     ///
-    /// It is empty, has room for `capacity` bytes, and before its indices for the head of the answer. Give it
-    /// back when it is not answered with: the next one would need new memory.
+    /// The buffer is empty, has room for `capacity` bytes, and has headroom for the response head.
+    /// Pass it to `respond(_:record:body:headers:)` or `giveBack(_:)`, so that it is reused.
     public func takeRecordBuffer(capacity: Int) -> ByteBuffer {
         connection.shared.takeRecord(capacity: capacity)
     }
 
-    /// Gives a buffer of ``takeRecordBuffer(capacity:)`` back.
+    /// Returns an unused buffer from ``takeRecordBuffer(capacity:)`` to the pool.
     public func giveBack(_ record: consuming ByteBuffer) { connection.shared.keepRecord(record) }
 
-    /// Sends a part of a record: `body`, whose bounds are indices of the buffer.
+    /// Responds with the bytes of `record` in the index range `body`.
     ///
-    /// The head is put in front of it, where the record began, and both leave in one write. `headers` may read
-    /// its values from the record. For HEAD only the length is told.
+    /// The head is placed directly before the body, so that both are sent in one write. `headers`
+    /// may read values from the record. A response to HEAD has only the length.
     public func respond(
         _ status: HTTPStatus, record: consuming ByteBuffer, body: Range<Int>,
         headers: (inout HeaderWriter, ByteBuffer) -> Void
@@ -127,7 +126,7 @@ public final class Exchange: @unchecked Sendable {
 
     // MARK: - The request's body
 
-    /// The body, if it is small and came with the head; else `nil`, and it is still to be read.
+    /// Returns a small body that has already arrived, or `nil` if `readBody` is needed.
     public func takeArrivedBody() -> ByteBuffer? {
         loop.preconditionCurrent()
         return connection.takeArrivedBody(id)
@@ -135,21 +134,23 @@ public final class Exchange: @unchecked Sendable {
 
     /// Collects the body into one buffer.
     ///
-    /// Sends `100 Continue` when awaited. `completion` may be called before this returns; it is
-    /// called once, unless the exchange is answered before the body is complete. At most 1 GiB,
-    /// whatever `limit` says.
+    /// Sends `100 Continue` if the client expects it. `completion` is called once, possibly before
+    /// this method returns, unless the handler responds before the body is complete. `limit` is
+    /// capped at 1 GiB.
     public func readBody(
         limit: UInt64, _ completion: @escaping (consuming Result<ByteBuffer, BodyError>) -> Void
     ) {
         readBody(limit: limit, headroom: 0, tailroom: 0, completion)
     }
 
-    /// Collects the body into one buffer, with room for what belongs around it.
+    /// Collects the body into one buffer, with `headroom` free bytes before it and `tailroom`
+    /// after.
     ///
-    /// A body of known length is received where it stays. `headroom` bytes in front of it and `tailroom` bytes
-    /// behind it can be written without other memory by whoever holds the only copy: `completion` owns what it
-    /// gets, and has to `consume` it. `onPiece` is given the buffer, and how many bytes at its end are new,
-    /// while they are in the processor's cache: the place for a checksum. It must keep nothing of the buffer.
+    /// A body of known length is received in place. Writing to the free space does not reallocate
+    /// while the buffer is uniquely referenced, so `completion` must `consume` its argument.
+    ///
+    /// `onPiece` receives the buffer and the number of new bytes at its end, so that it can
+    /// checksum them from the CPU cache. It must not retain the buffer.
     public func readBody(
         limit: UInt64, headroom: Int, tailroom: Int, onPiece: ((ByteBuffer, Int) -> Void)? = nil,
         _ completion: @escaping (consuming Result<ByteBuffer, BodyError>) -> Void
@@ -162,16 +163,18 @@ public final class Exchange: @unchecked Sendable {
 
     /// Streams the body into `sink`.
     ///
-    /// Sends `100 Continue` when awaited.
+    /// Sends `100 Continue` if the client expects it.
     public func readBody(limit: UInt64, into sink: any BodySink) {
         loop.preconditionCurrent()
         connection.readBody(id, limit: limit, .stream(sink))
     }
 
-    /// Stops reading from the connection until `resumeReading()`; counts pairs.
+    /// Pauses reading until a matching `resumeReading()`.
+    ///
+    /// Calls can be nested.
     public func pauseReading() { connection.pauseReading(id) }
 
-    /// Goes on reading.
+    /// Balances one call of `pauseReading()`.
     public func resumeReading() { connection.resumeReading(id) }
 }
 
@@ -182,7 +185,7 @@ extension HeaderWriter {
     }
 }
 
-/// `{"error":"…"}` with what JSON and HTML need escaped.
+/// Returns `{"error":"…"}`, escaping the characters that are special in JSON or HTML.
 func jsonError(_ message: String) -> [UInt8] {
     let digits = Array("0123456789abcdef".utf8)
     var json = Array("{\"error\":\"".utf8)

@@ -1,21 +1,20 @@
-/// Dates as HTTP writes them, `Tue, 13 May 2014 16:53:20 GMT`, and as it has to read them.
+/// Formats and parses HTTP dates, such as `Tue, 13 May 2014 16:53:20 GMT`.
 public enum HTTPDate {
-    /// Bytes of a formatted date.
+    /// The length of a formatted date in bytes.
     static let length = 29
     private static let days: StaticString = "ThuFriSatSunMonTueWed"
     private static let months: StaticString = "JanFebMarAprMayJunJulAugSepOctNovDec"
-    /// 31 December 9999, the last second four digits can say.
+    /// The last second of the year 9999.
     private static let latest: Int64 = 253_402_300_799
-    /// 1 January 0000, the first second four digits can say.
+    /// The first second of the year 0000.
     private static let earliest: Int64 = -62_167_219_200
 
-    /// Formats seconds since 1970; seconds outside the years 0 to 9999 are moved to the nearest
-    /// end.
+    /// Formats a Unix time, clamped to the years 0 to 9999.
     public static func format(unixSeconds: Int64) -> String {
         String(decoding: bytes(unixSeconds: unixSeconds), as: UTF8.self)
     }
 
-    /// The formatted date as ASCII bytes, always 29.
+    /// Formats a Unix time as 29 ASCII bytes.
     public static func bytes(unixSeconds: Int64) -> [UInt8] {
         let seconds = min(max(unixSeconds, earliest), latest)
         let (day, rest) = floorDivide(seconds, 86_400)
@@ -40,14 +39,13 @@ public enum HTTPDate {
         return result
     }
 
-    /// Seconds since 1970 of a date in one of the three forms of RFC 9110, section 5.6.7; `nil` for
-    /// anything else.
+    /// Returns the Unix time of a date (RFC 9110, section 5.6.7), or `nil` if it is invalid.
     public static func parse(_ text: String) -> Int64? {
         let bytes = Array(text.utf8)
         return parse(bytes.span)
     }
 
-    /// Seconds since 1970 of a date in one of the three forms; `nil` for anything else.
+    /// Returns the Unix time of a date in one of the following forms, or `nil` if it is invalid.
     ///
     /// `Tue, 13 May 2014 16:53:20 GMT`, `Tuesday, 13-May-14 16:53:20 GMT` or
     /// `Tue May 13 16:53:20 2014`.
@@ -55,7 +53,7 @@ public enum HTTPDate {
         parse(bytes, now: currentUnixSeconds())
     }
 
-    /// The same at a given time, which tells the century of a year of two digits.
+    /// Parses a date, using `now` to infer the century of a two-digit year.
     static func parse(_ bytes: Span<UInt8>, now: Int64) -> Int64? {
         guard bytes.count >= 24, let weekday = index(of: bytes, at: 0, in: days) else { return nil }
         if bytes[3] == 0x2c {
@@ -78,7 +76,7 @@ public enum HTTPDate {
             holds(bytes, blank, at: [comma + 1, comma + 11]),
             let digits = number(bytes, comma + 9..<comma + 11)
         else { return nil }
-        // More than 50 years ahead is the last century.
+        // A year more than 50 years in the future belongs to the previous century.
         let thisYear = civil(floorDivide(now, 86_400).quotient).year
         let year = thisYear - thisYear % 100 + digits
         return seconds(
@@ -86,7 +84,6 @@ public enum HTTPDate {
             day: comma + 2..<comma + 4, time: comma + 12)
     }
 
-    /// Names in full, in lower case.
     private static let longDays: [StaticString] = [
         "thursday", "friday", "saturday", "sunday", "monday", "tuesday", "wednesday",
     ]
@@ -104,7 +101,9 @@ public enum HTTPDate {
             && bytes[end - 1] == 0x54
     }
 
-    /// The date whose parts stand at these places, if there is such a day and it is that weekday.
+    /// Returns the Unix time of the fields at the byte offsets `month`, `day` and `time`.
+    ///
+    /// The result is `nil` if the date does not exist or does not fall on `weekday`.
     private static func seconds(
         _ bytes: borrowing Span<UInt8>, _ weekday: Int, year: Int, month: Int, day: Range<Int>,
         time: Int

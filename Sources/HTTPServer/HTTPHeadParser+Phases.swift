@@ -70,7 +70,7 @@ extension HTTPHeadParser {
         return true
     }
 
-    /// `HTTP/1.1` and CR LF: exactly ten bytes.
+    /// Parses the version and the following CRLF, which are exactly ten bytes.
     private mutating func takeVersion(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
         if holds(bytes, lineStart, HTTPHeadParser.http11),
             holds(bytes, lineStart + 8, HTTPHeadParser.lineEnd)
@@ -154,18 +154,18 @@ extension HTTPHeadParser {
         return true
     }
 
-    // What nearly every request has, as numbers that are compared at once.
+    // "GET ", "HTTP/1.1" and CRLF as integers, so that each is matched with one comparison.
     private static let get = UInt32(littleEndian: 0x2054_4547)
     private static let http11 = UInt64(littleEndian: 0x312e_312f_5054_5448)
     private static let lineEnd = UInt16(littleEndian: 0x0a0d)
 
-    /// Whether all bytes of an integer are there, and the same.
+    /// Returns whether the bytes at `index` equal the in-memory representation of `wanted`.
     @inline(__always)
     private func holds<T: FixedWidthInteger & BitwiseCopyable>(
         _ bytes: borrowing Span<UInt8>, _ index: Int, _ wanted: T
     ) -> Bool {
         guard bytes.count - index >= MemoryLayout<T>.size else { return false }
-        // in bounds: checked above
+        // In bounds: checked above.
         return unsafe bytes.bytes.unsafeLoadUnaligned(fromByteOffset: index, as: T.self) == wanted
     }
 

@@ -4,7 +4,7 @@ public import Bytes
 public enum HeadError: Error, Sendable, Equatable, CustomStringConvertible {
     /// More bytes or lines than allowed.
     case tooLarge
-    /// Not HTTP/1.1 as RFC 9112 defines it; says what is wrong.
+    /// The head violates RFC 9112, for the given reason.
     case malformed(StaticReason)
     /// A version other than HTTP/1.0 and HTTP/1.1.
     case unsupportedVersion
@@ -15,7 +15,7 @@ public enum HeadError: Error, Sendable, Equatable, CustomStringConvertible {
     /// The head did not come in time.
     case timedOut
 
-    /// The status to answer with.
+    /// The status of the error response.
     public var status: HTTPStatus {
         switch self {
         case .tooLarge: 431
@@ -27,7 +27,7 @@ public enum HeadError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// What is wrong with the request, for the answer.
+    /// The message of the error response.
     public var description: String {
         switch self {
         case .tooLarge: "request head too large"
@@ -55,20 +55,20 @@ public enum HeadError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// What parsing a request head gave.
+/// The result of parsing a request head.
 public enum HeadResult: Sendable {
     /// The head is not complete yet.
     case incomplete
     /// A request; its head takes the first `length` readable bytes.
     case head(HTTPRequest, length: Int)
-    /// No request will come of this; the connection is of no more use.
+    /// The head is invalid, and the connection must be closed.
     case failure(HeadError)
 }
 
-/// Parses request heads in one pass over the bytes as received.
+/// An incremental, single-pass parser for a request head (the request line and headers).
 ///
-/// Give it the same buffer again, grown, after `incomplete`: it goes on where it stopped, so a head
-/// that comes byte by byte costs no more than one that comes whole.
+/// After `incomplete`, call it again with more bytes appended to the same buffer. It resumes where
+/// it stopped, so a head that arrives byte by byte is still parsed in linear time.
 public struct HTTPHeadParser: Sendable {
     enum Phase { case start, method, target, version, line, name, value, lineFeed, end, done }
 
@@ -98,7 +98,9 @@ public struct HTTPHeadParser: Sendable {
         return parser.parse(buffer)
     }
 
-    /// Goes on with a buffer that begins with the bytes of the calls before.
+    /// Resumes parsing.
+    ///
+    /// `buffer` must start with the bytes passed to earlier calls.
     public mutating func parse(_ buffer: ByteBuffer) -> HeadResult {
         let bytes = buffer.readableBytesUInt8Span
         do throws(HeadError) {
@@ -112,8 +114,10 @@ public struct HTTPHeadParser: Sendable {
         return .head(request(bytes, head: head), length: index)
     }
 
-    /// Whether the head is complete in `bytes`, which begin with those of the calls before; `index` is then
-    /// its length.
+    /// Resumes parsing and returns whether the head is complete, in which case `index` is its
+    /// length.
+    ///
+    /// `bytes` must start with the bytes passed to earlier calls.
     mutating func isComplete(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
         guard try advance(bytes) else {
             guard bytes.count <= limit else { throw .tooLarge }
@@ -146,7 +150,7 @@ public struct HTTPHeadParser: Sendable {
         return HTTPRequest(head: head, layout: layout, names: fields.names)
     }
 
-    /// Path and query of the target; of an absolute one (`http://host/path`) what follows the host.
+    /// Returns the path and query ranges of the target, skipping an `http://host` prefix.
     private func splitTarget(_ bytes: borrowing Span<UInt8>) -> (Range<Int>, Range<Int>) {
         let pathEnd = question ?? target.upperBound
         let query = question.map { $0 + 1..<target.upperBound } ?? pathEnd..<pathEnd
@@ -156,7 +160,7 @@ public struct HTTPHeadParser: Sendable {
             if bytes[index] == 0x3a, bytes[index + 1] == 0x2f, bytes[index + 2] == 0x2f {
                 var slash = index + 3
                 while slash < pathEnd, bytes[slash] != 0x2f { slash += 1 }
-                // Without a path the last slash of "//" stands for it, if nothing else can.
+                // An empty path means "/", so point the range at the second slash of "//".
                 return slash < pathEnd ? (slash..<pathEnd, query) : (index + 2..<index + 3, query)
             }
             index += 1

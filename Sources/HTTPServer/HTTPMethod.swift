@@ -1,11 +1,11 @@
 /// The method of a request.
 public enum HTTPMethod: Sendable, Hashable, CustomStringConvertible {
-    /// The methods this server's users ask for.
+    /// The methods that the handlers use.
     case get, head, post, put, delete, options
     /// Any other token.
     case other(String)
 
-    /// The method as it stands in a request line.
+    /// The method as written in a request line.
     public var description: String {
         switch self {
         case .get: "GET"
@@ -19,11 +19,11 @@ public enum HTTPMethod: Sendable, Hashable, CustomStringConvertible {
     }
 }
 
-/// A method as a request keeps it: without a name that would have to be counted.
+/// A one-byte form of `HTTPMethod` that needs no reference counting.
 enum MethodCode: UInt8, BitwiseCopyable, CaseIterable {
     case get, head, post, put, delete, options, other
 
-    /// The method; `nil` when its name is in the request line only.
+    /// The method, or `nil` for `other`, whose name must be read from the request line.
     var known: HTTPMethod? {
         switch self {
         case .get: .get

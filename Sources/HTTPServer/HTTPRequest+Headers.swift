@@ -1,14 +1,15 @@
 public import Bytes
 
 extension HTTPRequest {
-    /// The first value of a header, surrounding blanks removed; `name` in lower case.
+    /// Returns the trimmed first value of the header `name`, which must be lower case.
     @inlinable @inline(__always)
     public func header(_ name: StaticString) -> String? {
         mayHave(name) ? findText(name) : nil
     }
 
-    /// All values of a header that is a list, which may stand in several lines (RFC 9110, section 5.3),
-    /// with commas between; `name` in lower case.
+    /// Returns all values of a header, joined with commas (RFC 9110, section 5.3).
+    ///
+    /// `name` must be lower case.
     public func list(_ name: StaticString) -> String? {
         guard mayHave(name) else { return nil }
         let bytes = head.readableBytesUInt8Span
@@ -22,9 +23,9 @@ extension HTTPRequest {
         return all
     }
 
-    /// Lends the first value of a header; `name` in lower case.
+    /// Calls `body` with the first value of a header, without allocating.
     ///
-    /// Allocates nothing.
+    /// `name` must be lower case.
     @inlinable @inline(__always)
     public func withHeader<R, E: Error>(
         _ name: StaticString, _ body: (Span<UInt8>?) throws(E) -> R
@@ -99,7 +100,7 @@ extension HTTPRequest {
 
     // MARK: - Looking a name up
 
-    /// Where a header's first value is.
+    /// Returns the byte range of a header's first value.
     @usableFromInline
     func find(_ name: StaticString) -> Range<Int>? {
         let bytes = head.readableBytesUInt8Span
@@ -115,14 +116,15 @@ extension HTTPRequest {
         find(name).map { text(head.readableBytesUInt8Span, $0) }
     }
 
-    /// Whether some header present has this name, or one with the same bit.
+    /// Tests the header name filter, which has false positives but no false negatives.
     ///
-    /// Inlined, the bit of a literal is a constant: a look-up of an absent header is one test.
+    /// After inlining, the bit of a literal is a constant, so an absent header costs one bit test.
     @inlinable @inline(__always)
     func mayHave(_ name: StaticString) -> Bool { names & Self.nameBit(name) != 0 }
 
-    /// The bit that stands for a header name: its length and first letter, mixed so that what is
-    /// looked up in every request shares no bit with what every client sends.
+    /// Hashes the length and first letter of a header name to one filter bit.
+    ///
+    /// The hash keeps frequently looked-up headers from colliding with commonly sent ones.
     @inlinable @inline(__always)
     static func nameBit(length: Int, first: UInt8) -> UInt64 {
         1 &<< UInt64(truncatingIfNeeded: (length &* 27 &+ Int(first | 0x20)) & 63)
@@ -150,7 +152,7 @@ struct HeaderLines {
         end = range.upperBound
     }
 
-    /// The ranges of the next line's name and value, blanks around the value left out.
+    /// Returns the ranges of the next header's name and trimmed value.
     mutating func next(
         _ bytes: borrowing Span<UInt8>
     ) -> (name: Range<Int>, value: Range<Int>)? {

@@ -2,13 +2,12 @@ public import Bytes
 
 /// The head of one request.
 ///
-/// Cheap to copy: it shares the bytes as they came; fields are found on demand.
+/// Copies are cheap because they share the raw bytes. Fields are decoded on demand.
 public struct HTTPRequest: Sendable {
     /// The head as received: request line, header lines and the empty line.
     @usableFromInline let head: ByteBuffer
     let layout: HeadLayout
-    /// One bit per header name present, see `HTTPRequest.nameBit`: most look-ups of absent headers
-    /// end here.
+    /// A filter of the header names present (see `nameBit`), which rules out most absent headers.
     @usableFromInline let names: UInt64
 
     /// The method.
@@ -16,13 +15,13 @@ public struct HTTPRequest: Sendable {
         layout.method.known ?? .other(text(head.readableBytesUInt8Span, layout.methodRange))
     }
 
-    /// The body's length, when the client said it.
+    /// The value of `Content-Length`, if present.
     public var contentLength: UInt64? {
         layout.contentLength == HeadLayout.noLength ? nil : layout.contentLength
     }
-    /// Whether the body comes in chunks.
+    /// Whether the body uses the chunked transfer coding.
     public var isChunked: Bool { layout.isChunked }
-    /// Whether the connection stays open after the answer.
+    /// Whether the connection stays open after the response.
     public var keepAlive: Bool { layout.keepAlive }
     /// Whether the request is HTTP/1.0.
     public var isHTTP10: Bool { layout.isHTTP10 }
@@ -32,9 +31,9 @@ public struct HTTPRequest: Sendable {
     /// Whether a body follows the head.
     public var hasBody: Bool { isChunked || (contentLength ?? 0) > 0 }
 
-    /// The same request without a body, whose urlencoded form is in the query, before what was there.
+    /// Returns a bodyless copy of the request with the URL-encoded `form` prepended to its query.
     ///
-    /// Bytes that no query may have are escaped.
+    /// Bytes that are not allowed in a query are percent-encoded.
     public func movingToQuery(form: ByteBuffer) -> HTTPRequest {
         var head = head
         let start = head.readableBytes
@@ -55,7 +54,7 @@ public struct HTTPRequest: Sendable {
         return HTTPRequest(head: head, layout: layout, names: names)
     }
 
-    /// Lends the bytes of the path, as sent: percent escapes not decoded, no query.
+    /// Calls `body` with the raw, undecoded path, excluding the query.
     @inlinable
     public func withPath<R, E: Error>(_ body: (Span<UInt8>) throws(E) -> R) throws(E) -> R {
         let bytes = head.readableBytesUInt8Span
@@ -64,7 +63,7 @@ public struct HTTPRequest: Sendable {
 
     @usableFromInline var pathRange: Range<Int> { layout.pathRange }
 
-    /// Lends the bytes of the query, as sent, without `?`.
+    /// Calls `body` with the raw query, excluding the `?`.
     @inlinable
     public func withQuery<R, E: Error>(_ body: (Span<UInt8>) throws(E) -> R) throws(E) -> R {
         let bytes = head.readableBytesUInt8Span
@@ -78,7 +77,9 @@ public struct HTTPRequest: Sendable {
         text(head.readableBytesUInt8Span, layout.pathRange)
     }
 
-    /// The path with percent escapes decoded; escapes that are none stay as they are.
+    /// The percent-decoded path.
+    ///
+    /// Invalid escapes are left unchanged.
     public var decodedPath: String {
         decodingPercents(head.readableBytesUInt8Span, layout.pathRange, plusIsBlank: false)
     }
@@ -98,10 +99,11 @@ public struct HTTPRequest: Sendable {
     }
 }
 
-/// What the parser has learnt of a head: plain numbers, so that copying a request counts one
-/// reference only.
+/// The offsets and flags of a parsed head.
+///
+/// It contains no references, so copying a request retains only the head buffer.
 struct HeadLayout: Sendable, BitwiseCopyable {
-    /// `contentLength` of a request that tells none.
+    /// The value of `contentLength` when the header is absent.
     static let noLength = UInt64.max
 
     // Offsets into the head, relative to its reader index.

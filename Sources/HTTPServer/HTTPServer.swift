@@ -2,14 +2,14 @@ public import Log
 public import Sockets
 internal import Synchronization
 
-/// Answers requests.
+/// Handles HTTP requests.
 ///
 /// One instance serves every connection of a server, on all event loops at once.
 public protocol RequestHandler: Sendable {
     /// Called on the event loop when the head is complete; must not block.
     ///
-    /// The answer may be sent at once or later. A body that the handler does not read is drained or
-    /// the connection closed.
+    /// The handler may respond immediately or later. If it does not read the body, the server
+    /// drains the body or closes the connection.
     func handle(_ request: HTTPRequest, _ exchange: Exchange)
 }
 
@@ -28,10 +28,9 @@ public final class HTTPServer: Sendable {
 
     /// Binds `host:port` (port 0 picks a free one) and serves until `shutdown`.
     ///
-    /// `takeover` gets the connections that begin with its bytes. `namesAnswers` gives each answer an
-    /// `X-Amz-Request-Id`: that of its request, or one made here. With `isMeasured` ``traffic()`` has something to
-    /// say. `tls` secures the port.
-    /// Throws what binding throws.
+    /// `takeover` receives the connections that start with its magic bytes. `namesAnswers` adds an
+    /// `X-Amz-Request-Id` to each response, echoed from the request or generated. `isMeasured`
+    /// enables ``traffic()``, and `tls` secures the port. Throws if the port cannot be bound.
     public static func start(
         host: String, port: Int, loops: Loops, limits: Limits = Limits(),
         logger: Logger, takeover: Takeover? = nil, namesAnswers: Bool = false,
@@ -57,26 +56,26 @@ public final class HTTPServer: Sendable {
     /// The port bound; 0 after `shutdown`.
     public var port: Int { isOver.load(ordering: .relaxed) ? 0 : listener.port }
 
-    /// Counts answers from here on, if none were counted before.
+    /// Starts collecting request statistics, if they are not enabled yet.
     public func measure() {
         for loop in loops { loop.execute { [contexts] in contexts[loop].measure() } }
     }
 
-    /// What was answered so far.
+    /// Returns the request statistics, summed over all event loops.
     public func traffic() async -> Traffic {
         var sum = Traffic()
         for traffic in await ask({ $0.traffic }) { sum.add(traffic) }
         return sum
     }
 
-    /// How many requests about a subject are under way; see ``Exchange/subject``.
+    /// Returns the number of in-flight requests whose ``Exchange/subject`` is `subject`.
     ///
-    /// Those that handlers have taken before the call are counted, whichever loop they are on.
+    /// The count covers all requests that reached a handler before this call, on any loop.
     public func underWay(_ subject: UInt64) async -> Int {
         await ask { $0.underWay(subject) }.reduce(0, +)
     }
 
-    /// Asks one loop after the other.
+    /// Runs `question` on each event loop in sequence and returns the results.
     private func ask<Answer: Sendable>(
         _ question: @escaping @Sendable (LoopContext) -> Answer
     ) async -> [Answer] {
@@ -92,13 +91,13 @@ public final class HTTPServer: Sendable {
         return answers
     }
 
-    /// Stops accepting, lets answers under way finish for at most `grace`, then closes everything.
+    /// Stops accepting, waits up to `grace` for in-flight requests, then closes all connections.
     public func shutdown(grace: Duration) async {
         isOver.store(true, ordering: .relaxed)
         await listener.close()
         await withCheckedContinuation { continuation in
             let left = Countdown(loops.count) { continuation.resume() }
-            // all at once: their clients are to have the same time
+            // Drain the loops concurrently, so that all clients get the same grace period.
             for loop in loops {
                 loop.execute { [contexts] in
                     contexts[loop].drain(grace: grace) {
@@ -111,7 +110,7 @@ public final class HTTPServer: Sendable {
     }
 }
 
-/// Calls back when so many have left.
+/// A latch that runs a callback after `count` calls of `leave()`.
 private final class Countdown: Sendable {
     private let count: Atomic<Int>
     private let then: @Sendable () -> Void

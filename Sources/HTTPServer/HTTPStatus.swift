@@ -1,9 +1,9 @@
-/// A status line's code; the reason phrase follows from it.
+/// An HTTP response status.
 public struct HTTPStatus: Sendable, Hashable, ExpressibleByIntegerLiteral {
     /// The code, 100 to 599.
     public let code: Int
 
-    /// A status.
+    /// Creates a status from a literal code.
     public init(integerLiteral value: Int) { code = value }
 
     /// A status from a code known at run time.
@@ -12,7 +12,7 @@ public struct HTTPStatus: Sendable, Hashable, ExpressibleByIntegerLiteral {
     /// The reason phrase, as RFC 9110 names it; `Unknown` for codes it does not list.
     public var reason: String { "\(reasonPhrase)" }
 
-    /// Whether an answer with this code never has a body.
+    /// Whether a response with this code never has a body.
     var isBodyless: Bool { code == 204 || code == 304 || code < 200 }
 
     var reasonPhrase: StaticString {

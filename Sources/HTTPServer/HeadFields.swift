@@ -1,4 +1,4 @@
-/// What the server itself needs from the header lines, gathered while they are parsed.
+/// The header values that control framing and keep-alive, collected during parsing.
 ///
 /// Strict where leniency would let two servers disagree on where a request ends (RFC 9112 section
 /// 11.2).
@@ -17,7 +17,7 @@ struct HeadFields: Sendable {
 
     var keepAlive: Bool { !saysClose && (!isHTTP10 || saysKeepAlive) }
 
-    /// Looks at one header line.
+    /// Validates and records one header line.
     @inline(__always)
     mutating func take(
         _ bytes: borrowing Span<UInt8>, name: Range<Int>, value: Range<Int>
@@ -49,7 +49,7 @@ struct HeadFields: Sendable {
         }
     }
 
-    /// Checks what only the whole head can tell.
+    /// Checks the rules that need the complete set of headers.
     func finish() throws(HeadError) {
         guard !isChunked || contentLength == nil else { throw .malformed(.lengthAndChunks) }
         guard !isChunked || !isHTTP10 else { throw .malformed(.chunksInHTTP10) }
@@ -68,7 +68,9 @@ struct HeadFields: Sendable {
         }
     }
 
-    /// Digits only, nothing that another server could read differently; at most `Int64.max`.
+    /// Parses a `Content-Length` of at most `Int64.max`.
+    ///
+    /// Only digits are accepted, so that no other server can interpret the value differently.
     private static func length(
         _ bytes: borrowing Span<UInt8>, _ value: Range<Int>
     ) throws(HeadError) -> UInt64 {

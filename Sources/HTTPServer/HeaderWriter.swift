@@ -2,27 +2,29 @@ internal import Bytes
 
 /// Writes header lines straight into the outgoing buffer.
 ///
-/// Values lose control characters, which could end a line or mean something else to the next reader.
+/// Control characters are removed from values to prevent header injection.
 public struct HeaderWriter {
     var buffer: ByteBuffer
-    /// The second that the answer's `Date` tells, since 1970: nothing in it may be younger.
+    /// The Unix time in the response's `Date` header.
+    ///
+    /// Modification times must not be later.
     public internal(set) var second = UInt64.max
 
     init(buffer: ByteBuffer) { self.buffer = buffer }
 
-    /// Adds a line.
+    /// Adds a header.
     public mutating func add(_ name: StaticString, _ value: String) {
-        // a span: through the string's view each byte costs a call
+        // Use a span, because the UTF-8 view costs a function call per byte.
         add(name, bytes: value.utf8.span)
     }
 
-    /// Adds a line with a number.
+    /// Adds a header with an integer value.
     @inlinable
     public mutating func add(_ name: StaticString, _ value: some BinaryInteger) {
         add(name, magnitude: UInt64(clamping: value.magnitude), isNegative: value < 0)
     }
 
-    /// Adds a line with a number given as its parts.
+    /// Adds a header with an integer value, given as magnitude and sign.
     public mutating func add(_ name: StaticString, magnitude: UInt64, isNegative: Bool) {
         let digits = Decimal.digits(magnitude)
         unsafe writeLine(name, valueCount: digits + (isNegative ? 1 : 0)) { memory in
@@ -31,9 +33,9 @@ public struct HeaderWriter {
         }
     }
 
-    /// Adds a line whose name is known only at run time.
+    /// Adds a header whose name is known only at run time.
     ///
-    /// Bytes that no name may have are left out.
+    /// Invalid bytes are removed from the name.
     public mutating func add(name: String, _ value: String) {
         if name.utf8.allSatisfy(\.isTokenByte) {
             buffer.writeString(name)
@@ -45,7 +47,7 @@ public struct HeaderWriter {
         buffer.writeStaticString("\r\n")
     }
 
-    /// Adds a line with bytes as its value.
+    /// Adds a header with a raw byte value.
     public mutating func add(_ name: StaticString, bytes: Span<UInt8>) {
         guard !Self.mayBreakLine(bytes) else { return addFiltered(name, bytes) }
         unsafe bytes.withUnsafeBytes { bytes in
@@ -57,12 +59,12 @@ public struct HeaderWriter {
         }
     }
 
-    /// Adds a line with a date in HTTP's form.
+    /// Adds a header with an HTTP date.
     public mutating func add(_ name: StaticString, dateUnixSeconds: Int64) {
         add(name, bytes: HTTPDate.bytes(unixSeconds: dateUnixSeconds).span)
     }
 
-    /// Adds the line that tells the answer apart.
+    /// Adds the `X-Amz-Request-Id` header.
     mutating func add(_ name: AnswerName) {
         unsafe writeLine("X-Amz-Request-Id", valueCount: 24) { memory in
             unsafe memory.storeBytes(of: name.digits.0, as: UInt64.self)
@@ -71,12 +73,12 @@ public struct HeaderWriter {
         }
     }
 
-    /// Adds lines that were put together before, each ended by CR LF.
+    /// Adds preformatted header lines, each terminated by CRLF.
     ///
-    /// For what is the same in all answers: one copy in place of several lines.
+    /// This writes a constant set of headers with a single copy.
     public mutating func add(lines: [UInt8]) { buffer.writeBytes(lines) }
 
-    /// Reserves memory for a line once, and writes it there.
+    /// Writes one header line with a single capacity check.
     @inline(__always)
     private mutating func writeLine(
         _ name: StaticString, valueCount: Int, _ writeValue: (UnsafeMutableRawPointer) -> Void
@@ -84,7 +86,7 @@ public struct HeaderWriter {
         let nameCount = name.utf8CodeUnitCount
         let count = nameCount + valueCount + 4
         unsafe buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: count) { memory in
-            // at least `count` bytes were reserved, and the literal has `nameCount`
+            // In bounds: `count` bytes were reserved, and the literal has `nameCount` bytes.
             guard let start = memory.baseAddress else { return 0 }
             unsafe start.copyMemory(from: name.utf8Start, byteCount: nameCount)
             unsafe start.storeBytes(of: colonAndBlank, toByteOffset: nameCount, as: UInt16.self)
@@ -107,7 +109,7 @@ public struct HeaderWriter {
         byte < blank && byte != tab
     }
 
-    /// Whether there is a control byte: a closer look tells what it is.
+    /// Returns whether any byte is below 0x20, in which case the value needs filtering.
     private static func mayBreakLine(_ bytes: borrowing Span<UInt8>) -> Bool {
         let count = bytes.count
         guard count >= 8 else {
@@ -116,7 +118,7 @@ public struct HeaderWriter {
         }
         var index = 0
         while index < count {
-            // the last eight overlap those before
+            // The last load may overlap the previous one.
             let eight = unsafe bytes.bytes.unsafeLoadUnaligned(
                 fromByteOffset: min(index, count - 8), as: UInt64.self)
             if hasByteBelowBlank(eight) { return true }

@@ -1,6 +1,8 @@
 internal import Synchronization
 
-/// Tells any thread whether a client has gone, or has closed its sending side, which looks the same.
+/// A thread-safe flag that is set when the client disconnects or half-closes the connection.
+///
+/// The server cannot distinguish the two cases.
 package final class InputEnd: Sendable {
     private let flag = Atomic(false)
 

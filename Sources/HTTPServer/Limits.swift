@@ -1,26 +1,31 @@
 internal import Glibc
 
-/// Bounds on what clients can make the server do.
+/// The size limits and timeouts of an HTTP server.
 public struct Limits: Sendable {
-    /// Bytes of request line and headers; more is answered 431.
+    /// The maximum size of the request line and headers.
+    ///
+    /// A larger head gets status 431.
     public var headBytes = 64 << 10
-    /// Time from the first byte of a head to its end; then 408 and close.
+    /// The timeout for receiving a head, from its first byte.
+    ///
+    /// A slower head gets status 408.
     public var headTimeout = Duration.seconds(10)
     /// Time a connection may stay idle between requests.
     public var idleTimeout = Duration.seconds(30)
-    /// Time without one byte of a body, either way; then close.
+    /// How long a request or response body may make no progress before the connection is closed.
     public var stallTimeout = Duration.seconds(30)
-    /// How long idle connections stay open at a shutdown, for a request that is on its way: to close them
-    /// would look like a failure of that.
+    /// How long idle connections stay open at shutdown, so that requests in transit do not fail.
     public var lastRequestTime = Duration.milliseconds(50)
-    /// Open connections; more are closed at once.
+    /// The maximum number of open connections.
     ///
-    /// Fewer where the process may not open so many descriptors: a quarter of those it may is left to files.
+    /// Further connections are closed immediately.
+    ///
+    /// The effective limit leaves at least a quarter of the process's descriptors for files.
     public var connections = 16_384
-    /// Bytes drained from an unread body before the connection is closed instead.
+    /// The maximum number of unread body bytes to discard before closing the connection instead.
     public var drainBytes = 1 << 20
 
-    /// The defaults.
+    /// Creates the default limits.
     public init() {}
 
     /// `headTimeout` in seconds.
@@ -39,32 +44,36 @@ public struct Limits: Sendable {
         set { stallTimeout = .seconds(newValue) }
     }
 
-    /// Header lines of one request; more are answered 431.
+    /// The maximum number of header lines.
+    ///
+    /// A request with more gets status 431.
     static let headerLines = 1_000
     /// The largest body collected in one buffer, whatever limit the handler names.
     static let collectedBytes: UInt64 = 1 << 30
-    /// Memory for a body that is taken on the client's word alone, within its handler's limit.
+    /// The largest body allocation made on the basis of `Content-Length` alone.
     static let announcedBytes = 9 << 20
-    /// Bytes of a body that are copied behind the head, so that both leave in one write.
+    /// The largest body that is copied after the head, so that both are sent in one write.
     static let joinedBytes = 32 << 10
-    /// Bytes of a record that are copied behind the head; more has the head put in front of it.
+    /// The largest record body that is copied after the head.
+    ///
+    /// A larger one has the head prepended.
     static let copiedBytes = 4 << 10
-    /// Free bytes in front of a record, for the head.
+    /// The space reserved in front of a record for the response head.
     static let headRoom = 1 << 10
-    /// Bytes handed to the socket at once from a larger body.
+    /// The size of the segments in which a large body is sent.
     static let segmentBytes = 4 << 20
-    /// Bytes of answers gathered for one write.
+    /// The amount of pipelined response data that is batched into one write.
     static let gatheredBytes = 64 << 10
-    /// How long a connection is kept after its last answer for the client to read it.
+    /// How long the client has to read the last response before the connection is closed.
     static let lingerTimeout = Duration.seconds(2)
 
-    /// How often connections are looked at: once a second, or more often when a time is shorter.
+    /// The interval of timeout checks: one second, or less if a timeout is short.
     var sweepInterval: Duration {
         let shortest = min(headTimeout, min(idleTimeout, stallTimeout))
         return min(.seconds(1), max(.milliseconds(10), shortest / 4))
     }
 
-    /// `connections`, as far as the process may open descriptors.
+    /// `connections`, capped at three quarters of the descriptor limit.
     var possibleConnections: Int {
         var limit = rlimit()
         guard unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else {

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Log
 internal import Sockets
 
-/// What the connections of one event loop share: clock, date, scratch buffers, timers.
+/// The state shared by the connections of one event loop: clock, date, buffer pools and timers.
 ///
 /// Used on that loop only.
 final class LoopContext {
@@ -10,24 +10,25 @@ final class LoopContext {
     let limits: Limits
     let logger: Logger
     let takeover: Takeover?
-    /// Counts answers, if somebody asks for that.
+    /// The request statistics, or `nil` if they are disabled.
     private(set) var counter: TrafficCounter?
     private let handler: any RequestHandler
     private let wallClock: () -> Int64
-    /// Tells answers apart; `nil` when they have no names.
+    /// The generator of request ids, or `nil` if they are disabled.
     var answerName: AnswerName?
 
-    /// Advances with the sweeps, and never by much at once: a loop that was held up does not take
-    /// its clients for slow.
+    /// The coarse clock for timeouts, advanced by each sweep (the periodic timeout check).
+    ///
+    /// Each step is capped, so that a stalled loop does not time out its clients.
     private(set) var clock = Duration.zero
-    /// Whether each connection gets one more answer at most.
+    /// Whether the server is shutting down, so that connections close after their next response.
     private(set) var isDraining = false
     /// Whether connections without a request are closed.
     private(set) var closesIdle = false
 
     private var latestDateLine: [UInt8] = []
     private var latestOKLines: [UInt8] = []
-    /// The second that both tell.
+    /// The Unix time in `latestDateLine` and `latestOKLines`.
     private(set) var dateSecond = Int64.min
 
     private var connections: [ConnectionHandler] = []
@@ -35,7 +36,7 @@ final class LoopContext {
     private var record = SpareBuffers()
     private var heads = SpareBuffers()
     private var bodies = SpareBuffers()
-    /// The last exchange, used again when its handler has let go of it.
+    /// A spare exchange, reused for the next request to avoid an allocation.
     private var exchange: Exchange?
     private var lastSweep = Loop.now
     private var sweeper: LoopTimer?
@@ -61,18 +62,18 @@ final class LoopContext {
     /// Gives a request to the handler.
     func handle(_ request: HTTPRequest, of connection: ConnectionHandler) {
         let id = connection.requestID
-        // Taken out meanwhile: what the handler does can lead to another request.
+        // Remove the spare exchange while it is in use, because this method can be re-entered.
         var exchange = self.exchange ?? Exchange(connection: connection, id: id)
         self.exchange = nil
         exchange.begin(connection, id)
         handler.handle(request, exchange)
-        // Whoever still holds it answers later.
+        // A handler that has retained the exchange will respond later.
         guard isKnownUniquelyReferenced(&exchange) else { return }
         if exchange.end() { connection.abandon(id) }
         self.exchange = exchange
     }
 
-    /// The first `count` bytes in memory of their own, that of an earlier head which nobody has kept.
+    /// Copies the first `count` bytes into a pooled buffer.
     func copyHead(_ bytes: borrowing Span<UInt8>, _ count: Int) -> ByteBuffer {
         unsafe heads.copy(bytes.extracting(0..<count).bytes)
     }
@@ -82,12 +83,14 @@ final class LoopContext {
 
     // MARK: - Dates
 
-    /// `Date: …` and its line end, of this second: an answer must not be older than the file in it.
+    /// The `Date` header line for the current second.
+    ///
+    /// A stale value could precede the modification time of the file being served.
     var dateLine: [UInt8] {
         refreshDate()
         return latestDateLine
     }
-    /// Status line and date of the most frequent answer.
+    /// The preformatted `200 OK` status line and `Date` header.
     var okLines: [UInt8] {
         refreshDate()
         return latestOKLines
@@ -104,17 +107,17 @@ final class LoopContext {
 
     // MARK: - Buffers
 
-    /// A cleared buffer for answers; the last one again when its bytes have left.
+    /// Takes an empty response buffer from the pool.
     func takeScratch(capacity: Int) -> ByteBuffer {
         scratch.take(capacity: capacity)
     }
 
-    /// Keeps a buffer for the next answer.
+    /// Returns a response buffer to the pool.
     func keepScratch(_ buffer: consuming ByteBuffer) {
         scratch.keep(buffer)
     }
 
-    /// A cleared buffer for a record, with room for a head in front of it.
+    /// Takes an empty record buffer from the pool, with headroom for the response head.
     func takeRecord(capacity: Int) -> ByteBuffer {
         var buffer = record.take(capacity: Limits.headRoom + capacity)
         buffer.moveWriterIndex(to: Limits.headRoom)
@@ -122,7 +125,7 @@ final class LoopContext {
         return buffer
     }
 
-    /// Keeps a buffer for the next record.
+    /// Returns a record buffer to the pool.
     func keepRecord(_ buffer: consuming ByteBuffer) {
         record.keep(buffer)
     }
@@ -135,7 +138,7 @@ final class LoopContext {
         connections.append(connection)
     }
 
-    /// Forgets a connection.
+    /// Unregisters a connection.
     func remove(_ connection: ConnectionHandler) {
         let slot = connection.slot
         guard slot >= 0, slot < connections.count, connections[slot] === connection else { return }
@@ -156,20 +159,20 @@ final class LoopContext {
         for then in waiting { then() }
     }
 
-    /// Requests on this loop that are about `subject` and have no whole answer.
+    /// Returns the number of in-flight requests on this loop that are tagged with `subject`.
     func underWay(_ subject: UInt64) -> Int {
         connections.count { $0.phase == .serving && $0.subject == subject }
     }
 
-    /// Counts answers from here on.
+    /// Enables request statistics.
     func measure() { if counter == nil { counter = TrafficCounter() } }
 
-    /// What was answered on this loop so far.
+    /// The request statistics of this loop.
     var traffic: Traffic { counter?.traffic(connections) ?? Traffic() }
 
     // MARK: - Time
 
-    /// Starts the timer behind every time limit.
+    /// Starts the periodic timer that enforces all timeouts.
     func startSweeping() {
         lastSweep = loop.now
         sweeper = loop.every(limits.sweepInterval) { [self] in
@@ -179,11 +182,10 @@ final class LoopContext {
         }
     }
 
-    /// Advances the clock and lets every connection look at its time limits.
+    /// Advances the clock and checks the timeouts of every connection.
     func sweep(elapsed: Duration) {
         clock += min(elapsed, limits.sweepInterval * 2)
-        // From the end: a connection that closes removes itself and moves the last one into its
-        // place.
+        // Iterate backwards, because removing a connection moves the last one into its slot.
         var index = connections.count - 1
         while index >= 0 {
             if index < connections.count { connections[index].sweep() }
@@ -191,8 +193,10 @@ final class LoopContext {
         }
     }
 
-    /// Closes every connection after its next answer, idle ones after the time `limits` give them, and all that
-    /// are left after `grace`; calls `then` when there is none.
+    /// Closes all connections gracefully and calls `then` when none is left.
+    ///
+    /// Active connections close after their next response, idle ones after
+    /// `limits.lastRequestTime`, and the rest after `grace`.
     func drain(grace: Duration, _ then: @escaping () -> Void) {
         isDraining = true
         loop.after(limits.lastRequestTime) { [self] in
@@ -209,7 +213,7 @@ final class LoopContext {
         tellIfEmpty()
     }
 
-    /// Ends the timer, and lets go of the last connection.
+    /// Stops the timer and releases the spare exchange, which retains a connection.
     func stop() {
         sweeper?.cancel()
         sweeper = nil

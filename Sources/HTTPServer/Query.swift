@@ -1,8 +1,10 @@
 /// Decoded query or form parameters, in order of arrival.
 ///
-/// `+` is a blank.
+/// `+` is decoded as a space.
 public struct Query: Sendable {
-    /// The most items kept; the rest is dropped.
+    /// The maximum number of parameters.
+    ///
+    /// Further parameters are ignored.
     public static let maximumItems = 1_000
 
     /// Name and value pairs.
@@ -34,7 +36,7 @@ public struct Query: Sendable {
                 let name = decodingPercents(bytes, start..<nameEnd, plusIsBlank: true)
                 let value = decodingPercents(bytes, valueStart..<end, plusIsBlank: true)
                 items.append((name, value))
-                // U+FFFD begins with this byte
+                // Invalid bytes were replaced by U+FFFD, whose UTF-8 starts with 0xEF.
                 if value.utf8.contains(0xEF),
                     !percentDecoded(bytes, valueStart..<end, plusIsBlank: true)
                         .elementsEqual(value.utf8)

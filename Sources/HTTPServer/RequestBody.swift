@@ -1,38 +1,36 @@
 public import Bytes
 
-/// Takes the pieces of a request body as they arrive.
+/// Receives a streamed request body, on the event loop.
 ///
-/// Called on the event loop.
-///
-/// Either `end()` or `failed(_:)` is called once at the last, unless the handler answers before the
-/// body is complete: then the rest is discarded and nothing more is called.
+/// The last call is either `end()` or `failed(_:)`. If the handler responds before the body is
+/// complete, the rest is discarded and neither is called.
 public protocol BodySink: AnyObject {
-    /// One piece, never empty.
+    /// Called with the next non-empty piece of the body.
     ///
-    /// Call `exchange.pauseReading()` in here when more would be too much.
+    /// Call `exchange.pauseReading()` here to apply back-pressure.
     func receive(_ piece: ByteBuffer)
     /// The body is complete.
     func end()
-    /// The body will never be complete: the client went away, lied, or was too slow.
+    /// Called if the body cannot be completed.
     ///
-    /// No answer is possible unless `error.canAnswer`.
+    /// A response can be sent only if `error.canAnswer` is true.
     func failed(_ error: BodyError)
 }
 
 /// Why a request body did not arrive whole.
 public enum BodyError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// Larger than the limit given.
+    /// The body exceeds the limit.
     ///
-    /// The rest is drained (up to a bound) so that an answer can be sent.
+    /// A bounded amount of the rest is discarded, so that a response can be sent.
     case tooLarge(limit: UInt64)
     /// The connection closed before the end.
     case disconnected
-    /// Nothing came for too long.
+    /// No data arrived within the stall timeout.
     case timedOut
     /// Chunked coding was broken, or the body was asked for twice.
     case malformed(String)
 
-    /// Whether an answer can still be sent.
+    /// Whether a response can still be sent.
     public var canAnswer: Bool {
         switch self {
         case .tooLarge, .timedOut, .malformed: true
@@ -40,7 +38,7 @@ public enum BodyError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// The status that tells the client: 413, 408 or 400.
+    /// The status of the error response: 413, 408 or 400.
     public var status: HTTPStatus {
         switch self {
         case .tooLarge: 413
@@ -49,7 +47,7 @@ public enum BodyError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// What happened to the body.
+    /// The error message.
     public var description: String {
         switch self {
         case .tooLarge(let limit): "request body larger than \(limit) bytes"
@@ -60,13 +58,13 @@ public enum BodyError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// Where a request body's bytes end.
+/// How the end of a request body is determined.
 enum BodyFraming {
-    /// Nothing is left to come.
+    /// The body is absent or has been fully received.
     case complete
-    /// So many bytes are left.
+    /// The given number of bytes remain.
     case length(UInt64)
-    /// Chunks.
+    /// The body uses the chunked transfer coding.
     case chunked(ChunkedDecoder)
 
     var isComplete: Bool {
@@ -74,17 +72,17 @@ enum BodyFraming {
     }
 }
 
-/// What happens to a request body's bytes.
+/// The destination of a request body.
 enum BodyReader {
-    /// The handler has not asked for them yet.
+    /// The handler has not requested the body yet.
     case waiting
-    /// They are collected for one call.
+    /// The body is collected in one buffer.
     case collect(BodyCollection)
-    /// They go to a sink.
+    /// The body is streamed to a sink.
     case stream(any BodySink)
-    /// They are dropped.
+    /// The body is discarded.
     case discard
-    /// They cannot be made sense of any more.
+    /// Reading has failed, and no more of the body is processed.
     case failed
 }
 
@@ -92,14 +90,13 @@ enum BodyReader {
 struct BodyCollection {
     /// Bytes left free in front of the body.
     var headroom = 0
-    /// Bytes left free behind it.
+    /// Bytes left free after the body.
     var tailroom = 0
-    /// Told of bytes as they come: the buffer, and how many at its end are new.
+    /// Called as data arrives, with the buffer and the number of new bytes at its end.
     var onPiece: ((ByteBuffer, Int) -> Void)?
-    /// Gets the buffer.
     var completion: (consuming Result<ByteBuffer, BodyError>) -> Void
 
-    /// A buffer that takes `count` bytes of the body, and has the room asked for.
+    /// Allocates a buffer for `count` body bytes plus headroom and tailroom.
     func makeBuffer(_ count: Int) -> ByteBuffer {
         var buffer = ByteBuffer(capacity: headroom + count + tailroom)
         buffer.moveWriterIndex(to: headroom)

@@ -1,32 +1,30 @@
 public import Bytes
 public import Sockets
 
-/// What follows the head of an answer.
+/// The body of a response.
 public enum ResponseBody {
-    /// Nothing; `Content-Length: 0`.
+    /// An empty body, with `Content-Length: 0`.
     case empty
     /// Bytes in memory.
     ///
-    /// Small ones leave in one write together with the head.
+    /// A small body is sent in the same write as the head.
     case bytes(ByteBuffer)
-    /// Nothing is sent but the length is announced: the answer to HEAD.
+    /// A `Content-Length` without a body, for responses to HEAD.
     case omitted(length: UInt64)
     /// Nothing is sent and no length is announced (304, 204).
     case none
-    /// Pieces that `source` makes one after the other, each asked for when the one before it was
-    /// written.
+    /// A body that is pulled from `source`, each piece after the previous one has been sent.
     ///
-    /// `length` `nil`: chunked for HTTP/1.1, until close for HTTP/1.0.
+    /// If `length` is `nil`, HTTP/1.1 uses chunks, and HTTP/1.0 closes the connection at the end.
     case stream(length: UInt64?, source: any BodySource)
-    /// A part of a file, which the system sends without a copy of ours.
+    /// A file range, sent without a copy in user space where possible.
     ///
-    /// The loop waits for what the page cache does not hold: see to it first, or use `slices`.
+    /// A page cache miss blocks the event loop, so prefetch the range or use `slices`.
     case file(FileSlice)
-    /// Parts of files that `source` names one after the other, each asked for when the one before it has
-    /// left.
+    /// File ranges that are pulled from `source`, each after the previous one has been sent.
     case slices(length: UInt64, source: any FileSource)
 
-    /// Bytes that the body has; `nil` when only its end will tell.
+    /// The length in bytes, or `nil` if it is not known in advance.
     var length: UInt64? {
         switch self {
         case .empty, .none: 0
@@ -38,7 +36,7 @@ public enum ResponseBody {
         }
     }
 
-    /// Gives back what the body holds when it will not be sent.
+    /// Releases the source of a body that will not be sent.
     func discard() {
         switch self {
         case .empty, .bytes, .omitted, .none, .file: break
@@ -48,11 +46,11 @@ public enum ResponseBody {
     }
 }
 
-/// Makes the pieces of a streamed body.
+/// Produces the pieces of a streamed body.
 ///
 /// Called on the event loop, one call at a time.
 public protocol BodySource: AnyObject {
-    /// Gives the next piece to `then`; `nil` at the end.
+    /// Passes the next piece to `then`, or `nil` at the end.
     ///
     /// `then` is called once, on the event loop, perhaps before this returns. A failure breaks the
     /// connection, so that the client notices.
@@ -63,14 +61,14 @@ public protocol BodySource: AnyObject {
     func finished()
 }
 
-/// Names the parts of files that make up a body.
+/// Produces the file ranges that make up a body.
 ///
 /// Called on the event loop, one call at a time.
 public protocol FileSource: AnyObject {
-    /// Gives the next part to `then`; `nil` at the end.
+    /// Passes the next range to `then`, or `nil` at the end.
     ///
-    /// The loop waits for what the page cache does not hold, and every connection with it: a thread that may
-    /// block reads it first. `then` is called like that of ``BodySource/next(_:)``.
+    /// Prefetch the range on a worker thread, because a page cache miss blocks the event loop. The
+    /// rules for `then` are those of ``BodySource/next(_:)``.
     func next(_ then: @escaping (Result<FileSlice?, any Error>) -> Void)
     /// No more parts will be asked for.
     ///

@@ -26,7 +26,7 @@ final class ResponsePump {
     private var content: PumpContent
     private var isDone = false
 
-    /// What it has still to hand to the connection; 0 if the length is not known.
+    /// The number of bytes not yet queued on the connection, or 0 if the length is unknown.
     var remainingBytes: UInt64 {
         switch content {
         case .bytes(let bytes): UInt64(bytes.readableBytes)
@@ -40,7 +40,7 @@ final class ResponsePump {
         self.content = content
     }
 
-    /// Stops sending and gives back what the body holds.
+    /// Stops sending and releases the body's source.
     ///
     /// May be called more than once.
     func cancel() {
@@ -65,7 +65,7 @@ final class ResponsePump {
         }
     }
 
-    /// Asks for a piece; what was written before leaves meanwhile, unless the piece is at hand.
+    /// Requests the next piece, and flushes pending output unless the piece arrives synchronously.
     private func ask<Piece>(
         _ next: (@escaping (Result<Piece?, any Error>) -> Void) -> Void,
         _ received: @escaping (Result<Piece?, any Error>) -> Void
@@ -131,7 +131,7 @@ final class ResponsePump {
         writeThen { self.again() }
     }
 
-    /// Calls `next` when all that was written has left.
+    /// Flushes the output and calls `next` once it has been sent.
     private func writeThen(_ next: @escaping () -> Void) {
         handler.writeOutput()
         handler.isWriting = true
@@ -149,8 +149,7 @@ final class ResponsePump {
         connection.flush()
     }
 
-    /// The next segment in the loop's next turn: a client that takes all at once must not hold the
-    /// others up.
+    /// Defers the next segment, so that a fast client cannot starve other connections.
     private func again() { handler.loop.later { self.run() } }
 
     private func finish() {

@@ -1,19 +1,20 @@
 internal import Bytes
 
-/// Buffers of one loop that are used again once everybody else has let go of them.
+/// A per-loop pool that reuses a buffer once all other references to it are gone.
 ///
-/// Requests that are answered at once share one. Those that wait together take them in turn.
+/// Requests that complete synchronously all reuse `last`. Overlapping requests cycle through the
+/// ring `earlier`.
 struct SpareBuffers {
-    /// Memory larger than this is kept in the last buffer only.
+    /// The maximum capacity of a buffer in the ring.
     static let smallBytes = 8 << 10
-    /// Memory larger than this is not kept at all.
+    /// The maximum capacity of any pooled buffer.
     private static let keptBytes = 256 << 10
 
     private var last = ByteBuffer()
     private var earlier = [ByteBuffer](repeating: ByteBuffer(), count: 64)
     private var oldest = 0
 
-    /// An empty buffer that nobody else has.
+    /// Returns an empty, uniquely referenced buffer.
     mutating func take(capacity: Int) -> ByteBuffer {
         var buffer = ByteBuffer()
         swap(&buffer, &last)
@@ -25,12 +26,14 @@ struct SpareBuffers {
         return buffer
     }
 
-    /// Keeps a buffer, which may still be in use.
+    /// Returns a buffer to the pool.
+    ///
+    /// It may still be referenced elsewhere.
     mutating func keep(_ buffer: consuming ByteBuffer) {
         if buffer.capacity <= SpareBuffers.keptBytes { last = buffer }
     }
 
-    /// Bytes in a buffer that is kept.
+    /// Copies `bytes` into a pooled buffer.
     mutating func copy(_ bytes: RawSpan) -> ByteBuffer {
         var buffer = take(capacity: max(bytes.byteCount, 512))
         buffer.writeBytes(bytes)

@@ -1,23 +1,24 @@
 public import Bytes
 public import Sockets
 
-/// Connections of another protocol on the same port.
+/// A second protocol that shares the HTTP port and takes over its own connections.
 ///
-/// Which one a connection speaks is known from its first bytes, and asked only until its first
-/// request.
+/// The protocol is detected from the first bytes of a connection, before any HTTP request.
 public struct Takeover: Sendable {
-    /// What such a connection begins with; the first byte is that of no HTTP method.
+    /// The prefix that identifies the protocol.
+    ///
+    /// Its first byte must not start an HTTP method.
     public let magic: [UInt8]
-    /// Called on the connection's event loop; sets its `events`.
+    /// Takes over a connection on its event loop, and must set the connection's `events`.
     ///
     /// The server no longer counts the connection, nor closes it at shutdown; the buffer holds every
     /// byte received, `magic` among them.
     public let body: @Sendable (Connection, ByteBuffer) -> Void
 
-    /// The protocol's own TLS policy, and what a client that the policy refuses is sent.
+    /// The protocol's TLS policy, and the bytes to send to a client that the policy rejects.
     let tls: (endpoint: TLSEndpoint, refusal: [UInt8])?
 
-    /// A protocol that begins with `magic`, and who speaks it.
+    /// Creates a takeover that passes connections starting with `magic` to `body`.
     public init(
         magic: [UInt8], tls: (endpoint: TLSEndpoint, refusal: [UInt8])? = nil,
         body: @escaping @Sendable (Connection, ByteBuffer) -> Void
@@ -34,13 +35,14 @@ public struct Takeover: Sendable {
 }
 
 extension ConnectionHandler {
-    /// Whether the bytes received are the beginning of another protocol's; if all of it is there,
-    /// the connection is handed over.
+    /// Hands the connection over to the other protocol once its complete magic has arrived.
+    ///
+    /// - Returns: True if the input must not be parsed as HTTP, including after a partial match.
     func isTaken(by takeover: Takeover) -> Bool {
         guard !takeover.magic.isEmpty else { return false }
         let bytes = pending.readableBytesView.prefix(takeover.magic.count)
         guard takeover.magic.starts(with: bytes) else {
-            // Admitted by the other protocol's policy, which says nothing about HTTP.
+            // A client admitted under the other protocol's TLS policy must not use HTTP.
             guard let tls = takeover.tls, connection.belongs(to: tls.endpoint) else { return false }
             close()
             return true
@@ -60,14 +62,16 @@ extension ConnectionHandler {
         letGo()
         connection.events = nil
         takeover.body(connection, received)
-        // reading may have been held back here
+        // This handler may have paused reading.
         connection.isReading = true
         return true
     }
 }
 
 extension ByteBuffer {
-    /// The readable bytes in memory of their own size: a slice would keep all that it is a part of.
+    /// Copies the readable bytes of `other`.
+    ///
+    /// Unlike a slice, the copy does not retain its storage.
     init(copyOf other: ByteBuffer) {
         self.init(capacity: other.readableBytes)
         writeImmutableBuffer(other)

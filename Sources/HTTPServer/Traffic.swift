@@ -1,21 +1,21 @@
 public import Metrics
 internal import Sockets
 
-/// What a server has answered since it started, and what it is about to.
+/// A snapshot of a server's statistics on completed and in-flight requests.
 public struct Traffic: Sendable {
     /// Requests of one method that ended with one status.
     public struct Kind: Sendable, Hashable {
-        /// The method; `OTHER` for those that nobody uses.
+        /// The method, or `OTHER` for an uncommon one.
         public let method: String
         /// The status.
         public let status: Int
     }
 
-    /// How many there were of each kind.
+    /// The number of requests by method and status.
     public internal(set) var requests: [Kind: UInt64] = [:]
-    /// How long it took until an answer began, by method.
+    /// The latency until the response started, by method.
     public internal(set) var durations: [String: Durations] = [:]
-    /// Requests without a whole answer, by method.
+    /// The number of in-flight requests by method.
     public internal(set) var underWay: [String: Int] = [:]
 
     /// Bytes of responses that have begun and are not sent yet.
@@ -29,10 +29,12 @@ public struct Traffic: Sendable {
     }
 }
 
-/// Counts the answers of one event loop, without a lock: used on that loop only.
+/// Collects the request statistics of one event loop.
+///
+/// It is confined to that loop and has no lock.
 final class TrafficCounter {
     private var kinds: [(method: MethodCode, status: Int, count: UInt64)] = []
-    /// The kind of the last answer: mostly that of the next.
+    /// The index in `kinds` of the last response, which usually matches the next one too.
     private var latest = 0
     private var durations = [Durations](
         repeating: Durations(), count: Int(MethodCode.other.rawValue) + 1)
@@ -51,7 +53,7 @@ final class TrafficCounter {
         }
     }
 
-    /// What was counted, and the requests that `connections` are serving.
+    /// Returns the totals so far, plus the in-flight requests of `connections`.
     func traffic(_ connections: [ConnectionHandler]) -> Traffic {
         var traffic = Traffic()
         for (method, status, count) in kinds {
@@ -59,7 +61,7 @@ final class TrafficCounter {
         }
         for method in MethodCode.allCases where durations[Int(method.rawValue)].count > 0 {
             traffic.durations[method.label] = durations[Int(method.rawValue)]
-            // 0 and not nothing where there were some
+            // Report zero instead of omitting a method that has been seen before.
             traffic.underWay[method.label] = 0
         }
         for connection in connections where connection.phase == .serving {

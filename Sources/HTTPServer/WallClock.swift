@@ -1,8 +1,9 @@
 internal import Platform
 
-/// Seconds since 1970 now, by the clock that files are dated with.
+/// Returns the current Unix time from the clock that also timestamps stored files.
 ///
-/// `time(2)` is behind it for some milliseconds of each second: a file could be younger than its answer.
+/// `time(2)` lags that clock by a few milliseconds, which could make a file appear newer than the
+/// response's `Date`.
 func currentUnixSeconds() -> Int64 {
     Int64(clamping: WallClock.seconds)
 }
