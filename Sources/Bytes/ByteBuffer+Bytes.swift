@@ -29,9 +29,9 @@ extension ByteBuffer {
 
     // MARK: - Reading
 
-    /// A buffer over `length` bytes from `index` on, or `nil` where not all of them are readable.
+    /// Returns a slice of `length` bytes at `index`, or `nil` if the range is not readable.
     ///
-    /// It shares the memory of this one, and keeps it alive.
+    /// The slice shares and retains this buffer's storage.
     @inlinable
     public func getSlice(at index: Int, length: Int) -> ByteBuffer? {
         guard holds(index, length) else { return nil }
@@ -39,7 +39,7 @@ extension ByteBuffer {
         return ByteBuffer(storage: storage, start: Int(start) &+ index, length: length)
     }
 
-    /// Reads `length` bytes as `getSlice` gives them.
+    /// Reads `length` bytes as a slice, or returns `nil` if fewer are readable.
     @inlinable
     public mutating func readSlice(length: Int) -> ByteBuffer? {
         guard let slice = getSlice(at: readerIndex, length: length) else { return nil }
@@ -47,14 +47,14 @@ extension ByteBuffer {
         return slice
     }
 
-    /// Copies `length` bytes from `index` on, or `nil` where not all of them are readable.
+    /// Returns a copy of `length` bytes at `index`, or `nil` if the range is not readable.
     @inlinable
     public func getBytes(at index: Int, length: Int) -> [UInt8]? {
         guard holds(index, length) else { return nil }
         return unsafe Array(memory(index, length))
     }
 
-    /// Reads `length` bytes into an array, or nothing where there are fewer.
+    /// Reads `length` bytes into an array, or returns `nil` if fewer are readable.
     @inlinable
     public mutating func readBytes(length: Int) -> [UInt8]? {
         guard let bytes = getBytes(at: readerIndex, length: length) else { return nil }
@@ -62,16 +62,16 @@ extension ByteBuffer {
         return bytes
     }
 
-    /// The text of `length` bytes from `index` on, or `nil` where not all of them are readable.
+    /// Decodes `length` bytes at `index`, or returns `nil` if the range is not readable.
     ///
-    /// What is no UTF-8 is repaired.
+    /// Invalid UTF-8 is replaced with U+FFFD.
     @inlinable
     public func getString(at index: Int, length: Int) -> String? {
         guard holds(index, length) else { return nil }
         return unsafe String(decoding: memory(index, length), as: UTF8.self)
     }
 
-    /// Reads `length` bytes as text, or nothing where there are fewer.
+    /// Reads `length` bytes as a string, or returns `nil` if fewer are readable.
     @inlinable
     public mutating func readString(length: Int) -> String? {
         guard let text = getString(at: readerIndex, length: length) else { return nil }
@@ -137,7 +137,7 @@ extension ByteBuffer {
 
     /// Copies all readable bytes of `other` to just before the readable bytes of this buffer.
     ///
-    /// False, with nothing changed, where `readerIndex` leaves too little room for them.
+    /// Returns false and changes nothing if there is too little space before `readerIndex`.
     @inlinable
     public mutating func prependBuffer(_ other: ByteBuffer) -> Bool {
         let count = other.readableBytes
@@ -160,9 +160,7 @@ extension ByteBuffer {
 }
 
 extension String {
-    /// The text of all readable bytes.
-    ///
-    /// What is no UTF-8 is repaired.
+    /// Decodes the readable bytes of `buffer`, replacing invalid UTF-8 with U+FFFD.
     @inlinable
     public init(buffer: ByteBuffer) {
         self = unsafe buffer.withUnsafeReadableBytes { unsafe String(decoding: $0, as: UTF8.self) }
@@ -175,7 +173,7 @@ extension ByteBuffer: Hashable {
         left.readableBytesView.hasSameBytes(as: right.readableBytesView)
     }
 
-    /// Adds the readable bytes.
+    /// Hashes the readable bytes.
     public func hash(into hasher: inout Hasher) {
         unsafe withUnsafeReadableBytes { unsafe hasher.combine(bytes: $0) }
     }

@@ -1,11 +1,11 @@
 /// The order of an integer's bytes.
 public enum Endianness: Sendable {
-    /// The most significant byte first, as networks have it.
+    /// The most significant byte first (network byte order).
     case big
     /// The least significant byte first.
     case little
 
-    /// The value whose bytes in memory lie in this order, and back.
+    /// Converts `value` between host byte order and this byte order.
     @inlinable
     func arranged<T: FixedWidthInteger>(_ value: T) -> T {
         self == .big ? value.bigEndian : value.littleEndian
@@ -20,7 +20,7 @@ extension ByteBuffer {
         writeInteger(integer, endianness: endianness)
     }
 
-    /// The integer at `index`, or `nil` where not all of its bytes are readable.
+    /// Returns the integer at `index`, or `nil` if its bytes are not all readable.
     @inlinable
     public func getInteger<T: FixedWidthInteger>(
         at index: Int, endianness: Endianness = .big, as type: T.Type = T.self
@@ -29,7 +29,7 @@ extension ByteBuffer {
         return unsafe endianness.arranged((base + index).loadUnaligned(as: T.self))
     }
 
-    /// Reads an integer, or nothing where too few bytes are left.
+    /// Reads an integer, or returns `nil` if too few bytes remain.
     @inlinable
     public mutating func readInteger<T: FixedWidthInteger>(
         endianness: Endianness = .big, as type: T.Type = T.self
@@ -38,7 +38,7 @@ extension ByteBuffer {
         return take(endianness)
     }
 
-    /// Reads integers that follow each other, or nothing where too few bytes are left for all.
+    /// Reads consecutive integers, or returns `nil` and consumes nothing if too few bytes remain.
     @inlinable
     public mutating func readMultipleIntegers<each T: FixedWidthInteger>(
         endianness: Endianness = .big, as types: (repeat each T).Type = (repeat each T).self
@@ -69,8 +69,7 @@ extension ByteBuffer {
         repeat put(each integers, endianness)
     }
 
-    /// Writes `integer` over what is at `index`, which may reach beyond the readable bytes, but
-    /// not beyond `capacity`.
+    /// Overwrites the bytes at `index`, which need not be readable but must be within `capacity`.
     @inlinable
     public mutating func setInteger<T: FixedWidthInteger>(
         _ integer: T, at index: Int, endianness: Endianness = .big
@@ -81,7 +80,7 @@ extension ByteBuffer {
         unsafe (base + index).storeBytes(of: endianness.arranged(integer), as: T.self)
     }
 
-    /// Reads an integer whose bytes are known to be there.
+    /// Reads an integer without a bounds check.
     @inlinable @inline(__always)
     mutating func take<T: FixedWidthInteger>(
         _ endianness: Endianness, as type: T.Type = T.self
@@ -91,7 +90,9 @@ extension ByteBuffer {
         return endianness.arranged(value)
     }
 
-    /// Writes an integer into memory that `makeRoom` has made.
+    /// Writes an integer without a bounds check.
+    ///
+    /// The caller must have called `makeRoom`.
     @inlinable @inline(__always)
     mutating func put<T: FixedWidthInteger>(_ integer: T, _ endianness: Endianness) {
         unsafe (base + writerIndex).storeBytes(of: endianness.arranged(integer), as: T.self)

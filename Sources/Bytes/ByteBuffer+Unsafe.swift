@@ -19,7 +19,7 @@ extension ByteBuffer {
         }
     }
 
-    /// Lends all readable bytes to `body`.
+    /// Calls `body` with a pointer to the readable bytes.
     @inlinable @inline(__always)
     public func withUnsafeReadableBytes<R, E: Error>(
         _ body: (UnsafeRawBufferPointer) throws(E) -> R
@@ -27,7 +27,7 @@ extension ByteBuffer {
         try unsafe body(memory(readerIndex, readableBytes))
     }
 
-    /// Lends all readable bytes to `body`, and skips as many as it says.
+    /// Calls `body` with the readable bytes, and advances the reader index by its result.
     @inlinable
     public mutating func readWithUnsafeMutableReadableBytes<E: Error>(
         _ body: (UnsafeMutableRawBufferPointer) throws(E) -> Int
@@ -39,8 +39,9 @@ extension ByteBuffer {
         return count
     }
 
-    /// Lends the memory behind the readable bytes to `body`, at least `minimumWritableBytes`, and
-    /// counts as many of them as written as it says.
+    /// Calls `body` with the writable region, and advances the writer index by its result.
+    ///
+    /// The region has at least `minimumWritableBytes` bytes.
     @inlinable @inline(__always) @discardableResult
     public mutating func writeWithUnsafeMutableBytes<E: Error>(
         minimumWritableBytes: Int, _ body: (UnsafeMutableRawBufferPointer) throws(E) -> Int
@@ -52,8 +53,9 @@ extension ByteBuffer {
         return count
     }
 
-    /// Lends the memory behind the readable bytes to `body`, at least `minimumWritableBytes`, for
-    /// bytes that `moveWriterIndex` makes readable later.
+    /// Calls `body` with a writable region of at least `minimumWritableBytes` bytes.
+    ///
+    /// Call `moveWriterIndex` afterwards to make the written bytes readable.
     @inlinable @inline(__always)
     public mutating func withUnsafeMutableWritableBytes<R, E: Error>(
         minimumWritableBytes: Int = 0, _ body: (UnsafeMutableRawBufferPointer) throws(E) -> R
@@ -66,7 +68,7 @@ extension ByteBuffer {
             UnsafeMutableRawBufferPointer(start: base + writerIndex, count: writableBytes))
     }
 
-    /// The memory of a range that was found to be readable.
+    /// Returns a pointer to a range whose bounds the caller has checked.
     @inlinable @inline(__always)
     func memory(_ index: Int, _ length: Int) -> UnsafeRawBufferPointer {
         guard storage != nil else { return unsafe UnsafeRawBufferPointer(start: nil, count: 0) }

@@ -1,22 +1,22 @@
-/// Bytes in one piece of memory, read from the front and written at the end.
+/// A contiguous byte buffer that is read from the front and written at the end.
 ///
 ///     0 <= readerIndex <= writerIndex <= capacity
 ///
-/// What lies between the two indices is readable. Copies and slices of a buffer share its memory;
-/// a buffer that is written to while others hold its memory copies it first. A slice begins at
-/// index 0. Reading outside of the readable bytes gives `nil`. A buffer holds less than 4 GiB.
+/// The bytes between the two indices are readable, and reads outside them return `nil`. Copies and
+/// slices share storage with copy-on-write. A slice starts at index 0. A buffer holds less than 4
+/// GiB.
 ///
-/// Everything is inlinable: a call for each field of a message costs more than its work.
+/// The methods are inlinable, because a call per message field would cost more than the access.
 public struct ByteBuffer: Sendable {
     @usableFromInline var storage: Storage?
-    /// Where in `storage` index 0 is.
+    /// The offset of index 0 in `storage`.
     @usableFromInline var start: UInt32
     /// How many bytes of `storage`, from `start` on, this buffer may write to.
     @usableFromInline var room: UInt32
     @usableFromInline var reader: UInt32
     @usableFromInline var writer: UInt32
 
-    /// An empty buffer, without memory.
+    /// Creates an empty buffer without allocating.
     @inlinable
     public init() {
         storage = nil
@@ -26,7 +26,7 @@ public struct ByteBuffer: Sendable {
         writer = 0
     }
 
-    /// An empty buffer that takes `capacity` bytes before it needs other memory.
+    /// Creates an empty buffer with space for `capacity` bytes.
     ///
     /// Its first byte is aligned to 64 bytes.
     @inlinable
@@ -53,13 +53,13 @@ public struct ByteBuffer: Sendable {
     /// How many bytes there are to read.
     @inlinable public var readableBytes: Int { Int(writer) &- Int(reader) }
 
-    /// How many bytes can be written before the buffer needs other memory.
+    /// The number of bytes that can be written without growing the buffer.
     @inlinable public var writableBytes: Int { Int(room) &- Int(writer) }
 
-    /// The highest index that `writerIndex` reaches before the buffer needs other memory.
+    /// The maximum `writerIndex` before the buffer must grow.
     @inlinable public var capacity: Int { Int(room) }
 
-    /// The size of the memory that the buffer keeps alive, alone or with others.
+    /// The size of the underlying storage, which may be shared with other buffers.
     @inlinable public var storageCapacity: Int { unsafe storage?.capacity ?? 0 }
 
     /// Whether the buffer has memory, and no other buffer shares it.
@@ -75,23 +75,23 @@ public struct ByteBuffer: Sendable {
         reader &+= UInt32(truncatingIfNeeded: count)
     }
 
-    /// Reads on at `index`, which may lie before the present one.
+    /// Moves the reader index forwards or backwards to `index`.
     @inlinable
     public mutating func moveReaderIndex(to index: Int) {
         precondition(index >= 0 && index <= Int(writer), "reads from behind what was written")
         reader = UInt32(truncatingIfNeeded: index)
     }
 
-    /// Ends the readable bytes at `index`.
+    /// Moves the writer index to `index`.
     ///
-    /// Behind the present end lies whatever the memory held before.
+    /// Moving it forwards exposes the existing contents of the memory, which may be uninitialized.
     @inlinable
     public mutating func moveWriterIndex(to index: Int) {
         precondition(index >= Int(reader) && index <= Int(room), "ends outside of the buffer")
         writer = UInt32(truncatingIfNeeded: index)
     }
 
-    /// Forgets what was read, so that its memory can be written to again.
+    /// Discards the bytes before the reader index, so that their space can be reused.
     @inlinable
     public mutating func discardReadBytes() {
         guard reader > 0 else { return }
@@ -109,10 +109,10 @@ public struct ByteBuffer: Sendable {
         writer = UInt32(truncatingIfNeeded: count)
     }
 
-    /// Forgets all bytes.
+    /// Empties the buffer.
     ///
-    /// The memory stays with the buffer if nobody shares it, else the buffer gets new memory of
-    /// `minimumCapacity` bytes, or none.
+    /// The storage is reused if it is unshared and large enough. Otherwise it is replaced by
+    /// `minimumCapacity` bytes of new storage.
     @inlinable
     public mutating func clear(minimumCapacity: Int = 0) {
         reader = 0
@@ -131,7 +131,9 @@ public struct ByteBuffer: Sendable {
     @inlinable
     public mutating func reserveCapacity(minimumWritableBytes count: Int) { makeRoom(count) }
 
-    /// Where index 0 is, of a buffer that has memory, as one has with anything to read or room.
+    /// The address of index 0.
+    ///
+    /// It requires storage, which exists if any byte is readable or writable.
     @inlinable var base: UnsafeMutableRawPointer {
         unsafe storage.unsafelyUnwrapped.bytes + Int(start)
     }
@@ -142,13 +144,13 @@ public struct ByteBuffer: Sendable {
         length >= 0 && index >= Int(reader) && index <= Int(writer) - length
     }
 
-    /// Makes the buffer the only one to refer to its memory, with `count` bytes to write to.
+    /// Ensures that the storage is uniquely referenced and has `count` writable bytes.
     @inlinable @inline(__always)
     mutating func makeRoom(_ count: Int) {
         if !isKnownUniquelyReferenced(&storage) || count > writableBytes { moveOrGrow(count) }
     }
 
-    /// The rare half of `makeRoom`.
+    /// The slow path of `makeRoom`.
     @usableFromInline @inline(never)
     mutating func moveOrGrow(_ count: Int) {
         let needed = writerIndex + max(count, 0)
@@ -168,13 +170,15 @@ public struct ByteBuffer: Sendable {
         }
     }
 
-    /// At least twice the capacity where it is too small, so that many small writes stay cheap.
+    /// Returns a capacity of at least `needed`.
+    ///
+    /// Growth doubles the capacity to amortize small writes.
     private func enlarged(_ capacity: Int, to needed: Int) -> Int {
         ByteBuffer.check(needed)
         return needed <= capacity ? capacity : max(needed, min(2 * capacity, Int(UInt32.max)))
     }
 
-    /// Takes new memory, or none.
+    /// Replaces the storage with a new allocation, or releases it if `capacity` is 0.
     @usableFromInline @inline(never)
     mutating func renew(capacity: Int) {
         ByteBuffer.check(capacity)

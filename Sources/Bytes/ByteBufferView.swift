@@ -5,7 +5,7 @@ public struct ByteBufferView: Sendable {
     @usableFromInline let buffer: ByteBuffer
     /// The index of the first byte.
     public let startIndex: Int
-    /// The index behind the last byte.
+    /// The index one past the last byte.
     public let endIndex: Int
 
     @inlinable
@@ -15,7 +15,7 @@ public struct ByteBufferView: Sendable {
         self.endIndex = endIndex
     }
 
-    /// Whether both hold the same bytes, wherever they begin.
+    /// Compares the contents of two views, ignoring their indices.
     func hasSameBytes(as other: ByteBufferView) -> Bool {
         unsafe withUnsafeBytes { bytes in
             unsafe other.withUnsafeBytes { others in
@@ -38,7 +38,7 @@ public struct ByteBufferView: Sendable {
         }
     }
 
-    /// Lends the bytes to `body`.
+    /// Calls `body` with a pointer to the bytes.
     @inlinable
     public func withUnsafeBytes<R, E: Error>(
         _ body: (UnsafeRawBufferPointer) throws(E) -> R
@@ -46,9 +46,7 @@ public struct ByteBufferView: Sendable {
         try unsafe body(buffer.memory(startIndex, count))
     }
 
-    /// The first place of `byte`.
-    ///
-    /// It does what the method of every collection does, many bytes at a time.
+    /// Returns the first index of `byte`, faster than the generic `Collection` method.
     public func firstIndex(of byte: UInt8) -> Int? {
         unsafe withUnsafeBytes { bytes in
             guard let first = bytes.baseAddress, bytes.count > 0,
@@ -60,7 +58,7 @@ public struct ByteBufferView: Sendable {
 }
 
 extension ByteBufferView: RandomAccessCollection {
-    /// How many bytes there are.
+    /// The number of bytes.
     @inlinable public var count: Int { endIndex &- startIndex }
 
     /// The byte at an index.
@@ -79,7 +77,7 @@ extension ByteBufferView: RandomAccessCollection {
         return ByteBufferView(buffer, range.lowerBound, range.upperBound)
     }
 
-    /// Lends the bytes to `body`.
+    /// Calls `body` with a pointer to the bytes.
     @inlinable
     public func withContiguousStorageIfAvailable<R>(
         _ body: (UnsafeBufferPointer<UInt8>) throws -> R
@@ -89,7 +87,9 @@ extension ByteBufferView: RandomAccessCollection {
         }
     }
 
-    /// Copies all bytes at once: an array made from a collection would take them one by one.
+    /// Copies the bytes in bulk.
+    ///
+    /// Without this hook, `Array.init` would copy them one by one.
     @inlinable
     public func _copyContents(
         initializing target: UnsafeMutableBufferPointer<UInt8>
@@ -102,12 +102,12 @@ extension ByteBufferView: RandomAccessCollection {
 }
 
 extension ByteBufferView: Hashable {
-    /// Whether both hold the same bytes, wherever they begin.
+    /// Compares the contents of two views, ignoring their indices.
     public static func == (left: ByteBufferView, right: ByteBufferView) -> Bool {
         left.hasSameBytes(as: right)
     }
 
-    /// Adds the bytes.
+    /// Hashes the bytes.
     public func hash(into hasher: inout Hasher) {
         unsafe withUnsafeBytes { unsafe hasher.combine(bytes: $0) }
     }

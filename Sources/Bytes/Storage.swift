@@ -1,17 +1,16 @@
 internal import Glibc
 
-/// The memory that one buffer, or several slices of it, refer to.
+/// The heap storage shared by a `ByteBuffer` and its copies and slices.
 ///
-/// A buffer changes the bytes and the properties only after `isKnownUniquelyReferenced` said that
-/// nobody else holds the object; that makes the unchecked conformance true, and the checks of
-/// exclusive access, which every access from another module would pay for, unneeded.
+/// A buffer mutates the storage only while it is uniquely referenced. This makes `@unchecked
+/// Sendable` safe, and allows disabling the costly run-time exclusivity checks.
 @usableFromInline
 @safe final class Storage: @unchecked Sendable {
-    /// The first byte, aligned to a line of the processor's cache.
+    /// The first byte, aligned to a cache line.
     @exclusivity(unchecked) @usableFromInline var bytes: UnsafeMutableRawPointer
-    /// How many bytes there are from `bytes` on.
+    /// The number of usable bytes at `bytes`.
     @exclusivity(unchecked) @usableFromInline var capacity: Int
-    /// What the allocator gave, up to `alignment` bytes before `bytes`.
+    /// The pointer returned by `malloc`, up to `alignment` bytes before `bytes`.
     private var block: UnsafeMutableRawPointer
 
     private static let alignment = 64
@@ -25,9 +24,7 @@ internal import Glibc
 
     deinit { unsafe free(block) }
 
-    /// Makes the memory larger, where it lies if there is room behind it.
-    ///
-    /// The first `used` bytes stay as they are.
+    /// Grows the storage, in place if possible, and preserves the first `used` bytes.
     @usableFromInline @inline(never)
     func grow(to capacity: Int, keeping used: Int) {
         let offset = unsafe bytes - block
