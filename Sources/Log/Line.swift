@@ -2,14 +2,14 @@ internal import Glibc
 internal import Platform
 
 extension Logger {
-    /// One line of the log.
+    /// Formats a log line as text.
     static func line(
         at time: String, _ level: Level, _ message: String, _ metadata: Metadata
     ) -> String {
         "\(time) \(mark(level)) \(text(message, metadata))"
     }
 
-    /// What a line says behind its time and level.
+    /// Formats the message followed by its `key=value` pairs.
     static func text(_ message: String, _ metadata: Metadata) -> String {
         var line = escaped(message)
         for (key, value) in metadata.sorted(by: { $0.key < $1.key }) {
@@ -20,7 +20,7 @@ extension Logger {
         return line
     }
 
-    /// The same as a JSON object, whose first keys are those of the original.
+    /// Formats a log line as a JSON object whose leading keys match those of SeaweedFS.
     static func object(
         at time: String, _ level: Level, _ message: String, _ metadata: Metadata
     ) -> String {
@@ -32,7 +32,8 @@ extension Logger {
         return line + "}"
     }
 
-    /// Text that is one line whatever it holds, and does nothing to a terminal.
+    /// Escapes line breaks and control characters, so that text cannot split a line or control a
+    /// terminal.
     private static func escaped(_ text: String, inQuotes: Bool = false) -> String {
         func isPlain(_ letter: Unicode.Scalar) -> Bool {
             switch letter.value {
@@ -78,12 +79,12 @@ extension Logger {
         }
     }
 
-    /// The local time to the millisecond, of now or of a moment that is so long ago.
+    /// Formats the local time of `secondsAgo` seconds ago, with milliseconds.
     public static func localTime(secondsAgo: Int64 = 0) -> String {
         time(secondsAgo: secondsAgo, isUniversal: false)
     }
 
-    /// The universal time to the millisecond, as RFC 3339 has it.
+    /// Formats the current UTC time as RFC 3339, with milliseconds.
     static func universalTime() -> String { time(secondsAgo: 0, isUniversal: true) }
 
     private static func time(secondsAgo: Int64, isUniversal: Bool) -> String {
@@ -107,7 +108,7 @@ extension Logger {
 }
 
 enum StandardError {
-    /// Writes a line at once, so that lines of several threads do not mix.
+    /// Writes a line in one system call if possible, so that concurrent lines do not interleave.
     static func write(_ line: String) {
         var rest = Array(PathText.shown(line + "\n").utf8)[...]
         while !rest.isEmpty {

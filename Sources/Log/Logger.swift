@@ -1,26 +1,26 @@
-/// Writes lines for operators: time, level, what, then `key=value` pairs; or JSON objects for programs.
+/// A structured logger that writes text lines with `key=value` pairs, or JSON objects.
 ///
-/// Messages and metadata are made only when their level is on. A logger is cheap to copy.
+/// Messages and metadata are evaluated only if their level is enabled. A logger is cheap to copy.
 public struct Logger: Sendable {
-    /// How much a line matters.
+    /// The severity of a message.
     public enum Level: UInt8, Comparable, Sendable {
         case trace, debug, info, notice, warning, error, critical
 
-        /// Whether `left` matters less than `right`.
+        /// Returns whether `left` is less severe than `right`.
         @inlinable
         public static func < (left: Level, right: Level) -> Bool { left.rawValue < right.rawValue }
     }
 
-    /// A line, taken apart.
+    /// A log entry, as passed to a listener.
     public struct Event: Sendable, Hashable {
-        /// When it was said, in local time.
+        /// The timestamp, in local time.
         public var time: String
-        /// How much it matters.
+        /// The severity.
         public var level: Level
-        /// What it says.
+        /// The message, followed by its metadata.
         public var text: String
 
-        /// A line.
+        /// Creates a log entry.
         public init(time: String, level: Level, text: String) {
             self.time = time
             self.level = level
@@ -30,23 +30,22 @@ public struct Logger: Sendable {
 
     /// Whether lines to standard error are JSON objects.
     private let isJSON: Bool
-    /// What is said beside the message, by key.
+    /// Key-value pairs attached to a message.
     public typealias Metadata = [String: String]
 
     /// Lines below this level are not written.
     public var logLevel: Level
     private var metadata: Metadata = [:]
-    /// Where lines go if not to standard error.
+    /// Receives formatted lines instead of standard error, if set.
     private let sink: (@Sendable (String) -> Void)?
-    /// Who hears each line beside that.
+    /// Receives every entry in addition to the normal output.
     private var listener: (@Sendable (Event) -> Void)?
 
-    /// Writes to standard error.
+    /// Creates a logger that writes to standard error.
     ///
     /// - Parameters:
     ///   - label: Names the logger in the code; lines do not show it.
-    ///   - verbosity: What `-v` says: 0 tells what an operator must know, 1 adds what happens now
-    ///     and then, 2 and more what happens all the time.
+    ///   - verbosity: The value of `-v`: 0 for info, 1 for debug, 2 or more for trace.
     ///   - isJSON: Writes a JSON object on each line.
     public init(label: StaticString, verbosity: Int = 0, isJSON: Bool = false) {
         logLevel =
@@ -59,30 +58,30 @@ public struct Logger: Sendable {
         self.isJSON = isJSON
     }
 
-    /// Gives each line to `sink`, for tests that look at them.
+    /// Creates a logger that passes each line to `sink`, for tests.
     public init(level: Level = .trace, sink: @escaping @Sendable (String) -> Void) {
         logLevel = level
         self.sink = sink
         isJSON = false
     }
 
-    /// Writes nothing.
+    /// A logger that discards all messages.
     public static let silent = Logger(level: .critical) { _ in }
 
-    /// The same logger, whose lines `listener` hears too.
+    /// Returns a copy of the logger that also passes each entry to `listener`.
     public func heard(by listener: @escaping @Sendable (Event) -> Void) -> Logger {
         var logger = self
         logger.listener = listener
         return logger
     }
 
-    /// What each line of this logger says beside its own metadata.
+    /// Accesses the metadata that is added to every message of this logger.
     public subscript(metadataKey key: String) -> String? {
         get { metadata[key] }
         set { metadata[key] = newValue }
     }
 
-    /// Writes a line if its level is on.
+    /// Logs a message if `level` is enabled.
     @inlinable
     public func log(
         _ level: Level, _ message: @autoclosure () -> String,
@@ -105,43 +104,43 @@ public struct Logger: Sendable {
 }
 
 extension Logger {
-    /// What happens all the time.
+    /// Logs a frequent diagnostic event.
     @inlinable
     public func trace(
         _ message: @autoclosure () -> String, metadata: @autoclosure () -> Metadata = [:]
     ) { log(.trace, message(), metadata: metadata()) }
 
-    /// What happens now and then.
+    /// Logs an occasional diagnostic event.
     @inlinable
     public func debug(
         _ message: @autoclosure () -> String, metadata: @autoclosure () -> Metadata = [:]
     ) { log(.debug, message(), metadata: metadata()) }
 
-    /// What an operator wants to know.
+    /// Logs a normal event that is of interest to operators.
     @inlinable
     public func info(
         _ message: @autoclosure () -> String, metadata: @autoclosure () -> Metadata = [:]
     ) { log(.info, message(), metadata: metadata()) }
 
-    /// What an operator wants to know, though fewer lines are asked for.
+    /// Logs a normal event that should appear even when `info` is disabled.
     @inlinable
     public func notice(
         _ message: @autoclosure () -> String, metadata: @autoclosure () -> Metadata = [:]
     ) { log(.notice, message(), metadata: metadata()) }
 
-    /// What may need somebody's attention.
+    /// Logs a condition that may need an operator's attention.
     @inlinable
     public func warning(
         _ message: @autoclosure () -> String, metadata: @autoclosure () -> Metadata = [:]
     ) { log(.warning, message(), metadata: metadata()) }
 
-    /// What went wrong.
+    /// Logs a failure.
     @inlinable
     public func error(
         _ message: @autoclosure () -> String, metadata: @autoclosure () -> Metadata = [:]
     ) { log(.error, message(), metadata: metadata()) }
 
-    /// What keeps the server from its work.
+    /// Logs a failure that prevents the server from working.
     @inlinable
     public func critical(
         _ message: @autoclosure () -> String, metadata: @autoclosure () -> Metadata = [:]
