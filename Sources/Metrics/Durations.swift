@@ -1,21 +1,23 @@
-/// How many things took how long, in ranges that double: the buckets of a histogram.
+/// A latency histogram in which each bucket's upper bound is twice the previous one.
 public struct Durations: Sendable, Equatable {
-    /// The upper bound of the first range.
+    /// The upper bound of the first bucket.
     public static let shortest = Duration.microseconds(100)
-    /// How many ranges have a bound; what took longer is in none of them.
+    /// The number of buckets, excluding the overflow bucket.
     public static let ranges = 24
 
-    /// How many ended within each range; the last element is for all that took longer.
+    /// The number of samples in each bucket, not cumulative.
+    ///
+    /// The last is the overflow bucket.
     public private(set) var counts = [UInt64](repeating: 0, count: ranges + 1)
-    /// All of them.
+    /// The total number of samples.
     public private(set) var count: UInt64 = 0
-    /// Their sum, nanoseconds.
+    /// The sum of all samples, in nanoseconds.
     public private(set) var nanoseconds: UInt64 = 0
 
-    /// None yet.
+    /// Creates an empty histogram.
     public init() {}
 
-    /// Counts one that ends at this moment.
+    /// Records the time elapsed since `start`.
     public mutating func add(since start: ContinuousClock.Instant) {
         add(nanoseconds: Durations.nanoseconds(since: start))
     }
@@ -25,9 +27,9 @@ public struct Durations: Sendable, Equatable {
         return UInt64(max(0, seconds)) * 1_000_000_000 + UInt64(max(0, attoseconds / 1_000_000_000))
     }
 
-    /// Counts one.
+    /// Records one sample.
     public mutating func add(nanoseconds time: UInt64) {
-        // 1 … 100,000 ns are the first range, up to 200,000 the second
+        // Bucket 0 ends at 100 µs inclusive, bucket 1 at 200 µs, bucket 2 at 400 µs, and so on.
         let steps = (max(time, 1) - 1) / 100_000
         let range = UInt64.bitWidth - steps.leadingZeroBitCount
         counts[min(range, Durations.ranges)] += 1
@@ -35,7 +37,7 @@ public struct Durations: Sendable, Equatable {
         nanoseconds &+= time
     }
 
-    /// Counts all of another one.
+    /// Merges the samples of `other` into this histogram.
     public mutating func add(_ other: Durations) {
         for range in counts.indices { counts[range] += other.counts[range] }
         count += other.count

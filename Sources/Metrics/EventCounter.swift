@@ -4,7 +4,7 @@ import Synchronization
 ///
 /// Its label values must come from a bounded set; beyond ``limit`` new ones are not counted.
 package final class EventCounter: Sendable {
-    /// Series of one counter.
+    /// The maximum number of label combinations per counter.
     package static let limit = 1024
 
     /// Uploads to other servers that failed, by HTTP status; 0 stands for no response.

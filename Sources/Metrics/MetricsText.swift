@@ -1,4 +1,4 @@
-/// Writes what Prometheus reads: its text format 0.0.4.
+/// A writer for the Prometheus text exposition format, version 0.0.4.
 ///
 /// ```swift
 /// var text = MetricsText()
@@ -7,30 +7,30 @@
 /// }
 /// ```
 ///
-/// A metric without any value is left out: dashboards tell "unknown" from 0.
+/// A metric without samples is omitted, so that dashboards can distinguish "unknown" from 0.
 public struct MetricsText: Sendable {
-    /// The values of one metric.
+    /// The samples of one metric.
     public struct Values {
         fileprivate var text = ""
         fileprivate let name: String
 
-        /// Adds the only value, a whole number.
+        /// Adds an integer sample without labels.
         public mutating func add(_ value: some BinaryInteger) { add([:], value) }
 
-        /// Adds the only value, a number of seconds or a share.
+        /// Adds a floating-point sample without labels.
         public mutating func add(_ value: Double) { add([:], value) }
 
-        /// Adds the only histogram.
+        /// Adds a histogram without labels.
         public mutating func add(_ durations: Durations) { add([:], durations) }
 
-        /// Adds a whole number.
+        /// Adds an integer sample.
         public mutating func add(
             _ labels: KeyValuePairs<String, String>, _ value: some BinaryInteger
         ) {
             add("", Array(labels), String(value))
         }
 
-        /// Adds a number of seconds or a share.
+        /// Adds a floating-point sample.
         public mutating func add(
             _ labels: KeyValuePairs<String, String>, _ value: Double
         ) {
@@ -96,23 +96,23 @@ public struct MetricsText: Sendable {
         }
     }
 
-    /// All that was written.
+    /// The output so far.
     public private(set) var text = ""
 
-    /// No metrics yet.
+    /// Creates an empty writer.
     public init() {}
 
-    /// Writes a metric that goes up and down.
+    /// Writes a gauge, whose samples `body` adds.
     public mutating func gauge(_ name: String, _ help: String, _ body: (inout Values) -> Void) {
         write(name, "gauge", help, body)
     }
 
-    /// Writes a metric that only grows, from the start of the process on.
+    /// Writes a counter, whose samples `body` adds.
     public mutating func counter(_ name: String, _ help: String, _ body: (inout Values) -> Void) {
         write(name, "counter", help, body)
     }
 
-    /// Writes a metric of durations.
+    /// Writes a histogram, whose samples `body` adds.
     public mutating func histogram(
         _ name: String, _ help: String, _ body: (inout Values) -> Void
     ) {

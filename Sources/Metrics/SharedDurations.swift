@@ -1,24 +1,24 @@
 import Synchronization
 
-/// Durations that several threads count, seldom enough that one lock will do.
+/// A thread-safe latency histogram, for events that are rare enough to share one lock.
 public final class SharedDurations: Sendable {
     private let state = Mutex(Durations())
 
-    /// None yet.
+    /// Creates an empty histogram.
     public init() {}
 
-    /// What was counted so far.
+    /// A snapshot of the histogram.
     public var value: Durations { state.withLock { $0 } }
 
-    /// Counts one.
+    /// Records one sample.
     public func add(nanoseconds time: UInt64) { state.withLock { $0.add(nanoseconds: time) } }
 
-    /// Counts one that ends at this moment.
+    /// Records the time elapsed since `start`.
     public func add(since start: ContinuousClock.Instant) {
         add(nanoseconds: Durations.nanoseconds(since: start))
     }
 
-    /// Carries out `work` and counts how long it took, whether it fails or not.
+    /// Runs `work` and records its duration, even if it throws.
     public func measure<R, Failure>(_ work: () throws(Failure) -> R) throws(Failure) -> R {
         let start = ContinuousClock.now
         defer { add(since: start) }
