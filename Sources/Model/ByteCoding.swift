@@ -1,13 +1,14 @@
-/// Writes numbers big-endian and texts with their length in front: the records that masters keep
-/// and send.
+/// Encodes the binary records that masters store and exchange.
+///
+/// Integers are big-endian, and strings have a 16-bit length prefix.
 public struct ByteWriter: Sendable {
-    /// What was written.
+    /// The encoded bytes.
     public private(set) var bytes: [UInt8] = []
 
-    /// An empty one.
+    /// Creates an empty writer.
     public init() {}
 
-    /// Writes a number.
+    /// Writes a big-endian integer.
     public mutating func put(_ value: some FixedWidthInteger & UnsignedInteger) {
         var shift = value.bitWidth
         while shift > 0 {
@@ -16,43 +17,46 @@ public struct ByteWriter: Sendable {
         }
     }
 
-    /// Writes a text of at most 65,535 bytes; a longer one is cut.
+    /// Writes a length-prefixed string, truncated to 65,535 bytes.
     public mutating func put(_ text: String) {
         let utf8 = text.utf8.prefix(Int(UInt16.max))
         put(UInt16(utf8.count))
         bytes.append(contentsOf: utf8)
     }
 
-    /// Writes bytes as they are.
+    /// Writes bytes without a length prefix.
     public mutating func put(raw value: [UInt8]) { bytes.append(contentsOf: value) }
 }
 
-/// What is thrown for bytes that are not as expected; each kind of record has its own.
+/// Creates the errors of a ``ByteReader``, so that each record format can have its own error type.
 public protocol ByteFaults: Sendable {
-    /// The errors.
+    /// The error type.
     associatedtype Failure: Error
-    /// `wanted` bytes more are wanted at `position`, there are `length` in all.
+    /// Returns the error for a read of `wanted` bytes at `position` that exceeds the input's
+    /// `length`.
     func truncated(at position: Int, wanted: Int, length: Int) -> Failure
-    /// What is there ends at `position`, there are `length` bytes in all.
+    /// Returns the error for a record that ends at `position`, before the input's `length`.
     func trailing(at position: Int, length: Int) -> Failure
-    /// The text at `position` is not UTF-8.
+    /// Returns the error for a string at `position` that is not valid UTF-8.
     func notText(at position: Int) -> Failure
 }
 
-/// Reads what ``ByteWriter`` wrote; every failure is an error, whatever the bytes are.
+/// Decodes the output of ``ByteWriter``.
+///
+/// Malformed input throws an error and never traps.
 public struct ByteReader<Faults: ByteFaults>: Sendable {
-    /// What to throw.
+    /// The factory for decoding errors.
     public let faults: Faults
     private let bytes: [UInt8]
     private var position = 0
 
-    /// A reader from the first byte on.
+    /// Creates a reader positioned at the first byte.
     public init(_ bytes: [UInt8], faults: Faults) {
         self.bytes = bytes
         self.faults = faults
     }
 
-    /// Reads a number.
+    /// Reads a big-endian integer.
     public mutating func integer<I: FixedWidthInteger & UnsignedInteger>(
         _ type: I.Type = I.self
     ) throws(Faults.Failure) -> I {
@@ -61,7 +65,7 @@ public struct ByteReader<Faults: ByteFaults>: Sendable {
         return value
     }
 
-    /// Reads a text.
+    /// Reads a length-prefixed string.
     public mutating func text() throws(Faults.Failure) -> String {
         let count = Int(try integer(UInt16.self))
         let start = position
@@ -71,7 +75,7 @@ public struct ByteReader<Faults: ByteFaults>: Sendable {
         return text
     }
 
-    /// Reads so many bytes.
+    /// Reads `count` raw bytes.
     public mutating func take(_ count: Int) throws(Faults.Failure) -> ArraySlice<UInt8> {
         guard bytes.count - position >= count else {
             throw faults.truncated(at: position, wanted: count, length: bytes.count)
@@ -80,7 +84,7 @@ public struct ByteReader<Faults: ByteFaults>: Sendable {
         return bytes[position..<position + count]
     }
 
-    /// Nothing may be left.
+    /// Throws if any input is left unread.
     public func end() throws(Faults.Failure) {
         guard position == bytes.count else {
             throw faults.trailing(at: position, length: bytes.count)

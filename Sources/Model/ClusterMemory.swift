@@ -1,13 +1,15 @@
-/// What a volume server remembers of its cluster from one start to the next.
+/// The cluster identity and master addresses that a volume server persists across restarts.
 public struct ClusterMemory: Sendable, Hashable {
-    /// Addresses of masters it heard of.
+    /// The addresses of the known masters.
     public var masters: [String]
-    /// The cluster it belongs to; empty before it joined one that has an id.
+    /// The cluster id, or an empty string until the server has joined a cluster that has one.
     public var topologyID: String
-    /// The newest epoch of that cluster; masters of an older one were left behind when it was recovered.
+    /// The highest cluster epoch seen.
+    ///
+    /// A master with a lower epoch predates a cluster recovery.
     public var epoch: UInt64
 
-    /// A memory.
+    /// Creates a value, which by default describes a server that has not joined a cluster.
     public init(masters: [String] = [], topologyID: String = "", epoch: UInt64 = 0) {
         self.masters = masters
         self.topologyID = topologyID

@@ -1,6 +1,7 @@
-/// The reports of a volume server's directories that a master acts on.
+/// Builds and classifies the messages in which a volume server reports directory problems.
 ///
-/// Heartbeats carry them as text, so the phrases that identify them are protocol, and are written and read only here.
+/// Heartbeats carry them as text, and the master acts on key phrases. Those phrases are therefore
+/// part of the protocol, and must be written and matched only here.
 package enum DirectoryProblem {
     private static let unusablePrefix = "not used"
     private static let notServed = "not served"
@@ -31,15 +32,15 @@ package enum DirectoryProblem {
             + "\(path)/\(DirectoryRecord.missingListName)"
     }
 
-    /// Whether a report means that a place may have files which the master cannot see.
+    /// Returns whether `report` means that `place` may contain files the master cannot see.
     package static func hidesContent(_ report: String, at place: String) -> Bool {
         report.hasPrefix(unusablePrefix) || report.contains(notServed)
             || report.contains(unavailable)
-            // The first release says this of a volume that it cannot open.
+            // Release 0.1 uses this phrase for a volume that it cannot open.
             || report.contains("cannot be used") && ProblemPlace.isVolumes(place)
     }
 
-    /// A report without its last part, if that is the list of ``missing(volumes:in:)``.
+    /// Returns `report` without a trailing ``missing(volumes:in:)`` message.
     package static func withoutMissingVolumes(_ report: String) -> String {
         guard report.hasSuffix(DirectoryRecord.missingListName) else { return report }
         return report.split(separator: separator).dropLast(2).joined(separator: separator)

@@ -1,14 +1,15 @@
-/// What a data directory held when it was last seen.
+/// The last known contents of a data directory.
 ///
-/// Kept outside that directory, so that its absence can be told from a first start.
+/// The record is stored outside the directory, so that a lost disk can be distinguished from a
+/// first start.
 package struct DirectoryRecord: Sendable, Equatable {
     /// A volume of the directory.
     package struct Volume: Sendable, Equatable {
         package var id: VolumeID
         package var collection: String
-        /// How many replicas it should have.
+        /// The configured number of replicas.
         package var replicas: Int
-        /// Its time to live; 0 for none.
+        /// The TTL, or 0 for none.
         package var ttlSeconds: UInt64
 
         package init(id: VolumeID, collection: String, replicas: Int = 1, ttlSeconds: UInt64 = 0) {
@@ -25,19 +26,23 @@ package struct DirectoryRecord: Sendable, Equatable {
         }
     }
 
-    /// The file in which a directory lists the volumes that it lacks; heartbeats name it while it does.
+    /// The name of the file that lists a directory's missing volumes.
+    ///
+    /// Heartbeats mention this name while volumes are missing.
     package static let missingListName = "missing-volumes"
-    /// The largest text that is read: 64 bytes for each volume that a cluster may have.
+    /// The maximum size of the stored form: 64 bytes for each volume that a cluster may have.
     package static let textLimit = 128 << 20
 
-    /// The content of its `vol_dir.uuid`.
+    /// The content of the directory's `vol_dir.uuid`.
     package var id: String
-    /// When the record was made, in unix seconds; of two records of a path the later one counts.
+    /// The Unix time at which the record was made.
+    ///
+    /// The newest record of a path wins.
     package var time: UInt64
     package var path: String
-    /// The address of its server; empty in that server's own files.
+    /// The address of the volume server; empty in that server's own files.
     package var server = ""
-    /// Ids of earlier directories at this path whose loss has been handled, each with `@` and its ``time``.
+    /// Earlier directories at this path whose loss has been handled, each as `id@time`.
     package var replaced: [String] = []
     /// Ascending by id.
     package var volumes: [Volume]

@@ -2,10 +2,8 @@
 ///
 /// `String` treats canonically equivalent text as equal, such as `é` and `e` with a combining accent.
 package struct ExactName: Sendable, Hashable, Comparable {
-    /// The name.
     package let text: String
 
-    /// Wraps a name.
     package init(_ text: String) { self.text = text }
 
     /// Whether both have the same bytes.

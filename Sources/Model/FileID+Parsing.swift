@@ -17,7 +17,7 @@ extension FileID {
         self.cookie = cookie
     }
 
-    /// Where the comma of a file id is: one byte, or three when written `%2C`.
+    /// Returns the byte range of the first `,` or `%2C`.
     public static func comma(in bytes: Span<UInt8>) -> Range<Int>? {
         for i in bytes.indices {
             if bytes[i] == 0x2c { return i..<i + 1 }
@@ -30,7 +30,8 @@ extension FileID {
         return nil
     }
 
-    /// A decimal volume number: leading zeros allowed, the value cut to 32 bits as clients expect.
+    /// Parses a decimal volume id, allowing leading zeros and truncating to 32 bits as clients
+    /// expect.
     public static func parseVolume(_ bytes: Span<UInt8>) throws(FileIDError) -> VolumeID {
         guard let value = decimal(bytes) else {
             throw .volume(String(decoding: bytes.extracting(0..<Swift.min(bytes.count, 64))))
@@ -38,7 +39,7 @@ extension FileID {
         return VolumeID(truncatingIfNeeded: value)
     }
 
-    /// Hexadecimal key and cookie with an optional decimal `_delta`.
+    /// Parses a hexadecimal key and cookie with an optional decimal `_delta`.
     ///
     /// 9 to 24 digits, of which the last eight are the cookie. The delta is added to the key; a sum
     /// past 64 bits is refused rather than wrapped onto another file.
@@ -75,14 +76,14 @@ extension FileID {
 
     /// The value of a hexadecimal digit of either case.
     static func hexValue(_ byte: UInt8) -> UInt8? {
-        // Cookies are random: a branch between digits and letters would be guessed wrong half of the time.
-        // Bit n says whether the byte n behind "0" is one of either.
+        // Cookies are random, so a branch on digit versus letter would often be mispredicted. Bit n
+        // of the mask is set if the byte "0" + n is a hexadecimal digit.
         let digits: UInt64 = 0x007e_0000_007e_03ff
         guard digits >> (byte &- 0x30) & 1 == 1 else { return nil }
         return byte & 15 &+ 9 &* (byte >> 6)
     }
 
-    /// A non-empty run of decimal digits that fits 64 bits.
+    /// Parses a non-empty run of decimal digits that fits in 64 bits.
     static func decimal(_ bytes: Span<UInt8>) -> UInt64? {
         guard !bytes.isEmpty else { return nil }
         var value: UInt64 = 0
@@ -98,7 +99,7 @@ extension FileID {
 }
 
 extension String {
-    /// Decodes UTF-8, replacing what is not.
+    /// Decodes UTF-8, replacing invalid sequences with U+FFFD.
     init(decoding bytes: Span<UInt8>) {
         self = unsafe bytes.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
     }

@@ -1,7 +1,9 @@
 /// The number of a volume; 0 is not used.
 public typealias VolumeID = UInt32
 
-/// The key of a needle inside the cluster: assigned by the master, never twice.
+/// The key of a needle (a stored file).
+///
+/// The master never assigns the same key twice.
 public typealias NeedleKey = UInt64
 
 /// Names one stored file: `<volume>,<key hex><cookie, 8 hex digits>`, `3,01637037d6`.
@@ -24,7 +26,7 @@ public struct FileID: Sendable, Hashable {
         self.cookie = cookie
     }
 
-    /// The key and cookie as one hexadecimal text: key in whole bytes without leading zero bytes.
+    /// The key and cookie in hexadecimal, without the key's leading zero bytes.
     public var keyAndCookie: String {
         var digits: [UInt8] = []
         digits.reserveCapacity(24)
@@ -53,7 +55,7 @@ extension FileID: CustomStringConvertible {
     public var description: String { "\(volume),\(keyAndCookie)" }
 }
 
-/// Why a text is not a file id.
+/// An error from parsing a file id.
 public enum FileIDError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The volume part is not a decimal number.
     case volume(String)
@@ -62,7 +64,7 @@ public enum FileIDError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The `_delta` part is not a decimal number.
     case delta(String)
 
-    /// The message as clients know it.
+    /// The error message, in the wording that clients expect.
     public var description: String {
         switch self {
         case .volume(let text): "strconv.ParseUint: parsing \"\(text)\": invalid syntax"

@@ -1,31 +1,31 @@
-/// An address taken apart.
+/// A network address, split into host and port.
 public struct HostPort: Sendable, Hashable, CustomStringConvertible {
-    /// A name or a number, without brackets.
+    /// A host name or IP address, without brackets.
     public var host: String
-    /// 1 to 65535.
+    /// The port, from 1 to 65535.
     public var port: Int
 
-    /// An address of these parts.
+    /// Creates an address without validating it.
     public init(host: String, port: Int) {
         self.host = host
         self.port = port
     }
 
-    /// Reads `host:port`; an IPv6 host may stand in brackets.
+    /// Parses `host:port`, or returns `nil`.
     ///
-    /// `nil` for everything else.
+    /// An IPv6 host may be enclosed in brackets.
     public init?(_ text: some StringProtocol) {
         guard let colon = text.lastIndex(of: ":"),
             let port = HostPort.port(text[text.index(after: colon)...])
         else { return nil }
         var host = text[..<colon]
         if host.hasPrefix("["), host.hasSuffix("]") { host = host.dropFirst().dropLast() }
-        // an IPv6 address has two colons at least; with one it is `host:port:port`
+        // An IPv6 address has at least two colons, so a host with exactly one is malformed.
         guard !host.isEmpty, host.utf8.count(where: { $0 == 0x3a }) != 1 else { return nil }
         self.init(host: String(host), port: port)
     }
 
-    /// A port from 1 to 65535, in digits.
+    /// Parses a decimal port from 1 to 65535.
     static func port(_ text: some StringProtocol) -> Int? {
         guard text.utf8.allSatisfy({ $0 >= 0x30 && $0 <= 0x39 }), let port = Int(text),
             (1...65535).contains(port)
@@ -33,22 +33,22 @@ public struct HostPort: Sendable, Hashable, CustomStringConvertible {
         return port
     }
 
-    /// `host:port`, v6 numbers in brackets.
+    /// The address as `host:port`, with an IPv6 host in brackets.
     public var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 
-    /// Whether a host means the machine that says it.
+    /// Returns whether `host` is a loopback name or address.
     public static func isLoopback(_ host: String) -> Bool {
         let bare = host.lowercased()
         return bare == "localhost" || bare == "::1" || bare.hasSuffix(".localhost")
             || bare.hasPrefix("127.") || bare.hasPrefix("::ffff:127.")
     }
 
-    /// Whether a host means any address, so none in particular.
+    /// Returns whether `host` is a wildcard address, such as `0.0.0.0`.
     public static func isUnspecified(_ host: String) -> Bool {
         ["", "0.0.0.0", "::", "*", "::ffff:0.0.0.0"].contains(host)
     }
 
-    /// Whether an address means nothing, or something else, on other machines.
+    /// Returns whether `address` is unusable from other machines: loopback, wildcard or malformed.
     public static func isOnlyHere(_ address: String) -> Bool {
         guard let parts = HostPort(address) else { return true }
         return isLoopback(parts.host) || isUnspecified(parts.host)

@@ -1,18 +1,19 @@
-/// Reads the messages of SeaweedFS and of earlier releases, where they have no status or field for a condition.
+/// Classifies messages from SeaweedFS and earlier releases that have no structured error code.
 ///
-/// No other code may decide by the wording of a message.
+/// No other code may branch on the wording of a message.
 package enum LegacyError {
-    /// What a server in compatibility mode answers while it coordinates a change of the same file.
+    /// The response of a server in compatibility mode while it coordinates a change of the same
+    /// file.
     package static let concurrentChange =
         "the file is being changed through another server, try again"
-    /// SeaweedFS's answer to a delete with the wrong cookie.
+    /// SeaweedFS's response to a delete with the wrong cookie.
     package static let wrongCookie = "File Random Cookie does not match."
 
     package static func isConcurrentChange(_ text: String) -> Bool { text == concurrentChange }
 
     package static func isWrongCookie(_ text: String) -> Bool { text.contains(wrongCookie) }
 
-    /// Whether a replica that answered a change with 500 has changed nothing.
+    /// Whether a replica's 500 response means that it did not apply the change.
     package static func isRefusedChange(_ text: String) -> Bool {
         ["mismatching cookie", "read only", "not found"].contains(where: text.contains)
     }
@@ -33,13 +34,15 @@ package enum LegacyError {
         ["warming up", "temporarily unavailable"].contains(where: text.contains)
     }
 
-    /// Whether a replica is read-only because it was marked; SeaweedFS gives no reason, and marks volumes routinely.
+    /// Whether a replica was explicitly marked read-only.
+    ///
+    /// SeaweedFS gives no reason and marks volumes routinely, so its reports count as marks.
     package static func isReadOnlyMark(_ reason: String) -> Bool {
         reason.hasPrefix("marked read") || reason.hasSuffix(" sets readOnly")
             || reason == "reported read only by its server"
     }
 
-    /// Whether a job of a master of 0.2 only waits for its turn.
+    /// Whether a status message from a master of release 0.2 means that the job is queued.
     package static func isQueuedJob(_ text: String) -> Bool {
         ["busy with other", "another job"].contains(where: text.contains)
     }

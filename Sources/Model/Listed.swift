@@ -1,5 +1,5 @@
 extension Collection {
-    /// The first of them as part of a sentence: `1, 2, 3 and 4 more`.
+    /// Formats up to `most` elements for a message, as in `1, 2, 3 and 4 more`.
     public func listed(_ most: Int = 20, separator: String = ", ") -> String {
         let names = prefix(most).map { "\($0)" }.joined(separator: separator)
         let rest = count - most

@@ -6,12 +6,12 @@ public struct MetricsGateway: Sendable, Hashable {
     public let intervalSeconds: Int
     /// Whether it is reached by HTTPS.
     package let isSecure: Bool
-    /// What stands before `/metrics` in its URLs; empty, or begins with a slash.
+    /// The URL path prefix before `/metrics`, which is empty or starts with a slash.
     package let path: String
 
-    /// A gateway at `[http[s]://]host[:port][/path]`.
+    /// Parses a gateway address of the form `[http[s]://]host[:port][/path]`.
     ///
-    /// `nil` for anything else, or when the interval is not from 1 to 86,400.
+    /// Returns `nil` if the address is invalid or the interval is outside 1 to 86,400.
     public init?(address: String, intervalSeconds: Int) {
         let scheme = ["http://", "https://"].first { address.lowercased().hasPrefix($0) } ?? ""
         var rest = address.dropFirst(scheme.count)
@@ -28,6 +28,6 @@ public struct MetricsGateway: Sendable, Hashable {
         path = String(rest.dropFirst(host.count))
     }
 
-    /// The form in which masters announce it.
+    /// The gateway's address as masters announce it.
     package var url: String { (isSecure ? "https://" : "") + address + path }
 }

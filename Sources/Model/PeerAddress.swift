@@ -1,28 +1,30 @@
-/// Where a master or volume server is: `host:port`, or `host:port.grpcPort`.
+/// The address of a master or volume server: `host:port` or `host:port.grpcPort`.
 ///
-/// The gRPC port is the port + 10000 unless it is given. Two addresses are equal when host and port
-/// are: the gRPC port is no part of who a server is.
+/// The gRPC port defaults to the HTTP port + 10000. It is not part of a server's identity, so
+/// equality compares only host and HTTP port.
 public struct PeerAddress: Sendable, Hashable, CustomStringConvertible {
-    /// What is added to a port for the gRPC port.
+    /// The offset from the HTTP port to the default gRPC port.
     public static let grpcOffset = 10_000
 
-    /// Name or number of the host; an IPv6 address without its brackets.
+    /// The host name or IP address, without brackets.
     public let host: String
     /// Port of the HTTP service.
     public let port: Int
     /// Port of the gRPC service.
     public let grpcPort: Int
 
-    /// An address; `grpcPort` 0 is `port` + 10000.
+    /// Creates an address.
+    ///
+    /// A `grpcPort` of 0 selects the default.
     public init(host: String, port: Int, grpcPort: Int = 0) {
         self.host = host
         self.port = port
         self.grpcPort = grpcPort > 0 ? grpcPort : port + PeerAddress.grpcOffset
     }
 
-    /// Reads `host:port` or `host:port.grpcPort`; an IPv6 host may stand in brackets.
+    /// Parses `host:port` or `host:port.grpcPort`; an IPv6 host may be enclosed in brackets.
     ///
-    /// `nil` when it is neither, or a port is not between 1 and 65535.
+    /// Returns `nil` for any other form, or if a port is outside 1 to 65535.
     public init?(_ text: String) {
         let ports = text.lastIndex(of: ":").map { text[$0...] } ?? ""
         let end = ports.firstIndex(of: ".") ?? text.endIndex
@@ -35,16 +37,16 @@ public struct PeerAddress: Sendable, Hashable, CustomStringConvertible {
         self.init(host: address.host, port: address.port, grpcPort: grpcPort)
     }
 
-    /// `host:port`, as HTTP clients use it and as servers are compared.
+    /// The HTTP address, `host:port`, which also identifies the server.
     public var http: String { "\(HostPort(host: host, port: port))" }
 
-    /// `host:grpcPort`.
+    /// The gRPC address, `host:grpcPort`.
     public var grpc: String { "\(HostPort(host: host, port: grpcPort))" }
 
-    /// `host:port.grpcPort`: leaders and filers are named like this.
+    /// The form `host:port.grpcPort`, used for the addresses of leaders and filers.
     public var long: String { "\(http).\(grpcPort)" }
 
-    /// `host:port`, and the gRPC port when it is not the usual one.
+    /// `host:port`, followed by the gRPC port if it is not the default.
     public var description: String {
         grpcPort == port + PeerAddress.grpcOffset ? http : long
     }
@@ -54,7 +56,7 @@ public struct PeerAddress: Sendable, Hashable, CustomStringConvertible {
         one.port == other.port && one.host == other.host
     }
 
-    /// Hashes what ``==(_:_:)`` compares.
+    /// Hashes the host and the HTTP port.
     public func hash(into hasher: inout Hasher) {
         hasher.combine(host)
         hasher.combine(port)

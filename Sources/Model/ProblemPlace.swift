@@ -1,15 +1,17 @@
-/// The names under which a volume server reports problems: that of a directory, or one for the volumes in it.
+/// The keys under which a volume server reports problems with the contents of a directory.
+///
+/// A problem with the directory itself uses the directory's name as its key.
 public enum ProblemPlace {
-    /// What stands for the volumes in a directory: the directory itself may be in order.
+    /// Returns the key for problems with volumes in `directory`, which may itself be healthy.
     public static func volumes(in directory: String) -> String { "volumes in \(directory)" }
 
-    /// Whether a name is one of ``volumes(in:)``.
+    /// Returns whether `place` was created by ``volumes(in:)``.
     public static func isVolumes(_ place: String) -> Bool { place.hasPrefix(volumes(in: "")) }
 
-    /// What stands for the second copies of volumes in a directory.
+    /// Returns the key for duplicate volumes in `directory`.
     package static func duplicates(in directory: String) -> String { "duplicates in \(directory)" }
 
-    /// Whether a name is one of ``duplicates(in:)``.
+    /// Returns whether `place` was created by ``duplicates(in:)``.
     package static func isDuplicates(_ place: String) -> Bool {
         place.hasPrefix(duplicates(in: ""))
     }

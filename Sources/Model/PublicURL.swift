@@ -1,12 +1,12 @@
-/// Where clients reach a volume server: `host:port`, or a URL that its files lie below.
+/// The base URL at which clients reach a volume server.
 ///
-/// `https://files.example.org/weed01`, `//cdn.example.org` and `/files`, a path on the host that sends
-/// clients there, are taken as well.
+/// The accepted forms are `host:port`, `https://files.example.org/weed01`, `//cdn.example.org`, and
+/// `/files`, which is relative to the host that redirects the client.
 public struct PublicURL: Sendable, Hashable {
-    /// What stands before the path of a file.
+    /// The prefix of every file URL, without a trailing slash.
     private let base: String
 
-    /// Reads an address; `nil` when clients could not be sent there.
+    /// Parses an address; returns `nil` if it is not a usable base URL.
     public init?(_ text: String) {
         guard !text.utf8.contains(where: { $0 <= 0x20 || $0 == 0x7f || $0 == 0x3f || $0 == 0x23 })
         else { return nil }
@@ -25,7 +25,7 @@ public struct PublicURL: Sendable, Hashable {
         base = PublicURL.escaped(String(address))
     }
 
-    /// An IPv6 address that stands without its brackets, with or without a port, gets them.
+    /// Adds brackets to a bare IPv6 address, which may be followed by a port.
     private static func bracketed(_ host: Substring) -> String {
         guard !host.hasPrefix("["), host.utf8.count(where: { $0 == 0x3a }) > 1 else {
             return String(host)
@@ -36,14 +36,16 @@ public struct PublicURL: Sendable, Hashable {
         return "\(address)"
     }
 
-    /// The URL of a path, which begins with a slash, and a query without its question mark; both as they
-    /// came in a request.
+    /// Returns the URL for the raw `path` (with a leading slash) and `query` (without `?`) of a
+    /// request.
     public func url(path: String, query: String = "") -> String {
         base + PublicURL.escaped(query.isEmpty ? path : "\(path)?\(query)")
     }
 
-    /// A part of a URL with escapes for all that cannot stand in one: a browser takes a backslash for a
-    /// slash, and so might go to another host.
+    /// Percent-encodes the bytes that are not allowed in a URL.
+    ///
+    /// This includes the backslash, which browsers treat as a slash and could follow to another
+    /// host.
     public static func escaped(_ text: String) -> String {
         func isAllowed(_ byte: UInt8) -> Bool {
             switch byte {

@@ -1,6 +1,6 @@
-/// Numbers as people read them.
+/// Human-readable formatting of sizes, durations and counts.
 public enum Quantity {
-    /// Bytes with a unit.
+    /// Formats a byte count with a decimal unit, as in `1.5 GB`.
     public static func size(_ bytes: UInt64) -> String {
         var (value, unit) = (Double(bytes), "bytes")
         for next in ["kB", "MB", "GB", "TB", "PB"] where value >= 1000 {
@@ -11,7 +11,7 @@ public enum Quantity {
         return value >= 100 ? "\(tenths / 10) \(unit)" : "\(tenths / 10).\(tenths % 10) \(unit)"
     }
 
-    /// A time in its largest unit.
+    /// Formats a duration in a single unit, as in `90 s` or `3 h`.
     public static func time(_ seconds: Int64) -> String {
         switch seconds {
         case ..<120: "\(seconds) s"
@@ -21,7 +21,9 @@ public enum Quantity {
         }
     }
 
-    /// A number of things: `1 volume`, `2 volumes`; `many` is for words that take more than an s.
+    /// Formats a count with its noun, as in `2 volumes`.
+    ///
+    /// Pass `many` for an irregular plural.
     public static func count(
         _ number: some BinaryInteger, _ one: String, _ many: String? = nil
     ) -> String {

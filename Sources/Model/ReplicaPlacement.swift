@@ -1,17 +1,19 @@
-/// Where the copies of a volume go, written `xyz`: x in other data centers, y in other racks, z on
-/// other servers of the same rack.
+/// The replication setting of a volume, written as three digits `xyz`.
+///
+/// Besides the first replica, there are x in other data centers, y in other racks, and z on other
+/// servers of the same rack.
 public struct ReplicaPlacement: Sendable, Hashable {
-    /// Copies in other data centers.
+    /// The number of replicas in other data centers.
     public let otherDataCenters: UInt8
-    /// Copies in other racks of the same data center.
+    /// The number of replicas in other racks of the same data center.
     public let otherRacks: UInt8
-    /// Copies on other servers of the same rack.
+    /// The number of replicas on other servers of the same rack.
     public let sameRack: UInt8
 
-    /// One copy, `000`.
+    /// A single replica, `000`.
     public static let single = ReplicaPlacement(stored: 0)
 
-    /// The byte of the superblock: x·100 + y·10 + z.
+    /// Decodes the byte stored in the superblock: x·100 + y·10 + z.
     public init(stored byte: UInt8) {
         otherDataCenters = byte / 100
         otherRacks = byte / 10 % 10
@@ -28,17 +30,17 @@ public struct ReplicaPlacement: Sendable, Hashable {
         self.init(stored: byte)
     }
 
-    /// The byte of the superblock.
+    /// The byte stored in the superblock.
     public var stored: UInt8 { otherDataCenters * 100 + otherRacks * 10 + sameRack }
 
-    /// How many copies there are in all.
+    /// The total number of replicas.
     public var copies: Int { 1 + Int(otherDataCenters) + Int(otherRacks) + Int(sameRack) }
 }
 
 extension ReplicaPlacement {
-    /// Whether copies in these data centers and racks can be all or some of those of a volume.
+    /// Returns whether replicas at `places` form a valid complete or partial placement.
     ///
-    /// One of them is the first copy, the digits count the others as they lie from there.
+    /// The digits are relative to a first replica, so each location is tried in that role.
     public func allows(_ places: [(dataCenter: String, rack: String)]) -> Bool {
         places.contains { main in
             let center = places.filter { $0.dataCenter == main.dataCenter }.map(\.rack)
@@ -56,11 +58,11 @@ extension ReplicaPlacement: CustomStringConvertible {
     public var description: String { "\(otherDataCenters)\(otherRacks)\(sameRack)" }
 }
 
-/// A text that is no replica placement.
+/// An error from parsing a replication setting.
 public struct ReplicaPlacementError: Error, Equatable, Sendable, CustomStringConvertible {
-    /// What was given.
+    /// The invalid input.
     public let text: String
 
-    /// The message as clients know it.
+    /// The error message, in the wording that clients expect.
     public var description: String { "unexpected replication type: \(text)" }
 }

@@ -1,5 +1,5 @@
 extension String {
-    /// As one word of a suggested command, which a shell takes for this text.
+    /// The string quoted as a single shell word, for use in suggested commands.
     package var shellWord: String {
         let isPlain = unicodeScalars.allSatisfy {
             $0.properties.isAlphabetic || "0123456789/.,:_-+@".unicodeScalars.contains($0)

@@ -1,8 +1,9 @@
 extension Sequence {
-    /// The elements in order; equal ones stay in theirs.
+    /// Returns the elements sorted with a stable sort.
     ///
-    /// Takes the place of the standard library's method wherever this module is imported. That one has
-    /// its whole algorithm compiled anew for each call, which is a sixth of the time to build the master.
+    /// This shadows the standard library's method wherever `Model` is imported. The compiler
+    /// specializes the standard sort at each call site, which costs a sixth of the master's build
+    /// time.
     @inlinable
     public func sorted(by isBefore: (Element, Element) -> Bool) -> [Element] {
         let elements = Array(self)

@@ -44,28 +44,30 @@ public struct TimeToLive: Sendable, Hashable {
         }
     }
 
-    /// How many units; 0 means no time to live.
+    /// The number of units, or 0 for no TTL.
     public let count: UInt8
     /// The unit.
     public let unit: Unit
 
-    /// Lives for ever.
+    /// No TTL: files never expire.
     public static let none = TimeToLive(stored: 0, 0)
 
-    /// The two bytes of the format.
+    /// Decodes the two stored bytes.
     ///
-    /// An unknown unit or a zero count means none.
+    /// An unknown unit or a zero count means no TTL.
     public init(stored count: UInt8, _ unit: UInt8) {
         let known = Unit(rawValue: unit) ?? .none
         self.count = known == .none ? 0 : count
         self.unit = count == 0 ? .none : known
     }
 
-    /// Parses `3m`, `90d`, `12` (minutes), "" (none), and takes the largest unit that divides it
-    /// exactly with a count below 256, else the smallest whose count is when it is rounded up.
+    /// Parses a TTL such as `3m`, `90d`, `12` (minutes) or "" (none).
     ///
-    /// Unlike the original, which reads an unknown unit as "for ever" and rounds down, an unknown unit is
-    /// refused, and so is what is longer than ``longest``: no file goes before its time.
+    /// The result uses the largest unit that represents the value exactly with a count below 256.
+    /// If there is none, the value is rounded up in the smallest unit that fits.
+    ///
+    /// SeaweedFS rounds down and treats an unknown unit as no TTL. This parser rejects unknown
+    /// units and values above ``longest``, and never lets a file expire early.
     public init(parsing text: String) throws(TimeToLiveError) {
         guard let last = text.unicodeScalars.last else {
             self = .none
@@ -86,10 +88,10 @@ public struct TimeToLive: Sendable, Hashable {
         self = TimeToLive(minutes: minutes)
     }
 
-    /// The longest there is, 255 years.
+    /// The maximum TTL, 255 years.
     public static let longest = TimeToLive(stored: 255, Unit.year.rawValue)
 
-    /// The time to live for a number of minutes, by the rule of ``init(parsing:)``; ``longest`` for more.
+    /// Creates a TTL from minutes, rounded as in ``init(parsing:)`` and capped at ``longest``.
     public init(minutes: UInt64) {
         guard minutes > 0 else {
             self = .none
@@ -108,7 +110,7 @@ public struct TimeToLive: Sendable, Hashable {
         self = .longest
     }
 
-    /// Whether files live for ever.
+    /// Whether files never expire.
     public var isNone: Bool { count == 0 }
 
     /// The length in seconds; 0 for none.
@@ -120,7 +122,7 @@ extension TimeToLive: CustomStringConvertible {
     public var description: String { isNone ? "" : "\(count)\(unit.letter)" }
 }
 
-/// Why a text is not a time to live.
+/// An error from parsing a TTL.
 public enum TimeToLiveError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The count is not a number.
     case count(String)
@@ -129,7 +131,7 @@ public enum TimeToLiveError: Error, Equatable, Sendable, CustomStringConvertible
     /// Longer than ``TimeToLive/longest``.
     case tooLong(String)
 
-    /// The message as clients know it.
+    /// The error message sent to clients.
     public var description: String {
         switch self {
         case .count(let text): "strconv.Atoi: parsing \"\(text)\": invalid syntax"

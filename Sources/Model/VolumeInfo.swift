@@ -1,10 +1,10 @@
-/// What a volume server says of one volume, to the master and on its status page.
+/// The state of a volume, as a volume server reports it to the master and on its status page.
 public struct VolumeInfo: Sendable, Hashable {
     /// The volume's number.
     public var id: VolumeID
     /// The collection; empty for the default one.
     public var collection: String
-    /// Where copies go.
+    /// The replication setting.
     public var replication: ReplicaPlacement
     /// The time to live of its files.
     public var ttl: TimeToLive
@@ -22,18 +22,18 @@ public struct VolumeInfo: Sendable, Hashable {
     public var deletedByteCount: UInt64
     /// Largest needle key in the volume.
     public var maxKey: NeedleKey
-    /// When it was last written, unix seconds.
+    /// The Unix time of the last write.
     public var modifiedAtSecond: Int64
     /// Format version, 1 to 3.
     public var version: UInt8
-    /// How often it was compacted.
+    /// The number of times the volume has been compacted.
     public var compactRevision: UInt16
-    /// Why it takes no writes; `nil` when it does.
+    /// The reason the volume is read-only, or `nil` if it is writable.
     public var readOnlyReason: String?
-    /// Whether deletes are taken although writes are not.
+    /// Whether the volume accepts deletes while it is read-only.
     public var readOnlyCanDelete: Bool
 
-    /// An empty, writable volume.
+    /// Creates a value whose defaults describe an empty, writable volume.
     public init(
         id: VolumeID, collection: String = "", replication: ReplicaPlacement = .single,
         ttl: TimeToLive = .none, diskType: String = "", diskID: UInt32 = 0, size: UInt64 = 8,
@@ -59,10 +59,10 @@ public struct VolumeInfo: Sendable, Hashable {
         self.readOnlyCanDelete = readOnlyCanDelete
     }
 
-    /// Whether it takes no writes.
+    /// Whether the volume rejects writes.
     public var isReadOnly: Bool { readOnlyReason != nil }
 
-    /// Files that can be read.
+    /// The number of live files.
     public var files: UInt64 { fileCount - min(deleteCount, fileCount) }
 
     /// Bytes of replaced and deleted needles as a share of all bytes, 0 to 1.

@@ -11,8 +11,9 @@ public struct VolumeName: Sendable, Hashable, CustomStringConvertible {
         self.id = id
     }
 
-    /// Takes a file's base name (without extension) apart at the **last** underscore; a name that
-    /// starts with it has no collection to name and is refused, as is a number with zeros in front.
+    /// Parses a file name without its extension, splitting at the last underscore.
+    ///
+    /// Returns `nil` if nothing precedes that underscore, or if the id is not a canonical decimal.
     public init?(baseName: String) {
         let digits: Substring
         if let underscore = baseName.utf8.lastIndex(of: UInt8(ascii: "_")) {
@@ -23,7 +24,7 @@ public struct VolumeName: Sendable, Hashable, CustomStringConvertible {
             collection = ""
             digits = baseName[...]
         }
-        // as it is written: `007` names no file of volume 7
+        // The id must round-trip: a file named `007` does not belong to volume 7.
         guard let id = VolumeID(digits), "\(id)" == digits else { return nil }
         self.id = id
     }
