@@ -1,9 +1,9 @@
-/// Bytes as text, 6 bits a letter (RFC 4648).
+/// Base64 encoding and decoding (RFC 4648).
 public enum Base64 {
     private static let alphabet = Array(
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
 
-    /// With padding, the standard alphabet.
+    /// Encodes with the standard alphabet and padding.
     public static func encode(_ bytes: some Sequence<UInt8>) -> String {
         var text: [UInt8] = []
         var bits: UInt32 = 0
@@ -27,7 +27,7 @@ public enum Base64 {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// The URL alphabet without padding.
+    /// Encodes with the URL-safe alphabet, without padding.
     public static func encodeURL(_ bytes: [UInt8]) -> String {
         String(
             encode(bytes).compactMap { character -> Character? in

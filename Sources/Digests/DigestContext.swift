@@ -1,14 +1,15 @@
 internal import COpenSSL
 internal import Synchronization
 
-/// What OpenSSL keeps of a digest while its bytes go by.
+/// A pooled OpenSSL digest context (`EVP_MD_CTX`).
 ///
-/// OpenSSL looks a function up by name whenever a context is made; one that is used again knows it. So they
-/// are kept.
+/// Creating a context requires looking up the algorithm by name, so contexts are reused.
 @safe final class DigestContext: @unchecked Sendable {
     // `@unchecked`: used by the one owner that took it out of `idle`.
 
-    /// Contexts kept for each function; each takes a few hundred bytes.
+    /// The maximum number of idle contexts per hash function.
+    ///
+    /// Each takes a few hundred bytes.
     private static let idleLimit = 64
     private static let idle = Mutex(
         [[DigestContext]](repeating: [], count: HashFunction.allCases.count))
@@ -32,7 +33,7 @@ internal import Synchronization
         guard unsafe algorithm != nil, unsafe EVP_DigestInit_ex(state, algorithm, nil) == 1 else {
             fatalError("the OpenSSL of this machine does not offer \(name)")
         }
-        // the context keeps a reference of its own
+        // The context holds its own reference to the algorithm.
         unsafe EVP_MD_free(algorithm)
         self.function = function
         unsafe self.state = state
@@ -40,14 +41,14 @@ internal import Synchronization
 
     deinit { unsafe EVP_MD_CTX_free(state) }
 
-    /// One that has seen no bytes.
+    /// Returns a reset context from the pool, or a new one.
     static func take(_ function: HashFunction) -> DigestContext {
         idle.withLock { $0[function.rawValue].popLast() } ?? DigestContext(function)
     }
 
-    /// Forgets the bytes, and keeps the context for the next digest.
+    /// Resets the context and returns it to the pool.
     func giveBack() {
-        // without a function it begins anew with the one it has
+        // Passing `nil` reinitializes the context with its current algorithm.
         guard unsafe EVP_DigestInit_ex(state, nil, nil) == 1 else { return }
         DigestContext.idle.withLock { idle in
             if idle[function.rawValue].count < DigestContext.idleLimit {
@@ -56,7 +57,6 @@ internal import Synchronization
         }
     }
 
-    /// Takes the next bytes.
     func update(_ bytes: RawSpan) {
         let status = unsafe bytes.withUnsafeBytes {
             unsafe EVP_DigestUpdate(state, $0.baseAddress, $0.count)
@@ -64,7 +64,9 @@ internal import Synchronization
         precondition(status == 1, "a digest takes any bytes")
     }
 
-    /// The digest; the context is of no use until it was given back.
+    /// Returns the digest.
+    ///
+    /// Only `giveBack()` may be called afterwards.
     func finish() -> [UInt8] {
         unsafe [UInt8](unsafeUninitializedCapacity: function.digestBytes) { buffer, count in
             let status = unsafe EVP_DigestFinal_ex(state, buffer.baseAddress, nil)
@@ -74,7 +76,9 @@ internal import Synchronization
     }
 }
 
-/// Whether two secrets are equal; how long it takes tells nothing but their lengths.
+/// Compares two secrets in constant time.
+///
+/// Only their lengths can leak through timing.
 public func areEqual(_ one: [UInt8], _ other: [UInt8]) -> Bool {
     guard one.count == other.count else { return false }
     return unsafe CRYPTO_memcmp(one, other, one.count) == 0

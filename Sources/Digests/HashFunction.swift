@@ -1,14 +1,14 @@
-/// Functions that make a short digest of any number of bytes, by OpenSSL.
+/// The cryptographic hash functions, implemented by OpenSSL.
 public enum HashFunction: Int, CaseIterable, Sendable {
-    /// 16 bytes; for checksums that others ask for, not for secrets.
+    /// A 16-byte digest, for compatibility checksums only and not for security.
     case md5
-    /// 20 bytes; for checksums that others ask for, not for secrets.
+    /// A 20-byte digest, for compatibility checksums only and not for security.
     case sha1
-    /// 32 bytes.
+    /// A 32-byte digest.
     case sha256
-    /// 48 bytes.
+    /// A 48-byte digest.
     case sha384
-    /// 64 bytes.
+    /// A 64-byte digest.
     case sha512
 
     /// The digest of `bytes`.
@@ -22,15 +22,14 @@ public enum HashFunction: Int, CaseIterable, Sendable {
         return context.finish()
     }
 
-    /// The authentication code of `bytes` under `key` (HMAC, RFC 2104).
+    /// Returns the HMAC (RFC 2104) of `bytes` under `key`.
     public func code(for bytes: [UInt8], key: [UInt8]) -> [UInt8] {
         let key = key.count > blockBytes ? digest(key) : key
         let inner = digest(pad(key, with: 0x36) + bytes)
         return digest(pad(key, with: 0x5c) + inner)
     }
 
-    /// Whether `code` is the authentication code of `bytes` under `key`; how long it takes tells nothing
-    /// about the right one.
+    /// Verifies that `code` is the HMAC of `bytes` under `key`, with a constant-time comparison.
     public func isCode(_ code: [UInt8], for bytes: [UInt8], key: [UInt8]) -> Bool {
         areEqual(code, self.code(for: bytes, key: key))
     }
@@ -39,7 +38,7 @@ public enum HashFunction: Int, CaseIterable, Sendable {
         key.map { $0 ^ value } + [UInt8](repeating: value, count: blockBytes - key.count)
     }
 
-    /// Bytes that the function takes in at a time.
+    /// The block size of the algorithm.
     private var blockBytes: Int {
         switch self {
         case .md5, .sha1, .sha256: 64
@@ -47,7 +46,6 @@ public enum HashFunction: Int, CaseIterable, Sendable {
         }
     }
 
-    /// Bytes of a digest.
     var digestBytes: Int {
         switch self {
         case .md5: 16
@@ -59,21 +57,21 @@ public enum HashFunction: Int, CaseIterable, Sendable {
     }
 }
 
-/// An MD5 that takes its bytes piece by piece.
+/// An incremental MD5 hasher.
 public struct MD5: ~Copyable, Sendable {
     private let context = DigestContext.take(.md5)
 
-    /// The digest of nothing yet.
+    /// Creates a hasher with no input.
     public init() {}
 
     deinit { context.giveBack() }
 
-    /// Takes the next bytes.
+    /// Appends `bytes` to the input.
     public mutating func update(_ bytes: RawSpan) { context.update(bytes) }
 
-    /// Takes the next bytes.
+    /// Appends `bytes` to the input.
     public mutating func update(_ bytes: [UInt8]) { unsafe context.update(bytes.span.bytes) }
 
-    /// The 16 bytes of the digest.
+    /// Returns the 16-byte digest.
     public consuming func finish() -> [UInt8] { context.finish() }
 }
