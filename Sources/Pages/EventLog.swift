@@ -1,19 +1,19 @@
 public import Log
 internal import Synchronization
 
-/// What the log said last, for the page.
+/// A thread-safe buffer of the most recent log entries, shown on the status page.
 public final class EventLog: Sendable {
-    /// Lines kept.
+    /// The maximum number of entries.
     static let limit = 50
-    /// Characters kept of each.
+    /// The maximum number of characters per entry.
     static let lineLimit = 500
 
     private let state = Mutex<[Logger.Event]>([])
 
-    /// Knows of nothing yet.
+    /// Creates an empty log.
     public init() {}
 
-    /// Takes a line, unless only those look for it who search for a fault.
+    /// Records `event`, unless its level is debug or trace.
     public func add(_ event: Logger.Event) {
         guard event.level >= .info else { return }
         var event = event
@@ -29,7 +29,7 @@ public final class EventLog: Sendable {
         }
     }
 
-    /// The section of a page that tells of them, newest first.
+    /// The page section that lists the entries, newest first.
     public var section: Page.Section {
         let events = state.withLock { $0 }.reversed()
         let rows = events.map { event -> HTML in

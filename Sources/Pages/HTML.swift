@@ -1,23 +1,24 @@
-/// A piece of a page.
+/// An HTML fragment that escapes interpolated values.
 ///
-/// Whatever is put into a literal is text, unless it is a piece of a page itself: so nothing that a user sent or
-/// another server said can become markup.
+/// Only string literals and other `HTML` values are treated as markup, so input from users or other
+/// servers cannot inject any.
 public struct HTML: Sendable, Hashable, ExpressibleByStringInterpolation {
-    /// The markup.
+    /// The HTML source.
     public private(set) var markup: String
 
-    /// Markup that is part of the program.
+    /// Creates a fragment from a trusted literal, without escaping.
     public init(stringLiteral value: String) { markup = value }
 
-    /// A literal with values in it.
+    /// Creates a fragment from an interpolated literal.
     public init(stringInterpolation: StringInterpolation) { markup = stringInterpolation.markup }
 
-    /// What stands between backquotes as code.
+    /// Escapes `text` and renders the parts between backticks as `<code>`.
     public init(commands text: String) {
         markup = ""
         var (part, isCode, isQuoted) = (String.UnicodeScalarView(), false, false)
         for scalar in text.unicodeScalars {
-            // A backquote in a quoted word is part of the command; \' between two quotes opens nothing.
+            // A backtick inside shell quotes belongs to the command. An escaped quote (\') does not
+            // start a quoted word.
             if isCode, scalar == "'", isQuoted || part.last != "\\" { isQuoted.toggle() }
             guard scalar == "`", !isQuoted else {
                 part.append(scalar)
@@ -29,10 +30,10 @@ public struct HTML: Sendable, Hashable, ExpressibleByStringInterpolation {
         self += isCode ? "<code>\(String(part))</code>" : "\(String(part))"
     }
 
-    /// Puts a piece behind another.
+    /// Appends `right` to `left`.
     public static func += (left: inout HTML, right: HTML) { left.markup += right.markup }
 
-    /// Text that is safe between tags and in quotes.
+    /// Escapes `text` for use in element content or a quoted attribute.
     public static func escape(_ text: String) -> String {
         func isPlain(_ byte: UInt8) -> Bool {
             switch byte {
@@ -57,27 +58,27 @@ public struct HTML: Sendable, Hashable, ExpressibleByStringInterpolation {
         return safe
     }
 
-    /// Collects a literal and the values in it.
+    /// Builds a fragment from literal markup and escaped values.
     public struct StringInterpolation: StringInterpolationProtocol {
         fileprivate var markup = ""
 
-        /// Nothing yet.
+        /// Creates an empty builder.
         public init(literalCapacity: Int, interpolationCount: Int) {
             markup.reserveCapacity(literalCapacity + 16 * interpolationCount)
         }
 
-        /// Takes markup as it is.
+        /// Appends literal markup without escaping.
         public mutating func appendLiteral(_ literal: String) { markup += literal }
 
-        /// Takes a piece of a page as it is.
+        /// Appends a fragment without escaping.
         public mutating func appendInterpolation(_ piece: HTML) { markup += piece.markup }
 
-        /// Takes pieces of a page one after the other.
+        /// Appends fragments without escaping.
         public mutating func appendInterpolation(_ pieces: [HTML]) {
             for piece in pieces { markup += piece.markup }
         }
 
-        /// Takes anything else as text.
+        /// Appends the escaped description of `value`.
         public mutating func appendInterpolation<Value: CustomStringConvertible>(_ value: Value) {
             markup += HTML.escape(value.description)
         }
@@ -85,14 +86,15 @@ public struct HTML: Sendable, Hashable, ExpressibleByStringInterpolation {
 }
 
 extension HTML {
-    /// A bar of which so much is full; `garbage` is the part of that which a compaction would free.
+    /// Returns a usage bar filled to the fraction `share`, which includes the reclaimable
+    /// `garbage`.
     ///
-    /// What it says stands beside it as text.
+    /// The bar is hidden from screen readers, so show the value as text too.
     public static func bar(_ share: Double, garbage: Double = 0) -> HTML {
         bar(share, garbage, "")
     }
 
-    /// How full a disk is; red when hardly anything is left.
+    /// Returns a disk usage percentage with a bar, which is red if the disk is nearly full.
     public static func disk(_ share: Double, garbage: Double) -> HTML {
         let isFull = share >= Trouble.fullShare
         return "\(Int((share * 100).rounded(.down))) %\(bar(share, garbage, isFull ? " full" : ""))"
@@ -107,7 +109,7 @@ extension HTML {
             """
     }
 
-    /// A number with its thousands apart.
+    /// Formats an integer with thousands separators.
     public static func number(_ value: some BinaryInteger) -> String {
         var text = ""
         let digits = Array("\(value)")

@@ -1,7 +1,7 @@
 extension Page {
-    /// One accent, in the reader's choice of light and dark; every text has a contrast of 4.5:1 or more.
+    /// The style sheet, with light and dark themes and a text contrast of at least 4.5:1.
     ///
-    /// On a small screen a row of a table becomes a card, whose cells say which column they are.
+    /// On small screens, each table row becomes a card with labelled cells.
     static let style: HTML = """
         :root{color-scheme:light dark;--back:#f7f9f8;--card:#fff;--text:#1a211e;--soft:#55605b;--line:#d9e0dc;
         --accent:#0f6b57;--bad:#b3261e;--warn:#855000}
@@ -55,7 +55,8 @@ extension Page {
         dl{grid-template-columns:1fr 1fr}}
         """
 
-    /// Brings the page up to date in place, and says when its server answers no more.
+    /// The script that refreshes the page in place, and shows a banner if the server stops
+    /// responding.
     static let script: HTML = """
         (() => {
           const lost = document.getElementById("lost");

@@ -1,35 +1,35 @@
 internal import Digests
 internal import Log
 
-/// A page for people: first whether all is well and what to do if not, then everything else.
+/// An HTML status page: overall health first, then issues with their remedies, then details.
 public struct Page: Sendable {
     /// A part of a page with a title.
     public struct Section: Sendable {
         let id, title: String
         let body: HTML
 
-        /// A part of a page.
+        /// Creates a section whose HTML anchor is `id`.
         public init(id: String, title: String, body: HTML) {
             (self.id, self.title, self.body) = (id, title, body)
         }
     }
 
-    /// What it is about: `weed master 10.0.0.1:9333`.
+    /// The page title, such as `weed master 10.0.0.1:9333`.
     public var name: String
-    /// What is wrong.
+    /// The health issues, most severe first.
     public var troubles: [Trouble]
-    /// Its head when nothing is.
+    /// The headline to show if no issue affects files.
     public var verdict: String
-    /// What stands below the head.
+    /// The content shown below the headline and the issues.
     public var summary: HTML
-    /// Numbers that say how large all this is, with what they count.
+    /// Key figures, as label and value.
     public var facts: [(String, String)]
-    /// Everything else.
+    /// The detail sections.
     public var sections: [Section]
-    /// What stands at the end.
+    /// The footer text.
     public var footer: String
 
-    /// A page.
+    /// Creates a page and sorts its health issues by severity.
     public init(
         _ name: String, troubles: [Trouble], verdict: String, summary: HTML = "",
         facts: [(String, String)] = [], sections: [Section], footer: String
@@ -45,7 +45,7 @@ public struct Page: Sendable {
         self.footer = footer
     }
 
-    /// What a browser gets.
+    /// The complete HTML document.
     public var html: HTML {
         let title = "\(count > 0 ? "(\(count)) " : "")\(name)"
         let parts = sections.map { section -> HTML in
@@ -71,7 +71,7 @@ public struct Page: Sendable {
             """
     }
 
-    /// How many things need somebody.
+    /// The number of issues that need an operator's attention.
     private var count: Int { troubles.count { $0.effect < .note } }
 
     private var state: HTML {
@@ -92,14 +92,14 @@ public struct Page: Sendable {
             """
     }
 
-    /// Scripts of nobody else run, whatever got into the page.
+    /// The Content Security Policy, which allows only the page's own script to run.
     private static let policy = """
         default-src 'none'; base-uri 'none'; form-action 'self'; connect-src 'self'; img-src 'self'; \
         style-src 'unsafe-inline'; \
         script-src 'sha256-\(Base64.encode(HashFunction.sha256.digest(Array(script.markup.utf8))))'
         """
 
-    /// A leaf; small enough to be part of the program.
+    /// The favicon, a leaf in SVG.
     public static let icon = """
         <svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><path fill="#3a7d44" \
         d="M2 14C2 6 7 2 14 2c0 7-4 12-12 12z"/></svg>

@@ -1,15 +1,16 @@
-/// What the address of a page asks of its tables: what to look for, how to sort, and the first row.
+/// The query parameters that hold the search text, sort order and first row of a page's tables.
 ///
-/// Links and forms of one table keep what is asked of the others.
+/// Each table has its own parameter prefix. Its links and forms preserve the parameters of the
+/// other tables.
 public struct PageAddress: Sendable, Hashable {
-    /// Characters of a value that are looked at.
+    /// The length to which parameter values are truncated.
     static let valueLimit = 200
-    /// What is asked of one table, by the names that its parameters end in.
+    /// The parameter names of a table, without its prefix.
     static let fields = ["q", "sort", "from"]
 
     private var values: [String: String] = [:]
 
-    /// Reads what is asked of tables whose parameters begin with these.
+    /// Reads the parameters of the tables with the given prefixes.
     public init(prefixes: [String], _ parameter: (String) -> String?) {
         for prefix in prefixes {
             for field in PageAddress.fields {
@@ -21,7 +22,7 @@ public struct PageAddress: Sendable, Hashable {
 
     subscript(name: String) -> String { values[name] ?? "" }
 
-    /// The address of the same page with other values, at the table `id`.
+    /// Returns a link to the table `id` on the same page, with `changes` applied to the query.
     func link(_ changes: [String: String], to id: String) -> String {
         let pairs = values.merging(changes) { $1 }.filter { !$0.value.isEmpty }
             .sorted { $0.key < $1.key }
@@ -29,7 +30,7 @@ public struct PageAddress: Sendable, Hashable {
         return "?\(pairs.joined(separator: "&"))#\(id)"
     }
 
-    /// What a form sends beside its own fields.
+    /// Returns hidden form inputs that preserve all parameters except `names`.
     func hidden(except names: [String]) -> [HTML] {
         values.filter { !names.contains($0.key) }.sorted { $0.key < $1.key }.map { name, value in
             #"<input type="hidden" name="\#(name)" value="\#(value)">"#

@@ -1,8 +1,8 @@
 internal import Model
 
-/// A table that is sorted and searched by links and a form, a hundred rows at a time.
+/// A server-rendered HTML table with sorting, search and pagination.
 public struct Table<Row> {
-    /// What rows are sorted by.
+    /// The sort key of a column.
     public enum Order {
         case text((Row) -> String)
         case number((Row) -> UInt64)
@@ -17,7 +17,9 @@ public struct Table<Row> {
         let order: Order?
         let cell: (Row) -> HTML
 
-        /// A column of texts; `name` stands for it in the address when rows can be sorted by it.
+        /// Creates a text column.
+        ///
+        /// If it is sortable, `name` identifies it in the `sort` parameter.
         public init(
             _ title: String, _ name: String = "", by order: ((Row) -> String)? = nil,
             _ cell: @escaping (Row) -> HTML
@@ -27,7 +29,7 @@ public struct Table<Row> {
             self.order = order.map(Order.text)
         }
 
-        /// A column of numbers, which are sorted with the largest first unless they are `rising`.
+        /// Creates a numeric column, which sorts in descending order unless `rising` is true.
         public init(
             _ title: String, _ name: String, number: @escaping (Row) -> UInt64,
             rising: Bool = false, _ cell: @escaping (Row) -> HTML
@@ -37,7 +39,7 @@ public struct Table<Row> {
         }
     }
 
-    /// Rows on a page.
+    /// The number of rows per page.
     public static var pageRows: Int { 100 }
 
     let id: String
@@ -47,10 +49,10 @@ public struct Table<Row> {
     let hint: String?
     let empty: HTML
 
-    /// A table whose parameters begin with `prefix`.
+    /// Creates a table whose query parameters start with `prefix`.
     ///
-    /// `hint` says what its rows are found by; `nil` when they cannot be searched. `empty` stands in place of a
-    /// table without rows.
+    /// `hint` labels the search field, and `nil` disables search. `empty` is shown if there are no
+    /// rows.
     public init(
         _ id: String, prefix: String, at address: PageAddress, find hint: String? = nil,
         empty: HTML = "<p>None.</p>", columns: [Column]
@@ -59,15 +61,15 @@ public struct Table<Row> {
         (self.columns, self.hint, self.empty) = (columns, hint, empty)
     }
 
-    /// What rows are to contain; empty for all.
+    /// The search text by which the caller filters rows; empty to show all rows.
     public var search: String { address[prefix + "q"] }
 
-    /// The rows that were found, `total` of which there are.
+    /// Renders the `rows` that matched the search, out of `total` unfiltered rows.
     ///
-    /// They come in the order in which those are shown that are equal.
+    /// Rows with equal sort keys keep their order.
     public func html(_ rows: [Row], of total: Int) -> HTML {
         let order = order(rows)
-        // beyond the end there is still the last page
+        // An offset past the end shows the last page.
         let last = max(0, rows.count - 1) / Self.pageRows * Self.pageRows
         let first = min(max(0, Int(address[prefix + "from"]) ?? 0), last)
         let shown = order.dropFirst(first).prefix(Self.pageRows).map { html(rows[$0]) }
@@ -83,7 +85,7 @@ public struct Table<Row> {
 
     // MARK: Order
 
-    /// The column that rows are sorted by, and whether the other way round.
+    /// The sort column, and whether its default direction is reversed.
     private var sorting: (column: Column, isReversed: Bool)? {
         let name = address[prefix + "sort"]
         let isReversed = name.hasPrefix("-")
@@ -94,7 +96,7 @@ public struct Table<Row> {
         }
     }
 
-    /// The places of rows in the order shown.
+    /// Returns the indices of `rows` in display order.
     func order(_ rows: [Row]) -> [Int] {
         guard let (column, isReversed) = sorting else { return Array(rows.indices) }
         let isRising = column.isRising != isReversed
@@ -172,9 +174,9 @@ public struct Table<Row> {
     }
 }
 
-/// The places of keys in their order; equal ones stay in theirs.
+/// Returns the indices of `keys` in stable sorted order.
 ///
-/// Outside of the generic table it is compiled for each kind of key, which 100,000 rows need.
+/// This is a free function so that it is specialized per key type, which matters at 100,000 rows.
 private func places<Key: Comparable>(of keys: [Key], _ isRising: Bool) -> [Int] {
     keys.indices.sorted { isRising ? keys[$0] < keys[$1] : keys[$1] < keys[$0] }
 }

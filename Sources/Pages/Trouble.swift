@@ -1,29 +1,29 @@
 internal import Log
 internal import Model
 
-/// Something that is wrong, or under way, as an operator is told of it.
+/// A health issue or ongoing operation that is reported to operators.
 public struct Trouble: Sendable, Hashable {
-    /// What it does to people's files, worst first.
+    /// The impact on stored files, most severe first.
     public enum Effect: String, Sendable, Comparable, CaseIterable {
-        /// Some cannot be read.
+        /// Some files cannot be read.
         case unreadable
-        /// Some have fewer copies than they should.
+        /// Some files are under-replicated.
         case atRisk
-        /// None, or none of some kind, can be stored.
+        /// Some or all uploads fail.
         case unwritable
-        /// Nothing yet, but somebody should look at it.
+        /// There is no impact yet, but an operator should investigate.
         case attention
-        /// Nothing: it is over soon, or as somebody wanted it.
+        /// There is no impact, and the condition is temporary or intended.
         case note
 
-        /// Whether `left` is worse.
+        /// Returns whether `left` is more severe than `right`.
         public static func < (left: Effect, right: Effect) -> Bool {
             left.rank < right.rank
         }
 
         private var rank: Int { Effect.allCases.firstIndex(of: self) ?? 0 }
 
-        /// The same in a few words, for the head of a page.
+        /// The page headline for this impact, or `nil` if files are unaffected.
         var verdict: String? {
             switch self {
             case .unreadable: "Some files cannot be read"
@@ -34,18 +34,18 @@ public struct Trouble: Sendable, Hashable {
         }
     }
 
-    /// What it does to files.
+    /// The impact on stored files.
     public var effect: Effect
-    /// What is wrong, in a few words.
+    /// A short summary.
     public var title: String
-    /// For how long, seconds; `nil` when nobody knows.
+    /// How long the issue has lasted, or `nil` if unknown.
     public var seconds: Int64?
-    /// Why, one line each.
+    /// The causes, one line each.
     public var reasons: [String]
-    /// What mends it; commands stand between backquotes.
+    /// How to fix the issue, with commands enclosed in backticks.
     public var remedy: String
 
-    /// Something that is wrong.
+    /// Creates a health issue.
     public init(
         _ effect: Effect, _ title: String, seconds: Int64? = nil,
         reasons: [String] = [], remedy: String
@@ -70,12 +70,12 @@ public struct Trouble: Sendable, Hashable {
                 + "file, then send SIGHUP.")
     }
 
-    /// Reasons shown of one trouble.
+    /// The maximum number of reasons shown per issue.
     static let reasonLimit = 20
-    /// The share of a disk from which on it is nearly full.
+    /// The used fraction at which a disk counts as nearly full.
     public static let fullShare = 0.9
 
-    /// The card that tells of it.
+    /// The issue rendered as a card.
     var html: HTML {
         let since = seconds.map { seconds -> HTML in
             let time = Logger.localTime(secondsAgo: seconds).prefix(19)
@@ -90,7 +90,7 @@ public struct Trouble: Sendable, Hashable {
 }
 
 extension [String] {
-    /// The reasons that are shown, and how many more there are.
+    /// The first `Trouble.reasonLimit` elements, followed by "and N more" if any were omitted.
     public var limited: [String] {
         let most = Trouble.reasonLimit
         return count > most ? prefix(most) + ["and \(count - most) more"] : self
