@@ -1,30 +1,32 @@
-/// What a command does, once its flags are read.
+/// The implementation of a command.
 public protocol Runnable {
-    /// Asks for the flags, each once. What it gets is used only when nothing was wrong.
+    /// Declares and reads each flag once.
+    ///
+    /// The instance is discarded if any flag is invalid.
     init(_ flags: FlagReader)
-    /// Throws a ``UsageError`` when the flags do not make sense.
+    /// Validates the flag values, and throws a ``UsageError`` if they are unacceptable.
     func check() throws
-    /// Does it.
+    /// Runs the command.
     func run() throws
 }
 
 extension Runnable {
-    /// Every value makes sense.
+    /// Accepts all flag values by default.
     public func check() throws {}
 }
 
-/// A command line that means nothing.
+/// An error in the command line or configuration.
 public struct UsageError: Error, CustomStringConvertible {
-    /// What was wrong, with a hint.
+    /// A description of the mistake, with a hint.
     public let message: String
 
     /// The message.
     public var description: String { message }
 
-    /// An error that says `message`.
+    /// Creates an error with the given message.
     public init(_ message: String) { self.message = message }
 
-    /// The same, with where the flags that it speaks of were set, unless that is the command line.
+    /// Returns the error with the origin of each mentioned flag that a file or variable has set.
     func naming(placesOf settings: [FlagSetting]) -> UsageError {
         let words = message.split { " =:,".contains($0) }
         let places = settings.filter {
@@ -34,21 +36,23 @@ public struct UsageError: Error, CustomStringConvertible {
     }
 }
 
-/// A command with flags, or one that has commands below it.
+/// A node in the command tree: a runnable command or a group of subcommands.
 public struct Command: Sendable {
-    /// The word that calls it.
+    /// The name used on the command line.
     public let name: String
-    /// What it does, in one sentence.
+    /// A one-sentence description for the help.
     let summary: String
-    /// Examples, and what else there is to know.
+    /// Further help text and examples.
     let details: String
-    /// The commands below it.
+    /// The subcommands.
     public let commands: [Command]
-    /// Commands of the Go original that are not here, and why.
+    /// Unsupported SeaweedFS commands, each with an explanation.
     private let absent: [String: String]
     private let make: (@Sendable (FlagReader) -> any Runnable)?
 
-    /// A command that does something; the name of one of `commands` right behind its own calls that one.
+    /// Creates a runnable command.
+    ///
+    /// If its first argument names one of `commands`, that runs instead.
     public init(
         _ name: String, _ summary: String, details: String = "", commands: [Command] = [],
         _ make: @escaping @Sendable (FlagReader) -> any Runnable
@@ -61,7 +65,7 @@ public struct Command: Sendable {
         self.make = make
     }
 
-    /// A command that needs the name of one below it.
+    /// Creates a group that requires a subcommand.
     public init(
         _ name: String, _ summary: String, details: String = "", commands: [Command],
         absent: [String: String] = [:]
@@ -76,24 +80,24 @@ public struct Command: Sendable {
 }
 
 extension Command {
-    /// Whether it does nothing without the name of a command below it.
+    /// Whether the command requires a subcommand.
     var isGroup: Bool { make == nil }
 
-    /// What a command line asks for.
+    /// The result of parsing a command line.
     public enum Request {
-        /// To run something; the notes tell what was taken but has no effect.
+        /// A command to run, with warnings such as for flags that have no effect.
         case run(any Runnable, notes: [String])
-        /// Help for somebody who asked with `help`.
+        /// Help text requested with the `help` command.
         case manual(String)
-        /// Help for somebody who used `-h`, or did not say enough.
+        /// Help text for `-h` or a missing subcommand.
         case help(String)
     }
 
-    /// Reads a command line without the program's name, and what `sources` have beside it; help is broken into
-    /// lines of `columns` letters.
+    /// Parses `arguments`, which exclude the program name, and takes unset flags from `sources`.
     ///
-    /// What the Go original takes is taken here: `-name=value`, `-name value`, `--name=value`, switches that
-    /// stand alone or say `true` or `false`, and flags before the command.
+    /// The syntax is that of SeaweedFS: `-name=value`, `-name value`, `--name=value`, Boolean flags
+    /// with an optional `true` or `false`, and flags before the command. Help is wrapped at
+    /// `columns`.
     public func read(
         _ arguments: [String], columns: Int = 80, sources: FlagSources = .none
     ) throws -> Request {
@@ -108,7 +112,7 @@ extension Command {
     ) throws -> Request {
         let flags: FlagReader
         if let make {
-            // a directory may have the name of a command, so it has to stand first
+            // Only the first argument can be a subcommand. A later one could be a directory name.
             if let word = arguments.first, let next = commands.first(where: { $0.name == word }) {
                 return try next.read(
                     Array(arguments.dropFirst()), path: "\(path) \(word)", columns, sources)
@@ -139,12 +143,14 @@ extension Command {
         return .help(HelpText(self, path: path, flags.entries, columns: columns).text)
     }
 
-    /// The name of the next command, and everything else: flags that stand before it are its own.
+    /// Extracts the subcommand name.
+    ///
+    /// Flags that precede it are passed on to the subcommand.
     private func split(_ arguments: [String]) -> (word: String?, rest: [String]) {
         var place = 0
         while place < arguments.count, arguments[place].hasPrefix("-") {
             if FlagReader.isHelp(arguments[place]) { return (nil, [arguments[place]]) }
-            // a value, if it is no command
+            // The next word is this flag's value, unless it names a subcommand.
             let next = place + 1
             if !arguments[place].contains("="), next < arguments.count,
                 !arguments[next].hasPrefix("-"),
@@ -179,14 +185,14 @@ extension Command {
         return HelpText(self, path: path, flags.entries, columns: columns).text
     }
 
-    /// Its flags, none of them given.
+    /// The command's flag declarations, collected by parsing an empty command line.
     var flags: FlagReader {
         let flags = FlagReader([])
         _ = make?(flags)
         return flags
     }
 
-    /// How to go on after a wrong command line.
+    /// Returns the usage line to print after an invalid command line.
     public func usage(_ arguments: [String]) -> String {
         guard arguments.first != "help",
             let place = arguments.firstIndex(where: { word in

@@ -1,34 +1,37 @@
-/// Flags from a file: TOML, or a line each, `name=value`, `name: value` or `name value`.
+/// A parsed options file: TOML, or lines of `name=value`, `name: value` or `name value`.
 ///
-/// Letter case in names does not count.
+/// Names are case-insensitive.
 struct FlagFile {
-    /// What a flag is set to.
+    /// One setting in the file.
     struct Value {
-        /// The name as it is written.
+        /// The name with its letter case preserved.
         let name: String
         let written: WrittenValue
-        /// Where, from 1.
+        /// The line number, starting at 1.
         let line: Int
-        /// Whether the name stands alone on its line, as a switch may.
+        /// Whether the line has a name but no value, which is valid for a Boolean flag.
         var isBare = false
     }
 
-    /// Where it is; empty without one.
+    /// The path of the file, or an empty string if there is none.
     let path: String
-    /// Whether it is TOML, where a name that nobody knows is an error.
+    /// Whether the file is TOML, in which an unknown name is an error.
     private(set) var isStrict = false
-    /// Values by lowercased name; of several the first counts.
+    /// The settings by lowercased name.
+    ///
+    /// The first occurrence of a name wins.
     private(set) var values: [String: Value] = [:]
-    /// Lines that may not mean what they seem to, if their lowercased name is that of a flag.
+    /// Warnings about ambiguous lines, each shown only if `name` is a declared flag.
     private(set) var doubts: [(name: String, text: String)] = []
 
     /// No file.
     static let none = FlagFile()
     private init() { path = "" }
 
-    /// Takes the text of the file at `path` apart.
+    /// Parses `text`, the content of the file at `path`.
     ///
-    /// It is TOML if its name says so, or if it is valid TOML with a table or a list: a pipe has no name.
+    /// The format is TOML if the name has a `.toml` extension. Because a pipe has no extension,
+    /// valid TOML that contains a table or list is also recognized by its content.
     init(_ text: String, path: String) throws(UsageError) {
         self.path = path
         guard !text.utf8.contains(0) else {
@@ -81,7 +84,7 @@ struct FlagFile {
                 doubt(value, "--\(name) is a comment here; to set it, write \(name)=<value>")
             }
         }
-        // SeaweedFS takes these for comments, so they must not override a line that it reads.
+        // SeaweedFS treats `--` lines as comments, so they must not override a regular line.
         for value in dashed where !value.name.isEmpty {
             if values[value.name.lowercased()] == nil {
                 doubt(value, "--\(value.name) is read as a setting; start a comment with #")
@@ -103,7 +106,7 @@ struct FlagFile {
         doubts.append((value.name.lowercased(), "\(path):\(value.line): \(text)"))
     }
 
-    /// A value as the command line has it: lists with commas.
+    /// Converts a TOML value to command-line form, joining lists with commas.
     private static func argument(
         _ value: TOML.Value, _ place: String
     ) throws(UsageError) -> String {

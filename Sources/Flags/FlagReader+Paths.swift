@@ -1,20 +1,20 @@
 // Flags that name files and directories.
 extension FlagReader {
-    /// A path, or with `isList` several with commas.
+    /// Reads an optional path flag, or a comma-separated list of paths if `isList` is true.
     ///
-    /// A leading `~` or `~user` is the home directory: shells do not expand it behind `-dir=`.
+    /// A leading `~` or `~user` is expanded, because shells do not expand it after `-dir=`.
     public func path(
         _ name: String, or alias: String? = nil, isList: Bool = false, _ help: String
     ) -> String? {
         readPath(add(name, alias, String.self, "", help), isList: isList)
     }
 
-    /// A path that has a value when it is not given.
+    /// Reads a path flag that has a default.
     public func path(_ name: String, default value: String, _ help: String) -> String {
         readPath(add(name, nil, String.self, value, help), isList: false) ?? value
     }
 
-    /// A path that has to be given.
+    /// Reads a required path flag.
     public func requiredPath(_ name: String, _ help: String) -> String {
         let entry = add(name, nil, String.self, "", help, isRequired: true)
         if let path = readPath(entry, isList: false) { return path }
@@ -26,9 +26,10 @@ extension FlagReader {
         read(entry) { resolve($0, isList: isList) }
     }
 
-    /// The path that a value means.
+    /// Returns the path without quotes and comments and with `~` expanded, or `nil` if it is
+    /// invalid.
     ///
-    /// Release 0.1 took every path literally, so a store that is already there stays in use.
+    /// Release 0.1 took every path literally, so a literal path that already holds a store is kept.
     func resolve(_ found: Found, isList: Bool) -> String? {
         func items(_ text: String) -> [String] {
             isList ? text.split(separator: ",").map { String($0.trimmed) } : [text]
@@ -37,7 +38,7 @@ extension FlagReader {
         if found.written == nil, let first = written.text.first, "\"'".contains(first),
             written.text.count > 1, written.text.last == first
         {
-            // no shell removed the quotes, as in the arguments of a container
+            // The quotes survive if no shell is involved, as in the arguments of a container.
             written = WrittenValue(written.text)
         }
         let meant = written.problem == nil ? items(written.text) : []

@@ -1,23 +1,24 @@
-// Values that the command line does not give.
+// Flag values from the environment and the options file.
 extension FlagReader {
-    /// How a flag follows from other settings of a TOML file.
+    /// A rule that computes a flag from other settings of a TOML file.
     struct Derivation {
         let keys: [String]
         let make: ([String?]) -> String?
     }
 
-    /// Lets a flag that is set nowhere follow from other settings of a TOML file; call it before asking.
+    /// Registers a rule that computes the flag `name`, if unset, from other TOML settings.
     ///
-    /// `make` gets the value of each key, if at least one is set.
+    /// Call this before reading the flag. `make` receives the values of `keys` if at least one is
+    /// set.
     public func derive(
         _ name: String, from keys: [String], _ make: @escaping ([String?]) -> String?
     ) {
         derivations[name] = Derivation(keys: keys, make: make)
     }
 
-    /// A flag from the environment.
+    /// Looks up a flag in the environment.
     ///
-    /// An empty value is not given: an unset template variable must not turn a switch on.
+    /// An empty value counts as unset, so that an unset template variable cannot enable a flag.
     func inEnvironment(_ names: [String]) -> Found? {
         for name in names {
             let variable = FlagSources.variableName(name)
@@ -30,7 +31,9 @@ extension FlagReader {
         return nil
     }
 
-    /// A flag from the options file, where an empty value is not given either.
+    /// Looks up a flag in the options file.
+    ///
+    /// An empty value counts as unset.
     func inFile(_ name: String, keys: [String], alone: String?) -> Found? {
         for key in keys {
             guard let found = file.values[key.lowercased()] else { continue }

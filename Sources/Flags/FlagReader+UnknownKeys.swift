@@ -1,9 +1,9 @@
 // Settings in an options file that the command has no flag for.
 extension FlagReader {
-    /// What a file of flags has that this command did not ask for, in the order of the file.
+    /// Diagnostics for the settings that this command has not declared, in file order.
     ///
-    /// A TOML file may serve several commands: what is for others is left to them, a name that none of them knows is
-    /// wrong.
+    /// `isWrong` marks an error rather than a warning. Several commands can share a TOML file, so
+    /// the settings of other commands are accepted, and a name that no command knows is an error.
     var strangers: [(text: String, isWrong: Bool)] {
         let names = file.isStrict ? Set(fileNames.map { $0.lowercased() }) : asked
         let unknown = file.values.filter { !names.contains($0.key) }.sorted {
@@ -29,7 +29,8 @@ extension FlagReader {
                 )
                 return ("\(place) \(hint)", true)
             }
-            // a part of this command, which has less to say when it is one
+            // Report a setting of a server that this command embeds, but with fewer flags than the
+            // standalone server has.
             guard
                 let part = others.first(where: { part in
                     !part.table.name.isEmpty && name.hasPrefix(part.table.name + ".")
@@ -50,7 +51,7 @@ extension FlagReader {
         }
     }
 
-    /// What a TOML file may have for this command that others have to leave alone.
+    /// The TOML keys of this command, which other commands that share the file must tolerate.
     private var namesForOthers: [String] {
         table.name.isEmpty ? fileNames : fileNames.filter { $0.hasPrefix(table.name + ".") }
     }

@@ -1,7 +1,8 @@
-/// Reads the flags of one command: each is asked for once, by name, with its help.
+/// Declares and parses the flags of one command.
 ///
-/// The same calls make the help, the hints about misspelled names, and the errors. So nothing is thrown while
-/// a command asks: when something was wrong, what it got is never used.
+/// A command reads each flag once, passing its name and help text. The same calls produce the help
+/// and the spelling suggestions, so they never throw. Errors are collected instead, and the command
+/// is not run if there are any.
 public final class FlagReader {
     /// One word of the command line.
     private struct Word {
@@ -11,27 +12,27 @@ public final class FlagReader {
         var isTaken = false
     }
 
-    /// A flag that was given.
+    /// One occurrence of a flag on the command line, in the environment or in a file.
     struct Found {
         let name: String
         let value: String?
         /// How a file or the environment spells the value.
         var written: WrittenValue?
-        /// Which word it is; behind all of them when it comes from elsewhere.
+        /// The index on the command line, or `Int.max` for other sources.
         var place = Int.max
         var source = FlagSetting.Source.commandLine
 
-        /// What a message begins with.
+        /// The prefix that names the source in a message.
         var origin: String { source == .commandLine ? "" : "\(source): " }
     }
 
     private var words: [Word] = []
-    /// Words from here on are no flags: they stand behind `--`.
+    /// The index of the first word after `--`, where flag parsing stops.
     private var flagEnd: Int
     private var section = HelpEntry.options
-    /// What was asked for, in this order.
+    /// The declared flags and arguments, in declaration order.
     private(set) var entries: [HelpEntry] = []
-    /// Whether somebody asked for help.
+    /// Whether the command line contains a help flag.
     private(set) var asksForHelp = false
     private var notesFound: [(place: Int, text: String)] = []
     private var refusals: [(place: Int, text: String)] = []
@@ -39,20 +40,22 @@ public final class FlagReader {
     var missing: [String] = []
     let sources: FlagSources
     private(set) var file = FlagFile.none
-    /// Names that were asked for, lowercased.
+    /// The lowercased names of the declared flags.
     private(set) var asked: Set<String> = []
-    /// The table of a TOML file that is for this command, and flags that are called otherwise there.
+    /// The command's TOML table, and the alternative names of flags in that table.
     private(set) var table: (name: String, spellings: [String: String]) = ("", [:])
-    /// What a TOML file may call the flags that were asked for.
+    /// The TOML keys that can set the declared flags.
     private(set) var fileNames: [String] = []
-    /// The table's name; empty without one.
+    /// The name of the TOML table, or an empty string if there is none.
     var tableName: String { table.name }
     var derivations: [String: Derivation] = [:]
     private var isFileClosed = false
-    /// Whether flags are read without the environment, and whether that named the options file.
+    /// `isLocal` is true inside `local(_:)`.
+    ///
+    /// `isFileInherited` is true if the environment named the options file.
     private var isLocal = false, isFileInherited = false
 
-    /// A reader of the words behind the command, and of what `sources` have beside them.
+    /// Creates a reader for the arguments after the command name, and loads the options file.
     init(_ arguments: [String], _ sources: FlagSources = .none) {
         self.sources = sources
         let end = arguments.firstIndex(of: "--")
@@ -93,7 +96,8 @@ public final class FlagReader {
         ["-h", "--h", "-help", "--help"].contains(word)
     }
 
-    /// Takes `-name`, `--name`, `-name=value` apart; `nil` for anything else, negative numbers included.
+    /// Splits `-name`, `--name` or `-name=value`; returns `nil` otherwise, as for a negative
+    /// number.
     private static func flag(_ word: String) -> (name: String, value: String?)? {
         guard word.hasPrefix("-") else { return nil }
         let body = word.dropFirst(word.hasPrefix("--") ? 2 : 1)
@@ -103,35 +107,39 @@ public final class FlagReader {
     }
 }
 
-// MARK: - Asking
+// MARK: - Declaring flags
 
 extension FlagReader {
-    /// Puts the flags that follow under a title of their own in the help.
+    /// Starts a help section for the flags declared after this call.
     public func section(_ title: String) { section = title }
 
-    /// Looks for the flags that follow in this table of a TOML file first; `spellings` has those that are called
-    /// otherwise there.
+    /// Sets the TOML table in which subsequent flags are looked up first.
+    ///
+    /// `spellings` maps flag names to alternative keys in that table.
     public func table(_ name: String, _ spellings: [String: String] = [:]) {
         table = (name, spellings)
     }
 
-    /// What every flag is set to that was asked for so far; the file has nothing to say of those that follow.
+    /// Returns the effective settings of the flags declared so far.
+    ///
+    /// Flags declared after this call are not read from the options file.
     public func settings() -> [FlagSetting] {
         isFileClosed = true
         return entries.compactMap(FlagSetting.init)
     }
 
-    /// Reads flags that must not be inherited, because servers give their names another meaning: only the
-    /// command line and an options file that it names count.
+    /// Reads flags only from the command line and from an options file named there.
+    ///
+    /// Use this for names that mean something else to servers, whose environment may be inherited.
     public func local<Value>(_ read: (FlagReader) -> Value) -> Value {
         isLocal = true
         defer { isLocal = false }
         return read(self)
     }
 
-    /// A flag that has a value when it is not given.
+    /// Reads a flag that has a default.
     ///
-    /// Given twice, the last one counts.
+    /// If the flag is repeated, the last value wins.
     public func value<Value: FlagValue>(
         _ name: String, or alias: String? = nil, default value: Value, _ help: String
     ) -> Value {
@@ -139,14 +147,14 @@ extension FlagReader {
         return read(entry) ?? value
     }
 
-    /// A flag that may be left out.
+    /// Reads an optional flag.
     public func optional<Value: FlagValue>(
         _ name: String, or alias: String? = nil, as type: Value.Type = Value.self, _ help: String
     ) -> Value? {
         read(add(name, alias, type, "", help))
     }
 
-    /// A flag that has to be given.
+    /// Reads a required flag.
     public func required<Value: RequiredFlagValue>(
         _ name: String, as type: Value.Type = Value.self, _ help: String
     ) -> Value {
@@ -156,13 +164,13 @@ extension FlagReader {
         return Value()
     }
 
-    /// A switch: it stands alone, or has `true` or `false` as its value.
+    /// Reads a Boolean flag, which is true if given without a value.
     public func isOn(_ name: String, default value: Bool = false, _ help: String) -> Bool {
         let entry = add(name, nil, Bool.self, value.argument, help, isSwitch: true)
         return read(entry, alone: "true") ?? value
     }
 
-    /// A flag of the Go original that is taken and does nothing here.
+    /// Declares a SeaweedFS flag that is accepted with a warning and has no effect.
     public func ignored(_ name: String, isSwitch: Bool = false, _ reason: String) {
         addForeign(name, "No effect: \(reason).")
         for found in take([name], alone: isSwitch ? "" : nil) {
@@ -170,7 +178,9 @@ extension FlagReader {
         }
     }
 
-    /// A switch of the Go original for something that is not here: only `=false` is taken.
+    /// Declares a Boolean SeaweedFS flag for an unsupported feature.
+    ///
+    /// Only `=false` is accepted.
     public func refused(_ name: String, _ reason: String) {
         addForeign(name, "Only =false is accepted: \(reason).")
         for found in take([name], alone: "")
@@ -184,7 +194,9 @@ extension FlagReader {
             HelpEntry(names: [name], value: "-\(name)", help: help, section: HelpEntry.foreign))
     }
 
-    /// The words that belong to no flag; ask for them last.
+    /// Reads all positional arguments.
+    ///
+    /// Call this after reading the flags.
     public func arguments(_ name: String, isRequired: Bool, _ help: String) -> [String] {
         entries.append(
             HelpEntry(
@@ -195,14 +207,18 @@ extension FlagReader {
         return found
     }
 
-    /// A word that belongs to no flag and has to be there; ask for it last.
+    /// Reads a required positional argument.
+    ///
+    /// Call this after reading the flags.
     public func argument(_ name: String, _ help: String) -> String {
         let found = optionalArgument(name, isRequired: true, help)
         if found == nil { missing.append("<\(name)>") }
         return found ?? ""
     }
 
-    /// A word that belongs to no flag and may be left out; ask for it last.
+    /// Reads an optional positional argument.
+    ///
+    /// Call this after reading the flags.
     public func optionalArgument(_ name: String, _ help: String) -> String? {
         optionalArgument(name, isRequired: false, help)
     }
@@ -231,14 +247,16 @@ extension FlagReader {
         return entry
     }
 
-    /// The last value of a flag; `nil` when there is none, or none that makes sense.
+    /// Returns the last value of a flag, or `nil` if it is unset or invalid.
     private func read<Value: FlagValue>(_ entry: HelpEntry, alone: String? = nil) -> Value? {
         read(entry, alone: alone) { found in
             found.written.map { accept($0, found) } == false ? nil : found.value
         }
     }
 
-    /// The same; `interpret` gives the text of a value, or reports why it has none.
+    /// Returns the last value of a flag.
+    ///
+    /// `interpret` returns the text to parse, or records an error and returns `nil`.
     func read<Value: FlagValue>(
         _ entry: HelpEntry, alone: String? = nil, interpret: (Found) -> String?
     ) -> Value? {
@@ -252,7 +270,7 @@ extension FlagReader {
             }
             guard let text = interpret(found) else { continue }
             last = Value(argument: text)
-            // switches and choices are shown as they were understood
+            // Record Booleans and enumerations in their canonical spelling.
             let understood = alone == nil && Value.choices.isEmpty ? nil : last?.argument
             entries[entries.count - 1].given = (understood ?? text, found.source)
             guard last == nil else { continue }
@@ -266,10 +284,12 @@ extension FlagReader {
         return last
     }
 
-    /// Takes a flag out of the command line, wherever it stands.
+    /// Consumes all occurrences of a flag, falling back to the environment and then the options
+    /// file.
     ///
-    /// What follows it is its value, unless it says `=`. One that may stand alone means `alone` then, and takes
-    /// only `true` or `false` from the next word: `-readonly 1` names a volume.
+    /// Without `=`, the next word is the value. For a Boolean flag, `alone` is the implied value,
+    /// and the next word is consumed only if it is `true` or `false`: in `-readonly 1`, 1 is a
+    /// volume id.
     private func take(_ names: [String], alone: String?) -> [Found] {
         let lowercased = names.map { $0.lowercased() }
         asked.formUnion(lowercased)
@@ -297,7 +317,7 @@ extension FlagReader {
         return inFile(names[0], keys: written, alone: alone).map { [$0] } ?? []
     }
 
-    /// What a flag is called in the command's own table of a TOML file.
+    /// Returns the keys of a flag in the command's TOML table.
     private func inTable(_ name: String) -> [String] {
         guard !table.name.isEmpty else { return [] }
         let spellings = [name] + (table.spellings[name].map { [$0] } ?? [])
@@ -328,12 +348,13 @@ extension FlagReader {
 
     func reject(_ text: String, _ found: Found) { wrongValues.append((found.place, text)) }
 
-    /// What was taken but has no effect, one line each, in the order of the command line.
+    /// Warnings about ignored or ambiguous settings, one line each, in command-line order.
     var notes: [String] {
         var notes = notesFound.sorted { $0.place < $1.place }.map(\.text)
         notes += strangers.filter { !$0.isWrong }.map(\.text)
         notes += file.doubts.filter { asked.contains($0.name) }.map(\.text)
-        // what is started by hand is not told of the settings of others
+        // Only commands with compatibility flags report unused environment variables. For an
+        // interactive command, the variables are probably meant for a server.
         guard entries.contains(where: { $0.section == HelpEntry.foreign }) else { return notes }
         let known = Set(asked.map(FlagSources.variableName))
         let idle = sources.names().filter { !known.contains($0) && sources.setting($0) != nil }
@@ -345,10 +366,10 @@ extension FlagReader {
         return notes
     }
 
-    /// What is wrong with the flags that were given.
+    /// The first error about an unsupported, unknown or invalid flag.
     var problem: String? {
         if let first = refusals.min(by: { $0.place < $1.place }) { return first.text }
-        // those without effect are no advice
+        // Do not suggest compatibility flags, which have no effect.
         let known =
             entries.filter { $0.section != HelpEntry.foreign }.flatMap(\.names)
             + ["h", "help", "options"]
@@ -359,7 +380,7 @@ extension FlagReader {
             ?? strangers.first(where: \.isWrong)?.text
     }
 
-    /// What is missing on the command line, or too much.
+    /// The error about missing or unexpected arguments, if any.
     var mismatch: String? {
         if let first = missing.first { return "Missing expected argument '\(first)'" }
         let rest = words.indices.filter { !words[$0].isTaken }

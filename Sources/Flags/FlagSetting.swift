@@ -1,8 +1,8 @@
-/// What a flag of a command is set to, and who said so.
+/// The effective value of a flag and its origin.
 public struct FlagSetting: Sendable {
-    /// Who said so.
+    /// The origin of a flag's value.
     public enum Source: Sendable, Equatable, CustomStringConvertible {
-        /// Nobody.
+        /// The built-in default.
         case standard
         /// The command line.
         case commandLine
@@ -11,7 +11,7 @@ public struct FlagSetting: Sendable {
         /// A line of a file.
         case file(String, line: Int)
 
-        /// As people are told.
+        /// The origin as shown in messages.
         public var description: String {
             switch self {
             case .standard: "default"
@@ -22,16 +22,16 @@ public struct FlagSetting: Sendable {
         }
     }
 
-    /// Its name, without a dash.
+    /// The flag name, without a dash.
     public let name: String
-    /// The value; `nil` when nobody gave one and none stands in.
+    /// The value, or `nil` if the flag is unset and has no default value.
     public let value: String?
-    /// What counts in place of a value, in words; empty when there is nothing to say.
+    /// The help's description of the default, or an empty string if it has none.
     public let standard: String
-    /// Who said so.
+    /// The origin of the value.
     public let source: Source
 
-    /// The setting of a flag; `nil` for arguments, and for flags of the original that nobody gave.
+    /// Returns `nil` for positional arguments and SeaweedFS compatibility flags.
     init?(_ entry: HelpEntry) {
         guard let name = entry.names.first, entry.section != HelpEntry.foreign else { return nil }
         self.name = name
@@ -42,7 +42,7 @@ public struct FlagSetting: Sendable {
 }
 
 extension HelpEntry {
-    /// What the help says behind "Default:".
+    /// The help text that follows "Default:".
     fileprivate var standardInWords: String {
         guard let range = help.firstRange(of: "Default: ") else { return "" }
         let words = help[range.upperBound...]

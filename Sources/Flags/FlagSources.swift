@@ -1,27 +1,31 @@
-/// Where a flag has its value from when the command line does not give it, in this order: an environment
-/// variable, `WEED_PORT` for `-port`, then the file that `-options` names.
+/// Access to the environment and file system, for flags that the command line does not set.
+///
+/// An environment variable (`WEED_PORT` for `-port`) overrides the file named by `-options`.
 public struct FlagSources: Sendable {
-    /// Nothing but the command line.
+    /// Empty sources, so that only the command line is used.
     public static let none = FlagSources(variable: { _ in nil }, text: { _ in "" })
 
     /// The value of an environment variable; `nil` when it is not set.
     let variable: @Sendable (String) -> String?
-    /// What a file holds.
+    /// Reads the file at a path.
     let text: @Sendable (String) throws -> String
-    /// Variables that were meant for this program.
+    /// Lists the environment variables that are intended for this program.
     let names: @Sendable () -> [String]
 
-    /// The home directory of a user; an empty name is the current one.
+    /// Returns a user's home directory.
+    ///
+    /// An empty name means the current user.
     let home: @Sendable (String) -> String?
-    /// Whether a directory has data of a server.
+    /// Returns whether a directory contains server data.
     let holdsStore: @Sendable (String) -> Bool
 
-    /// Commands that one TOML file serves.
+    /// The commands that can share one TOML file.
     let shared: [Command]
 
-    /// Sources that find variables and files so; servers tell which of `names` have no effect.
+    /// Creates sources from lookup functions.
     ///
-    /// One TOML file serves the commands `shared`: first the one without a table, then those with one.
+    /// Servers warn about unused variables in `names`. `shared` lists the commands that can share a
+    /// TOML file, starting with the command that has no table.
     public init(
         variable: @escaping @Sendable (String) -> String?,
         text: @escaping @Sendable (String) throws -> String,

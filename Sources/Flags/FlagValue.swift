@@ -1,22 +1,22 @@
-/// A type that a flag's value is read as.
+/// A type that can be parsed from a flag's value.
 public protocol FlagValue {
-    /// The value that `argument` writes; `nil` when it writes none.
+    /// Parses `argument`, or returns `nil` if it is invalid.
     init?(argument: String)
-    /// The spellings there are, when they are few; empty otherwise.
+    /// The valid values of an enumeration; empty for other types.
     static var choices: [String] { get }
     /// The value as it is written on a command line.
     var argument: String { get }
 }
 
 extension FlagValue {
-    /// None: there are too many to list.
+    /// Empty by default.
     public static var choices: [String] { [] }
     /// The value as text.
     public var argument: String { "\(self)" }
 }
 
 extension FlagValue where Self: RawRepresentable & CaseIterable, RawValue == String {
-    /// The case of that name, in any letter case.
+    /// Matches `argument` against the raw values, ignoring letter case.
     public init?(argument: String) {
         let name = argument.lowercased()
         guard let found = Self.allCases.first(where: { $0.rawValue.lowercased() == name }) else {
@@ -31,13 +31,13 @@ extension FlagValue where Self: RawRepresentable & CaseIterable, RawValue == Str
 }
 
 extension FlagValue where Self: LosslessStringConvertible {
-    /// The value that the text describes.
+    /// Parses `argument` with the type's string initializer.
     public init?(argument: String) { self.init(argument) }
 }
 
-/// A value that a flag must give; without arguments it stands in while the rest of the command line is read.
+/// A type that can be used for a required flag.
 public protocol RequiredFlagValue: FlagValue {
-    /// Any value.
+    /// Creates an arbitrary value, which lets parsing continue when the flag is missing.
     init()
 }
 
@@ -48,7 +48,7 @@ extension UInt64: RequiredFlagValue {}
 extension Double: RequiredFlagValue {}
 
 extension Bool: FlagValue {
-    /// A switch in the usual spellings, which include those of SeaweedFS.
+    /// Parses the common Boolean spellings, including all that SeaweedFS accepts.
     public init?(argument: String) {
         switch argument.lowercased() {
         case "1", "t", "true", "yes", "on": self = true

@@ -2,20 +2,20 @@
 struct HelpEntry {
     static let options = "Options"
     static let arguments = "Arguments"
-    /// Flags of the Go original that do nothing here.
+    /// The section for SeaweedFS flags that have no effect here.
     static let foreign = "SeaweedFS compatibility flags"
 
-    /// Without dashes; none for an argument.
+    /// The flag's name and alias without dashes; empty for a positional argument.
     var names: [String]
-    /// How a value is given: `-dir <dir>`, `<file>`.
+    /// The usage syntax, such as `-dir <dir>` or `<file>`.
     var value: String
     var help: String
     var choices: [String] = []
-    /// What counts when it is not given; empty when there is nothing to say.
+    /// The default value, or an empty string if there is none.
     var standard = ""
     var section: String
     var isRequired = false
-    /// What it was set to, and where.
+    /// The value that was set, and its origin.
     var given: (text: String, source: FlagSetting.Source)?
 
     fileprivate var label: String {
@@ -39,13 +39,15 @@ struct HelpEntry {
 struct HelpText {
     /// The column in which explanations begin.
     private static let column = 26
-    /// Flags above which a usage line does not name them.
+    /// The maximum number of entries in a usage line.
+    ///
+    /// Beyond it, only required ones are listed.
     private static let usageLimit = 12
 
     private let columns: Int
     private(set) var text = ""
 
-    /// The help of `command`, which is called as `path` and asks for `entries`; lines have `columns` letters.
+    /// Renders the help of `command`, which is invoked as `path`, wrapped at `columns`.
     init(_ command: Command, path: String, _ entries: [HelpEntry], columns: Int) {
         self.columns = columns
         text = HelpText.wrap("OVERVIEW: \(command.summary)", columns)
@@ -82,7 +84,7 @@ struct HelpText {
 
     private static func usage(_ command: Command, _ entries: [HelpEntry]) -> String {
         guard !command.isGroup else { return " <subcommand>" }
-        // flags before arguments
+        // List flags before positional arguments.
         let own = entries.filter { $0.section != HelpEntry.foreign }
         var shown = own.filter { !$0.names.isEmpty } + own.filter { $0.names.isEmpty }
         let isLong = shown.count > usageLimit
@@ -104,14 +106,14 @@ struct HelpText {
         text += label + lines.joined(separator: "\n\(margin)") + "\n"
     }
 
-    /// Breaks lines between words; words that are too long stay whole.
+    /// Wraps `text` at spaces, without splitting long words.
     ///
-    /// A line that goes on has room for the blank it ends with.
+    /// All lines but the last reserve one column for a trailing space.
     static func wrap(_ text: String, _ columns: Int) -> String {
         var lines = [""]
         let words = text.split(separator: " ", omittingEmptySubsequences: false)
         for (place, word) in words.enumerated() {
-            // line ends of the text itself stay
+            // Preserve explicit line breaks.
             let pieces = word.split(separator: "\n", omittingEmptySubsequences: false)
             let room = place == words.count - 1 && pieces.count == 1 ? columns : columns - 1
             let last = lines[lines.count - 1]

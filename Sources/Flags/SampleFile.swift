@@ -1,14 +1,15 @@
-/// A TOML file with every flag of commands that share one: help and default of each, all of them remarks.
+/// A sample TOML options file that lists every flag with its help and default, commented out.
 public struct SampleFile {
-    /// Letters in a line of help.
+    /// The width at which help text is wrapped.
     private static let columns = 100
 
-    /// The file.
+    /// The content of the file.
     public private(set) var text = ""
 
-    /// A file for `whole`, whose flags need no table, and for those of `parts` that have one.
+    /// Generates top-level settings from the combined command `whole`, and a table for each of
+    /// `parts`.
     ///
-    /// - Parameter about: What stands at the top, without `#`.
+    /// - Parameter about: The header comment, without `#`.
     public init(_ about: String, whole: Command, parts: [Command]) {
         let whole = whole.flags
         let parts = parts.map(\.flags)
@@ -52,7 +53,7 @@ public struct SampleFile {
 }
 
 extension FlagReader {
-    /// Whether the command has this flag too, by the name that is its own.
+    /// Returns whether this command accepts the primary name of `entry`, with `prefix` prepended.
     fileprivate func knows(_ entry: HelpEntry, behind prefix: String = "") -> Bool {
         entry.names.first.map { fileNames.contains(prefix + $0) } ?? true
     }

@@ -1,6 +1,6 @@
-/// Guesses what was meant.
+/// Suggests corrections for misspelled flags and commands.
 package enum Spelling {
-    /// Names a flag that does not exist, and what was probably meant.
+    /// Returns the error message for an unknown flag, with a suggestion if there is one.
     static func hint(unknown name: String, known: [String]) -> String {
         let sameEnding = known.filter { $0.hasSuffix(".\(name)") }
         if !sameEnding.isEmpty {
@@ -11,16 +11,16 @@ package enum Spelling {
         return "unknown flag -\(name); did you mean -\(near)?"
     }
 
-    /// The candidate closest to `word`, when it is close enough to be a slip of the finger.
+    /// Returns the candidate closest to `word`, if the difference is small enough to be a typo.
     static func nearest(to word: String, in candidates: [String]) -> String? {
         let limit = max(1, word.count / 3)
-        // a single letter is close to every other one
+        // Reject candidates in which every letter differs, or any two one-letter names would match.
         let scored = candidates.map { (distance(word, $0), $0) }
             .filter { $0.0 <= limit && $0.0 < max(word.count, $0.1.count) }
         return scored.min { $0.0 < $1.0 }?.1
     }
 
-    /// How many letters have to be changed, added, removed or swapped with their neighbour.
+    /// Returns the case-insensitive edit distance, counting a swap of adjacent letters as one edit.
     package static func distance(_ left: String, _ right: String) -> Int {
         let a = Array(left.lowercased())
         let b = Array(right.lowercased())

@@ -1,36 +1,39 @@
-/// What a TOML file sets, as a flat list: each value by its full name and with its line.
+/// A TOML parser that produces a flat list of values with dotted names and line numbers.
 ///
-/// `[master]` and `port = 9333` are `master.port`; a table in a list is `hosts[0].name`. Names with dots may be
-/// quoted or not, and a name may have a value and names below it: flags are called so (`port`, `port.grpc`).
+/// `port = 9333` under `[master]` becomes `master.port`, and a key in an array of tables becomes
+/// `hosts[0].name`. Unlike in standard TOML, quoting a dotted key makes no difference, and a key
+/// can have both a value and subkeys. Flags such as `port` and `port.grpc` require this.
 public struct TOML {
-    /// A value.
+    /// A parsed value.
     public enum Value: Equatable {
-        /// A text.
+        /// A string.
         case text(String)
-        /// A number, as Swift reads it: decimal, without underscores.
+        /// A number, normalized to decimal without underscores.
         case number(String)
         /// `true` or `false`.
         case flag(Bool)
-        /// A date, a time or both, as it stands there.
+        /// A date, time or date-time, unparsed.
         case date(String)
-        /// Several values; tables among them are entries of their own.
+        /// An array.
+        ///
+        /// Tables inside it become separate entries.
         case list([Value])
     }
 
-    /// One value and where it stands.
+    /// A key-value pair and its position.
     public struct Entry: Equatable {
-        /// Its table and its key, separated by dots.
+        /// The table name and key, joined with dots.
         public let name: String
-        /// What it is set to.
+        /// The value.
         public let value: Value
-        /// The line it begins on, from 1.
+        /// The line on which the pair begins, starting at 1.
         public let line: Int
     }
 
     /// Every value, in the order of the file.
     public private(set) var entries: [Entry] = []
 
-    /// Tables and lists inside each other.
+    /// The maximum nesting depth of tables and arrays.
     static let depthLimit = 100
 
     private let path: String
@@ -39,10 +42,12 @@ public struct TOML {
     private var place = 0
     private var line = 1
     private var depth = 0
-    /// The lines of names that are taken.
+    /// The line on which each name was defined, for reporting duplicates.
     private var lines: [String: Int] = [:]
 
-    /// Reads the text of the file at `path`, which errors name; with `hasSecrets` they quote no value.
+    /// Parses `text`.
+    ///
+    /// Errors mention `path`, and omit values if `hasSecrets` is true.
     public init(_ text: String, path: String, hasSecrets: Bool = false) throws(UsageError) {
         self.path = path
         self.hasSecrets = hasSecrets
@@ -69,12 +74,12 @@ public struct TOML {
 // MARK: - Names
 
 extension TOML {
-    /// `[name]`, or `[[name]]`, which is a new element of a list each time; returns what its names begin with.
+    /// Parses a `[name]` or `[[name]]` header and returns the prefix for the keys below it.
     private mutating func header(_ counts: inout [String: Int]) throws(UsageError) -> String {
         let isElement = peek(1) == "["
         place += isElement ? 2 : 1
         var name = try key()
-        // a table below a list belongs to the last element of that list
+        // A subtable of an array of tables belongs to the array's last element.
         for list in counts.keys.sorted(by: { $0.count < $1.count }) where name.hasPrefix(list + ".")
         {
             name = "\(list)[\(counts[list, default: 1] - 1)]\(name.dropFirst(list.count))"
@@ -107,7 +112,7 @@ extension TOML {
         entries.append(Entry(name: name, value: value, line: start))
     }
 
-    /// A name, or several with dots between them, and the blanks around it.
+    /// Parses a simple or dotted key and skips the whitespace around it.
     private mutating func key() throws(UsageError) -> String {
         var name = ""
         while true {
@@ -138,7 +143,7 @@ extension TOML {
 // MARK: - Values
 
 extension TOML {
-    /// The value of `name`; `nil` for a table, whose values become entries.
+    /// Parses the value of `name`; returns `nil` for an inline table, whose values become entries.
     private mutating func value(_ name: String) throws(UsageError) -> Value? {
         switch peek() {
         case "\"", "'": return .text(try quoted())
@@ -191,7 +196,7 @@ extension TOML {
         }
     }
 
-    /// A value without quotes.
+    /// Parses an unquoted value: a Boolean, number or date.
     private mutating func word() throws(UsageError) -> Value {
         let start = place
         func isPart(_ letter: Unicode.Scalar) -> Bool {
@@ -224,7 +229,7 @@ extension TOML {
             )
     }
 
-    /// A number as Swift reads it; `nil` for what is none.
+    /// Returns `word` as a normalized decimal number, or `nil` if it is not a number.
     private static func number(_ word: String) -> String? {
         guard word.wholeMatch(of: /[+-]?[0-9a-zA-Z.+-]+(_[0-9a-zA-Z.+-]+)*/) != nil else {
             return nil
@@ -233,7 +238,7 @@ extension TOML {
         for (prefix, radix) in [("0x", 16), ("0o", 8), ("0b", 2)] where plain.hasPrefix(prefix) {
             return Int(plain.dropFirst(2), radix: radix).map(String.init)
         }
-        // leading zeros count in a replication setting or the name of a rack
+        // Keep leading zeros, which are significant in a replication setting or rack name.
         if let whole = Int(plain) { return plain.hasPrefix("0") ? plain : String(whole) }
         let isNumber =
             plain.wholeMatch(of: /[+-]?(\d+(\.\d+)?([eE][+-]?\d+)?|inf|nan)/) != nil
@@ -241,7 +246,7 @@ extension TOML {
     }
 }
 
-// MARK: - Text in quotes
+// MARK: - Strings
 
 extension TOML {
     private mutating func quoted() throws(UsageError) -> String {
@@ -262,7 +267,7 @@ extension TOML {
                 }
                 let run = (0..<5).prefix { peek($0) == quote }.count
                 place += run
-                // quotes may stand right before the three that end it
+                // Up to two quotes before the closing delimiter belong to the string.
                 if run >= 3 {
                     text.append(contentsOf: repeatElement(quote, count: run - 3))
                     return String(text)
@@ -283,7 +288,7 @@ extension TOML {
         )
     }
 
-    /// What stands behind a backslash.
+    /// Parses the escape sequence after a backslash and appends the result to `text`.
     private mutating func escape(
         _ isLong: Bool, _ text: inout String.UnicodeScalarView
     ) throws(UsageError) {
@@ -303,7 +308,7 @@ extension TOML {
             place = end
             text.append(meant)
         } else if isLong, " \t\r\n".unicodeScalars.contains(letter) {
-            // a line that goes on
+            // A line continuation removes all the whitespace that follows it.
             while let next = peek(), " \t\r\n".unicodeScalars.contains(next) {
                 if next == "\n" { advanceLine() } else { place += 1 }
             }
@@ -316,7 +321,7 @@ extension TOML {
     }
 }
 
-// MARK: - Letters
+// MARK: - Scanning
 
 extension TOML {
     private func peek(_ distance: Int = 0) -> Unicode.Scalar? {
@@ -334,7 +339,7 @@ extension TOML {
         line += 1
     }
 
-    /// Passes over blanks and remarks, and over ends of lines too if asked.
+    /// Skips whitespace and comments, and also newlines if `lines` is true.
     private mutating func skip(lines: Bool) {
         while let next = peek() {
             switch next {
@@ -347,7 +352,7 @@ extension TOML {
         }
     }
 
-    /// An error at this place.
+    /// Returns a syntax error for the current position.
     private func wrong(_ expected: String) -> UsageError {
         if let odd = peek(), odd != "\n",
             [.control, .format, .spaceSeparator].contains(odd.properties.generalCategory),

@@ -1,12 +1,12 @@
 /// A value from a settings file or the environment, without the quotes and the comment around it.
 struct WrittenValue {
-    /// The value as it would stand on the command line.
+    /// The value in command-line form.
     private(set) var text: String
     /// The value with its quotes and comment, as release 0.1 and SeaweedFS read it.
     let literal: String
-    /// Why it cannot be used.
+    /// The error message, if the value is invalid.
     private(set) var problem: String?
-    /// Why it may not be what was meant.
+    /// A warning, if the value is ambiguous.
     private(set) var warning: String?
 
     /// A value whose syntax was already parsed.
@@ -16,7 +16,7 @@ struct WrittenValue {
         checkEncoding()
     }
 
-    /// A value as people write it behind `name=`.
+    /// Parses the raw text that follows `name=`.
     init(_ written: String) {
         literal = written
         let written = written[...].trimmed
@@ -56,7 +56,7 @@ struct WrittenValue {
             return isFirst ? written.hasPrefix("#") : WrittenValue.startsComment(written[index...])
         }
         var value = written[..<(start ?? written.endIndex)].trimmed
-        // the line continuation of a pasted command line
+        // Remove the trailing backslash of a line that was pasted from a shell command.
         if value.hasSuffix(" \\") { value = value.dropLast().trimmed }
         text = String(value)
         if let start, written[start...].drop(while: "#;/-".contains).first?.isWhitespace == false {
@@ -77,7 +77,7 @@ struct WrittenValue {
 }
 
 extension Substring {
-    /// Without white space and invisible marks at both ends.
+    /// The substring without leading and trailing whitespace and invisible characters.
     var trimmed: Substring {
         func isBlank(_ letter: Character) -> Bool {
             letter.isWhitespace || ["\u{FEFF}", "\u{200B}", "\u{1A}"].contains(letter)
@@ -89,7 +89,7 @@ extension Substring {
 }
 
 extension FlagReader {
-    /// Reports what is doubtful about the spelling of a value; false if it cannot be used.
+    /// Records the warning and error of `written`, and returns false if the value is invalid.
     func accept(_ written: WrittenValue, _ found: Found) -> Bool {
         let flag = "\(found.origin)-\(found.name)"
         if let warning = written.warning { note("\(flag): \(warning)", found) }
