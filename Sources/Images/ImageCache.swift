@@ -1,16 +1,17 @@
 internal import Bytes
 package import Model
 
-/// The content of a stored file, as far as it can be told without reading it.
+/// Identifies a version of a stored file by its metadata, for use in cache keys.
 package struct ImageVersion: Hashable, Sendable {
     let file: FileID
     let checksum: UInt32
     let writtenAt: UInt64
     let isChunked: Bool
 
-    /// `writtenAt` tells overwrites with equal checksums apart.
+    /// `writtenAt` distinguishes overwrites that have the same checksum.
     ///
-    /// A chunk can be overwritten while its manifest stays, so results of chunked files expire.
+    /// A chunk can be overwritten without changing its manifest, so results for chunked files
+    /// expire.
     package init(file: FileID, checksum: UInt32, writtenAt: UInt64, isChunked: Bool) {
         self.file = file
         self.checksum = checksum
@@ -19,8 +20,10 @@ package struct ImageVersion: Hashable, Sendable {
     }
 }
 
-/// Recent outcomes, in two generations: when the young one is full, the old one is dropped, and a hit
-/// makes an entry young again.
+/// A size-limited cache of task outcomes that approximates LRU with two generations.
+///
+/// When the young generation is full, it replaces the old one. A hit moves the entry to the young
+/// generation.
 struct ImageCache {
     struct Key: Hashable {
         let version: ImageVersion
@@ -48,7 +51,7 @@ struct ImageCache {
         }
     }
 
-    /// What an entry is charged beside its image: its slot in the table, and a failure's text.
+    /// The estimated overhead per entry, for its dictionary slot and any failure message.
     static let entryBytes = 768
 
     private let capacity: Int

@@ -2,7 +2,7 @@
 package enum ImageFormat: Int32, Sendable {
     case jpeg, png, gif, webp
 
-    /// The format that a file name's extension stands for, in any case.
+    /// Detects the format from a file extension, ignoring letter case.
     package init?(extension text: some StringProtocol) {
         switch text.lowercased() {
         case "jpg", "jpeg": self = .jpeg
@@ -13,7 +13,7 @@ package enum ImageFormat: Int32, Sendable {
         }
     }
 
-    /// The format of a file that begins with these bytes; twelve are enough.
+    /// Detects the format from the first 12 bytes of a file.
     init?(signature bytes: [UInt8]) {
         if bytes.starts(with: [0xff, 0xd8, 0xff]) {
             self = .jpeg
@@ -38,7 +38,7 @@ package enum ImageFormat: Int32, Sendable {
         }
     }
 
-    /// A file name with an extension of this format, in place of that of another.
+    /// Returns the file name with this format's extension, replacing any other image extension.
     package func renamed(_ original: [UInt8]) -> [UInt8] {
         var stem = original[...]
         if let dot = original.lastIndex(of: UInt8(ascii: ".")),

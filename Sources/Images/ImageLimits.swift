@@ -1,30 +1,35 @@
-/// Bounds on what images can make a server do.
+/// The resource limits of image processing.
 ///
-/// Those that workers enforce are constants.
+/// The limits that worker processes enforce are static constants.
 struct ImageLimits: Sendable {
     static let sourcePixels = 100_000_000
-    /// Of a resized image; one that is turned on upload keeps its size.
+    /// The maximum size of a resized image.
+    ///
+    /// It does not apply to rotation on upload.
     static let resultPixels = 16_000_000
     static let sourceBytes = 256 << 20
     static let resultBytes = 64 << 20
     /// The writable memory of one worker, the source included.
     static let workerBytes = 768 << 20
 
-    /// Tasks after which a worker is replaced, so that leaks in decoders do not add up.
+    /// The number of tasks after which a worker is replaced, to contain leaks in decoders.
     var tasksPerWorker = 1000
     /// How long a worker may take to start, to accept bytes, or to make an image.
     var workerTimeout = Duration.seconds(10)
     /// How long reading a source may take.
     var sourceTimeout = Duration.seconds(30)
-    /// Tasks that may wait for a worker.
+    /// The maximum number of tasks waiting for a worker.
     var queuedTasks = 128
     /// How long a task may wait for a worker.
     var queueTimeout = Duration.seconds(15)
-    /// Requests that may wait for one task.
+    /// The maximum number of requests that share one task.
     var mergedRequests = 1024
     var cacheBytes = 64 << 20
-    /// How long failures, a missing library and results that may become stale are remembered.
+    /// The cache lifetime of failures, including a missing libvips, and of results for chunked
+    /// files.
     var shortLifetime = Duration.seconds(60)
-    /// Bytes of large results, in the cache or being sent or stored, at which no task is started.
+    /// The memory limit for large results that are cached or in use.
+    ///
+    /// No task starts beyond it.
     var liveResultBytes = 192 << 20
 }

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Counts outcomes, and logs each kind of failure once for a file.
 final class ImageOutcomeLog: Sendable {
-    /// Failures remembered as logged; then all are forgotten.
+    /// The size at which the set of logged failures is cleared.
     private static let maxRemembered = 4096
 
     let counts = EventCounter("result")

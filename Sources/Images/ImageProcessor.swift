@@ -3,11 +3,11 @@ package import Log
 package import Metrics
 import Synchronization
 
-/// Runs the image tasks of a server: from its cache, or in turn on a few worker processes.
+/// Serves image tasks from a cache, or queues them for a small pool of worker processes.
 ///
 /// Workers start on first use, and end with the server's process.
 package final class ImageProcessor: Sendable {
-    /// Receives an outcome, on any thread, perhaps before the call that it was given to returns.
+    /// Receives an outcome on any thread, possibly before `submit` returns.
     package typealias Completion = @Sendable (ImageOutcome) -> Void
 
     private struct Job {
@@ -15,7 +15,7 @@ package final class ImageProcessor: Sendable {
         let task: ImageTask
         let source: ImageSource
         let key: ImageCache.Key?
-        /// Takes it out of the queue when it has waited too long.
+        /// Removes the job from the queue at the queue timeout.
         var timer: Task<Void, any Error>?
     }
 
@@ -24,7 +24,7 @@ package final class ImageProcessor: Sendable {
         var queue: [Job] = []
         var running = 0
         var lastID: UInt64 = 0
-        /// Who waits for each job that is queued or running.
+        /// The completion handlers of each queued or running job.
         var waiters: [UInt64: [Completion]] = [:]
         var jobsByKey: [ImageCache.Key: UInt64] = [:]
         var cacheHits: UInt64 = 0
@@ -36,10 +36,12 @@ package final class ImageProcessor: Sendable {
     private let limits: ImageLimits
     private let outcomes: ImageOutcomeLog
 
-    /// A processor with at most `workers` processes of the running program, which must call
-    /// ``ImageWorker/run()`` when its argument is ``ImageWorker/argument``.
+    /// Creates a processor that starts up to `workers` instances of the current executable.
+    ///
+    /// The executable must call ``ImageWorker/run()`` when its argument is
+    /// ``ImageWorker/argument``.
     package convenience init(workers: Int, logger: Logger) {
-        // Unlike its path, this names the same program after a package upgrade.
+        // /proc/self/exe still refers to this binary after a package upgrade replaces the file.
         self.init(
             workers: workers, program: "/proc/self/exe", limits: ImageLimits(), logger: logger)
     }

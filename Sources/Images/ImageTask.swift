@@ -1,10 +1,10 @@
 package import Bytes
 
-/// What a worker is to do with an image.
+/// An operation that a worker performs on an image.
 package enum ImageTask: Hashable, Sendable {
-    /// Crop and scale it, and encode it in a format.
+    /// Crops and scales the image, and encodes it in the given format.
     case resize(Resize, ImageFormat)
-    /// Turn a JPEG as its EXIF orientation says.
+    /// Rotates a JPEG according to its EXIF orientation.
     case fixOrientation
 }
 
@@ -15,12 +15,12 @@ package struct ImageSource: Sendable {
     /// Receives the next bytes, at least one, on any thread.
     package typealias Delivery = @Sendable (Result<ByteBuffer, any Error>) -> Void
 
-    /// What the log calls the image.
+    /// The name used in log messages.
     let name: String
     let length: UInt64
     let read: @Sendable (Range<UInt64>, @escaping Delivery) -> Void
 
-    /// `read` delivers the beginning of a range, or all of it, and must not block.
+    /// `read` must deliver the requested range or a prefix of it, and must not block.
     package init(
         name: String, length: UInt64,
         read: @escaping @Sendable (Range<UInt64>, @escaping Delivery) -> Void
@@ -33,13 +33,12 @@ package struct ImageSource: Sendable {
 
 /// An image that a worker made.
 package struct EncodedImage: Sendable {
-    /// The file.
     package let bytes: ByteBuffer
-    /// CRC-32C of the task and the file: versions of libvips make different files for one task.
+    /// The CRC-32C of the task and the output, which can differ between versions of libvips.
     package let checksum: UInt32
 }
 
-/// Why an image is left as it is although it should have been changed.
+/// An error that caused an image to be left unchanged.
 package struct ImageFailure: Error, Sendable, Equatable {
     /// The kinds, named as in metrics.
     package enum Kind: String, Sendable, CaseIterable {
@@ -63,11 +62,11 @@ package struct ImageFailure: Error, Sendable, Equatable {
         self.reason = reason
     }
 
-    /// Whether the same task may well succeed the next time.
+    /// Whether a retry of the task may succeed.
     package var isTransient: Bool { kind == .crashed || kind == .timeout || kind == .unavailable }
 }
 
-/// What became of a task.
+/// The result of an image task.
 package enum ImageOutcome: Sendable {
     /// The image was changed.
     case changed(EncodedImage)
@@ -77,7 +76,7 @@ package enum ImageOutcome: Sendable {
     case failed(ImageFailure)
     /// The source could not be read.
     case unreadable(any Error)
-    /// The task was not run; it is to be tried again later.
+    /// The task was not run, and the caller should retry later.
     case busy
 
     /// The `result` label of the metric.

@@ -3,7 +3,7 @@ internal import Glibc
 
 /// One end of a pipe between a server and a worker.
 ///
-/// A deadline needs a descriptor that does not block.
+/// Deadlines work only if the descriptor is non-blocking.
 struct Pipe: Sendable {
     enum Failure: Error {
         case closed, timedOut
@@ -48,7 +48,7 @@ struct Pipe: Sendable {
         }
     }
 
-    /// Repeats a system call, which is given the bytes done so far, until `count` are done.
+    /// Repeats `call`, passing the current offset, until `count` bytes have been transferred.
     private func transfer(
         _ count: Int, when event: CInt, until deadline: ContinuousClock.Instant?,
         _ call: (Int) -> Int

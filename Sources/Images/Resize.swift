@@ -1,8 +1,10 @@
-/// The size and the region of an image that a read asks for.
+/// The resize and crop parameters of a read request.
 package struct Resize: Hashable, Sendable {
     /// How an image is brought to a given width and height.
     enum Mode: Int32 {
-        /// Stretched; a square is filled.
+        /// Stretched to the box.
+        ///
+        /// A square box is handled like `fill`.
         case standard
         /// Scaled to lie inside the box.
         case fit
@@ -18,7 +20,7 @@ package struct Resize: Hashable, Sendable {
         var size: ImageSize { ImageSize(width: Int(x2 - x1), height: Int(y2 - y1)) }
     }
 
-    /// What is to be done with one image.
+    /// The crop and output size computed for a particular image.
     struct Plan: Equatable {
         /// The region to keep, before scaling.
         var crop: Region?
@@ -28,13 +30,16 @@ package struct Resize: Hashable, Sendable {
         var fills = false
     }
 
-    /// 0 if not given.
+    /// The requested size, with 0 for an unspecified dimension.
     var width: Int32 = 0, height: Int32 = 0
     var mode = Mode.standard
-    /// Not valid if not given.
+    /// The requested crop region.
+    ///
+    /// `isValid` is false if there is none.
     var crop = Region()
 
-    /// What to do with an upright image; `nil` if it is to be sent as stored.
+    /// Returns the plan for an image whose upright size is `source`, or `nil` if it needs no
+    /// change.
     func plan(for source: ImageSize) -> Plan? {
         let isCropped = crop.isValid && crop.x2 <= source.width && crop.y2 <= source.height
         var plan = Plan(crop: isCropped ? crop : nil, size: isCropped ? crop.size : source)
@@ -60,9 +65,9 @@ package struct Resize: Hashable, Sendable {
 }
 
 extension Resize {
-    /// What query parameters ask for; `nil` if that changes no image.
+    /// Parses query parameters; returns `nil` if they request neither a resize nor a crop.
     ///
-    /// The first of each name counts. A value that is no integer is 0.
+    /// The first occurrence of a name wins, and a value that is not an integer counts as 0.
     package init?(_ items: [(name: String, value: String)]) {
         guard items.contains(where: { Resize.isRequired($0.name) }) else { return nil }
         func text(_ name: String) -> String? { items.first { $0.name == name }?.value }
@@ -80,7 +85,7 @@ extension Resize {
         guard self != Resize() else { return nil }
     }
 
-    /// Whether a parameter is one of those without which nothing changes.
+    /// Returns whether `name` is one of the parameters that can trigger a resize or crop.
     private static func isRequired(_ name: String) -> Bool {
         name == "width" || name == "height" || name == "crop_x2"
     }

@@ -67,7 +67,7 @@ struct WorkerReply {
 }
 
 extension WorkerReply {
-    /// A worker has run decoders on a user's bytes, so nothing that it says is trusted.
+    /// Decodes and validates a reply, which is untrusted because the worker has decoded user data.
     init?(_ bytes: ByteBuffer) {
         var bytes = bytes
         guard let code: Int32 = bytes.readInteger(), let length: Int32 = bytes.readInteger(),

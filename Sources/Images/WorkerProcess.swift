@@ -36,7 +36,7 @@ final class WorkerProcess: Sendable {
         if !SystemThread.detachIfPossible(name: "image-exit", reap) { reap() }
     }
 
-    /// Tasks that it has begun.
+    /// The number of tasks that the worker has started.
     var taskCount: Int { tasks.load(ordering: .relaxed) }
 
     /// Announces a task, and waits until the worker is ready for the source.
@@ -83,7 +83,7 @@ final class WorkerProcess: Sendable {
     }
 
     private func failure(_ status: WorkerReply.Status, _ payload: ByteBuffer) -> ImageFailure {
-        // Decoders quote the file in their messages.
+        // Sanitize the message, because decoders may quote bytes from the file.
         let printable = payload.readableBytesView.map { (0x20..<0x7f).contains($0) ? $0 : 0x20 }
         let text = String(decoding: printable, as: UTF8.self).split(separator: " ")
             .joined(separator: " ")

@@ -7,20 +7,21 @@ import Synchronization
 ///
 /// The caller runs at most `count` tasks at a time.
 final class Workers: Sendable {
-    /// Bytes of a source that the server holds at a time.
+    /// The size of the pieces in which a source is streamed to a worker.
     private static let pieceBytes: UInt64 = 1 << 20
-    /// Smaller results are not tracked: a connection that reads a file holds as much.
+    /// The size above which results are tracked.
+    ///
+    /// An ordinary download buffers this much anyway.
     private static let largeResultBytes = 256 << 10
 
-    /// Ends the reading of a source.
     private struct SourceTimedOut: Error {}
 
     let durations = SharedDurations()
     private let program: String
     private let limits: ImageLimits
-    /// Threads that wait for the pipes.
+    /// The threads that do blocking pipe I/O.
     ///
-    /// A worker ends with the thread that started it.
+    /// A worker exits when the thread that spawned it ends.
     private let pool: WorkerPool
     private let idle = Mutex<[WorkerProcess]>([])
     private let library = Mutex<(failure: ImageFailure, until: ContinuousClock.Instant)?>(nil)
@@ -33,7 +34,7 @@ final class Workers: Sendable {
         pool = WorkerPool(name: "image", count: count)
     }
 
-    /// Why libvips could not be loaded, if that was a short time ago.
+    /// The cached error from a recent failure to load libvips.
     var missingLibrary: ImageFailure? {
         library.withLock { $0.flatMap { .now < $0.until ? $0.failure : nil } }
     }
@@ -59,7 +60,9 @@ final class Workers: Sendable {
         }
     }
 
-    /// A worker is dropped, and so killed, unless it has given its whole reply.
+    /// Runs one task on a worker.
+    ///
+    /// If this throws, the worker is released and thereby killed.
     private func exchange(
         _ request: WorkerRequest, _ source: ImageSource
     ) async throws -> ImageOutcome {
@@ -74,9 +77,11 @@ final class Workers: Sendable {
         return outcome
     }
 
-    /// Blocks.
+    /// Returns an idle or new worker that has accepted `request`.
+    ///
+    /// This call blocks.
     private func worker(accepting request: WorkerRequest) throws(ImageFailure) -> WorkerProcess {
-        // If it was killed or stopped while idle, this image is not to blame.
+        // An idle worker may have been killed or stopped, so on failure retry with a new one.
         if let worker = idle.withLock({ $0.popLast() }), (try? worker.begin(request)) != nil {
             return worker
         }
@@ -104,7 +109,9 @@ final class Workers: Sendable {
         }
     }
 
-    /// Forgets the results that nothing else refers to, and adds up the others.
+    /// The total size of the large results still in use.
+    ///
+    /// Reading it releases the unused ones.
     private var liveResultBytes: Int {
         largeResults.withLock { results in
             for i in results.indices.reversed() where results[i].isUnique() {

@@ -33,7 +33,7 @@ package enum ImageWorker {
         }
     }
 
-    /// Sets the limits and loads libvips; returns why that failed.
+    /// Sets the resource limits and loads libvips; returns the error, or `nil` on success.
     private static func prepare() -> (status: WorkerReply.Status, reason: String)? {
         guard weed_worker_confine(ImageLimits.workerBytes) == 0 else {
             return (.unconfined, unsafe String(cString: strerror(errno)))

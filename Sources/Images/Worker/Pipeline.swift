@@ -1,6 +1,6 @@
 /// The operations of libvips that carry out a task on one file.
 struct Pipeline {
-    /// Without it, the missing part of a truncated file would be grey.
+    /// Makes decoding fail for a truncated file, instead of filling the missing part with grey.
     private static let strictness = "fail_on=error"
 
     private let source: VipsBlob
@@ -9,7 +9,7 @@ struct Pipeline {
 
     /// Reads the header.
     ///
-    /// The content picks the decoder, whatever the file is called.
+    /// The decoder is chosen by content, not by file name.
     init(_ source: VipsBlob) throws(ImageFailure) {
         guard let format = ImageFormat(signature: unsafe Array(source.bytes.prefix(12))) else {
             throw ImageFailure(.invalid, "it is not a JPEG, PNG, GIF or WebP file")
@@ -19,7 +19,7 @@ struct Pipeline {
         header = try source.load(format.name + "load_buffer", [])
     }
 
-    /// The new file; `nil` if there is nothing to change.
+    /// Returns the encoded result, or `nil` if the image needs no change.
     func run(_ task: ImageTask) throws(ImageFailure) -> VipsBlob? {
         switch task {
         case .resize(let resize, let output): try self.resize(resize, to: output)
@@ -31,7 +31,9 @@ struct Pipeline {
 
     private var isCMYK: Bool { format == .jpeg && header["bands"] == 4 }
 
-    /// Whether it has an ICC profile for its own color space; libvips would apply a gray one to the red band.
+    /// Whether the image has an ICC profile that matches its color space.
+    ///
+    /// libvips would apply a mismatched gray profile to the red band.
     private var hasMatchingProfile: Bool {
         let space = isCMYK ? "CMYK" : header["bands"] < 3 ? "GRAY" : "RGB "
         let start = header.bytes(of: "icc-profile-data", limit: 20) ?? []
@@ -51,10 +53,11 @@ struct Pipeline {
         guard !isAnimatedWebP, let plan = resize.plan(for: size) else { return nil }
         try check(size, of: "it", limit: ImageLimits.sourcePixels)
         try check(plan.size, of: "the result", limit: ImageLimits.resultPixels)
-        // Viewers take an image without a profile for sRGB. A profile may be damaged.
+        // Convert to sRGB, which viewers assume once the profile is stripped. If the profile is
+        // damaged, scale without converting.
         let converted = hasMatchingProfile ? try? scale(plan, toSRGB: true) : nil
         let scaled = if let converted { converted } else { try scale(plan, toSRGB: false) }
-        // The WebP encoder of libvips 8.14 writes these in spite of `strip`.
+        // The WebP encoder of libvips 8.14 writes this metadata in spite of `strip`.
         for prefix in ["exif-", "icc-", "xmp-"] { scaled.remove(fields: prefix) }
         switch output {
         case .jpeg: return try scaled.save(as: output, ["strip=true", "Q=75", "background=255"])
@@ -78,7 +81,7 @@ struct Pipeline {
         }
         guard let crop = plan.crop else {
             if convertsFirst { return try thumbnail(of: reduced(for: plan.size)) }
-            // Given the file, libvips has the decoder do most of the shrinking.
+            // With encoded input, libvips lets the decoder do most of the shrinking.
             options.append("option_string=" + Pipeline.strictness)
             return try source.load("thumbnail_buffer", options)
         }
@@ -89,7 +92,7 @@ struct Pipeline {
         return try thumbnail(of: upright().apply("extract_area", area, input: "input"))
     }
 
-    /// A JPEG as the decoder shrinks it, to no less than twice the size of a thumbnail.
+    /// Loads a JPEG with shrink-on-load, but does not shrink it below twice the `target` size.
     private func reduced(for target: ImageSize) throws(ImageFailure) -> VipsImage {
         let room = min(size.width / target.width, size.height / target.height) / 2
         let shrink = [8, 4, 2].first { $0 <= room } ?? 1
@@ -97,12 +100,14 @@ struct Pipeline {
             "jpegload_buffer", [Pipeline.strictness, "access=sequential", "shrink=\(shrink)"])
     }
 
-    /// The result replaces the upload, so it keeps the metadata and more of the quality.
+    /// Rotates a JPEG upright.
+    ///
+    /// The result replaces the upload, so it keeps its metadata and is saved at a higher quality.
     private func fixOrientation() throws(ImageFailure) -> VipsBlob? {
         guard format == .jpeg, !isUpright else { return nil }
         try check(size, of: "it", limit: ImageLimits.sourcePixels)
         let image = try upright()
-        // The preview in the EXIF data would lie on its side.
+        // Drop the EXIF thumbnail, which is not rotated with the image.
         image.remove(fields: "jpeg-thumbnail-data")
         let packet = image.bytes(of: "xmp-data")
         image.remove(fields: "xmp-data")
@@ -113,7 +118,9 @@ struct Pipeline {
         return try image.save(as: .jpeg, ["Q=90", "subsample_mode=on"])
     }
 
-    /// The whole image with its orientation applied; only one that must be turned is held in memory.
+    /// Returns the image with its orientation applied.
+    ///
+    /// It is held in memory only if it needs rotating.
     private func upright() throws(ImageFailure) -> VipsImage {
         let access = isUpright ? "access=sequential" : "access=random"
         return try source.load(format.name + "load_buffer", [Pipeline.strictness, access])

@@ -6,7 +6,7 @@ internal import CImages
 
     fileprivate init(_ handle: UnsafeMutableRawPointer) { unsafe self.handle = handle }
 
-    /// Uninitialized bytes; `nil` without memory.
+    /// Allocates uninitialized bytes; returns `nil` if allocation fails.
     convenience init?(length: Int) {
         guard let handle = unsafe weed_vips_blob_make(length) else { return nil }
         unsafe self.init(handle)
@@ -14,7 +14,7 @@ internal import CImages
 
     deinit { unsafe weed_vips_blob_release(handle) }
 
-    /// Valid as long as the blob.
+    /// The contents, valid for the lifetime of the blob.
     var bytes: UnsafeMutableRawBufferPointer {
         var length = 0
         let start = unsafe weed_vips_blob_bytes(handle, &length)
@@ -41,7 +41,7 @@ internal import CImages
     /// An integer field of the header; 1 if there is none.
     subscript(field: String) -> Int { Int(unsafe weed_vips_image_int(handle, field, 1)) }
 
-    /// The beginning of a binary field; `nil` if there is none.
+    /// Returns up to `limit` bytes of a binary field, or `nil` if the field is absent.
     func bytes(of field: String, limit: Int = .max) -> [UInt8]? {
         defer { withExtendedLifetime(self) {} }
         var length = 0
@@ -55,7 +55,7 @@ internal import CImages
 
     func remove(fields prefix: String) { unsafe weed_vips_image_remove(handle, prefix) }
 
-    /// Runs an operation that makes another image; `input` is what it calls this one.
+    /// Runs an image-to-image operation, passing this image as the parameter named `input`.
     func apply(
         _ operation: String, _ options: [String] = [], input: String = "in"
     ) throws(ImageFailure) -> VipsImage {

@@ -1,15 +1,16 @@
-/// XMP metadata of a picture whose pixels were turned.
+/// Updates the XMP metadata of an image that has been rotated.
 enum XMP {
-    /// Properties that trade places when width and height do.
+    /// The pairs of properties to swap when width and height are swapped.
     private static let dimensions = [
         (":ImageWidth", ":ImageLength"), (":PixelXDimension", ":PixelYDimension"),
     ]
-    /// Previews and marked areas, such as faces, which cannot be turned with the pixels.
+    /// Thumbnails and regions, such as faces, which are removed because rotation invalidates them.
     private static let dropped = [
         "xmp:Thumbnails", "xap:Thumbnails", "mwg-rs:Regions", "MP:RegionInfo",
     ]
 
-    /// A packet that describes the upright picture; `nil` if it is not UTF-8, and has to be dropped.
+    /// Returns `packet` updated for the upright image, or `nil` if it is not UTF-8 and must be
+    /// dropped.
     static func upright(_ packet: [UInt8], isTransposed: Bool) -> [UInt8]? {
         let end = packet.lastIndex { $0 != 0 }.map { $0 + 1 } ?? 0
         guard !packet[..<end].contains(0),
