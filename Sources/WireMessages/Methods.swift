@@ -1,35 +1,35 @@
-/// A method that answers one message with one.
+/// A gRPC method with one request and one response.
 public struct UnaryMethod<Request: WireMessage, Response: WireMessage>: Sendable {
     /// The name on the wire: `/package.Service/Method`.
     public let path: String
 
-    /// Names a method.
+    /// Creates a descriptor for the method at `path`.
     public init(_ path: String) { self.path = path }
 }
 
-/// A method that answers one message with any number.
+/// A gRPC method with one request and a stream of responses.
 public struct ServerStreamingMethod<Request: WireMessage, Response: WireMessage>: Sendable {
     /// The name on the wire: `/package.Service/Method`.
     public let path: String
 
-    /// Names a method.
+    /// Creates a descriptor for the method at `path`.
     public init(_ path: String) { self.path = path }
 }
 
-/// A method that answers any number of messages with one.
+/// A gRPC method with a stream of requests and one response.
 public struct ClientStreamingMethod<Request: WireMessage, Response: WireMessage>: Sendable {
     /// The name on the wire: `/package.Service/Method`.
     public let path: String
 
-    /// Names a method.
+    /// Creates a descriptor for the method at `path`.
     public init(_ path: String) { self.path = path }
 }
 
-/// A method whose both sides send any number of messages.
+/// A gRPC method that streams in both directions.
 public struct BidirectionalMethod<Request: WireMessage, Response: WireMessage>: Sendable {
     /// The name on the wire: `/package.Service/Method`.
     public let path: String
 
-    /// Names a method.
+    /// Creates a descriptor for the method at `path`.
     public init(_ path: String) { self.path = path }
 }

@@ -1,26 +1,26 @@
-/// Reads the fields of messages from bytes that may be anything.
+/// A protobuf decoder that is safe for untrusted input.
 ///
-/// A field whose type on the wire is not that of the message is kept as an unknown one.
+/// A field with an unexpected wire type is kept as an unknown field.
 public struct WireReader {
-    /// How many messages may lie within each other.
+    /// The maximum nesting depth of messages.
     static let depthLimit = 100
-    /// How many bytes of memory one byte of a message may take, beside ``allowance``.
+    /// The bytes of decoded memory allowed per input byte, in addition to ``allowance``.
     static let growth = 32
-    /// Memory that a message may take whatever its length.
+    /// The decoded memory allowed regardless of the input length.
     static let allowance = 1 << 20
 
     private let bytes: [UInt8]
     private var place = 0
-    /// The end of the innermost message; never beyond the bytes.
+    /// The end offset of the innermost message, at most `bytes.count`.
     private var end: Int
-    /// Where the present field begins, its number, and how its value is written.
+    /// The start offset, number and wire type of the current field.
     private var fieldStart = 0
     private var field = 0
     private var kind = WireKind.varint
     private var depth = 0
     private var memoryUsed = 0
     private let memoryLimit: Int
-    /// Whether nobody has read the present field.
+    /// Whether the current field was marked as unknown and has not been consumed yet.
     private(set) var isUnread = false
 
     init(_ bytes: [UInt8], memoryLimit: Int = .max) {
@@ -31,7 +31,9 @@ public struct WireReader {
 
     // MARK: Fields
 
-    /// The number of the next field, whose value has to be read then; nil at the message's end.
+    /// Reads a tag and returns its field number, or `nil` at the end of the message.
+    ///
+    /// The caller must consume the value next.
     mutating func nextField() throws(WireError) -> Int? {
         guard place < end else { return nil }
         fieldStart = place
@@ -44,15 +46,15 @@ public struct WireReader {
         return field
     }
 
-    /// Leaves the present field among the unknown ones.
+    /// Marks the current field as unknown.
     mutating func keep() { isUnread = true }
 
-    /// Appends the present field, which nobody has read, to those that are kept.
+    /// Consumes the current field and appends its raw bytes to `unknown`.
     mutating func moveField(to unknown: inout [UInt8]) throws(WireError) {
         isUnread = false
         let start = fieldStart
         try skip(kind)
-        // an array of its own has a head, and may have twice the room
+        // The first unknown field also pays for the header of the array.
         try charge(place - start + (unknown.isEmpty ? 32 : 0))
         unknown.append(contentsOf: bytes[start..<place])
     }
@@ -68,7 +70,7 @@ public struct WireReader {
         }
     }
 
-    /// Groups are a form of messages from before proto3.
+    /// Skips a group, the proto2 encoding of a nested message.
     private mutating func skipGroup() throws(WireError) {
         let (group, start) = (field, fieldStart)
         guard depth < WireReader.depthLimit else { throw .tooDeep(limit: WireReader.depthLimit) }
@@ -86,7 +88,7 @@ public struct WireReader {
 
     // MARK: Values
 
-    /// A number of 7 bits a byte, the lowest first.
+    /// Reads a varint.
     @inline(__always)
     mutating func number() throws(WireError) -> UInt64 {
         guard place < end else { throw .truncated(fieldStart) }
@@ -110,7 +112,7 @@ public struct WireReader {
         throw .malformed(fieldStart)
     }
 
-    /// A number of `count` bytes, the lowest first.
+    /// Reads a little-endian integer of `count` bytes.
     mutating func fixed(_ count: Int) throws(WireError) -> UInt64 {
         let start = place
         try advance(count)
@@ -138,7 +140,7 @@ public struct WireReader {
         return start..<place
     }
 
-    /// A length that ends before the message does.
+    /// Reads a length prefix and checks that the value fits in the enclosing message.
     private mutating func length() throws(WireError) -> Int {
         let length = try number()
         guard length <= UInt64(end - place) else { throw .truncated(fieldStart) }
@@ -150,7 +152,7 @@ public struct WireReader {
         place += count
     }
 
-    /// Takes memory that is about to be used off what the message may take.
+    /// Accounts for `count` bytes about to be allocated, and throws if a memory limit is exceeded.
     private mutating func charge(_ count: Int) throws(WireError) {
         memoryUsed += count
         guard memoryUsed <= bytes.count * WireReader.growth + WireReader.allowance else {
@@ -159,7 +161,7 @@ public struct WireReader {
         guard memoryUsed <= memoryLimit else { throw .exceedsMemory(limit: memoryLimit) }
     }
 
-    /// Reads what has a length as fields or values of their own.
+    /// Runs `body` with the reader restricted to the current length-delimited value.
     @inline(__always)
     private mutating func within(
         _ body: (inout WireReader) throws(WireError) -> Void
@@ -174,22 +176,22 @@ public struct WireReader {
         end = outer
     }
 
-    // MARK: What messages call
+    // MARK: Interface for generated code
 
-    /// Reads a number, text or bytes.
+    /// Reads a scalar field.
     @inline(__always)
     mutating func read<Value: WireValue>(_ value: inout Value) throws(WireError) {
         guard kind == Value.kind else { return keep() }
         value = try Value(from: &self)
     }
 
-    /// Reads a number, text or bytes that can be absent.
+    /// Reads an optional scalar field.
     mutating func read<Value: WireValue>(_ value: inout Value?) throws(WireError) {
         guard kind == Value.kind else { return keep() }
         value = try Value(from: &self)
     }
 
-    /// Reads one entry of a list, or all of one whose numbers are packed.
+    /// Reads one element of a repeated scalar field, or a packed run of elements.
     @inline(never)
     mutating func read<Value: WireValue>(_ values: inout [Value]) throws(WireError) {
         if kind == Value.kind {
@@ -207,7 +209,7 @@ public struct WireReader {
         }
     }
 
-    /// Reads a message; one that comes in two parts is put together.
+    /// Reads a nested message, merging it into any earlier occurrence of the field.
     @inline(never)
     mutating func read<Message: WireMessage>(_ message: inout Message?) throws(WireError) {
         guard kind == .bytes else { return keep() }
@@ -217,7 +219,7 @@ public struct WireReader {
         message = merged
     }
 
-    /// Reads one entry of a list of messages.
+    /// Reads one element of a repeated message field.
     @inline(never)
     mutating func read<Message: WireMessage>(_ messages: inout [Message]) throws(WireError) {
         guard kind == .bytes else { return keep() }
@@ -227,7 +229,7 @@ public struct WireReader {
         messages.append(message)
     }
 
-    /// Reads one entry of a map of numbers or texts.
+    /// Reads one entry of a map with scalar values.
     @inline(never)
     mutating func read<Key: WireKey, Value: WireValue>(
         _ map: inout [Key: Value]

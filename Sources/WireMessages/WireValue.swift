@@ -1,4 +1,4 @@
-/// How a value is written: the lowest three bits before each.
+/// A protobuf wire type, stored in the low three bits of a field's tag.
 enum WireKind: UInt8 {
     case varint = 0
     case fixed64 = 1
@@ -8,23 +8,22 @@ enum WireKind: UInt8 {
     case fixed32 = 5
 }
 
-/// A number, text or bytes; its Swift type says how it is written.
+/// A protobuf scalar (number, Boolean, string or bytes), whose Swift type determines its encoding.
 protocol WireValue: Sendable {
-    /// How the value is written.
     static var kind: WireKind { get }
-    /// Whether the value is left out, as readers assume it.
+    /// Whether this is the default value, which is omitted from the encoding.
     var isDefault: Bool { get }
-    /// The default.
+    /// Creates the default value.
     init()
-    /// Reads the value behind its tag.
+    /// Decodes the value that follows a tag.
     init(from reader: inout WireReader) throws(WireError)
-    /// Writes the value behind its tag.
+    /// Encodes the value without a tag.
     func write(to writer: inout WireWriter)
 }
 
 /// A value that can be the key of a map.
 protocol WireKey: WireValue, Hashable {
-    /// Whether an entry is written before that of `other`.
+    /// Orders map keys, so that the encoding is deterministic.
     func isBefore(_ other: Self) -> Bool
 }
 
@@ -60,7 +59,7 @@ extension Int32: WireValue {
     init(from reader: inout WireReader) throws(WireError) {
         self.init(truncatingIfNeeded: try reader.number())
     }
-    /// A negative number takes ten bytes, as one of 64 bits.
+    /// Sign-extends to 64 bits, so a negative value takes ten bytes.
     func write(to writer: inout WireWriter) {
         writer.number(UInt64(bitPattern: Int64(self)))
     }

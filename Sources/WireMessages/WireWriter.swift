@@ -1,4 +1,4 @@
-/// Writes the fields of messages, each behind its tag.
+/// A protobuf encoder.
 public struct WireWriter {
     private(set) var bytes: [UInt8]
 
@@ -6,7 +6,7 @@ public struct WireWriter {
 
     // MARK: Values
 
-    /// A number of 7 bits a byte, the lowest first.
+    /// Writes a varint.
     @inline(__always)
     mutating func number(_ value: UInt64) {
         if value < 0x80 { bytes.append(UInt8(truncatingIfNeeded: value)) } else { long(value) }
@@ -22,7 +22,7 @@ public struct WireWriter {
         bytes.append(UInt8(truncatingIfNeeded: rest))
     }
 
-    /// All bytes of a number, the lowest first.
+    /// Writes a fixed-width little-endian integer.
     mutating func fixed<Number: FixedWidthInteger>(_ value: Number) {
         for shift in stride(from: 0, to: Number.bitWidth, by: 8) {
             bytes.append(UInt8(truncatingIfNeeded: value >> shift))
@@ -44,9 +44,10 @@ public struct WireWriter {
         number(UInt64(field << 3 | Int(kind.rawValue)))
     }
 
-    /// Writes what `body` does behind a tag and its length.
+    /// Writes the output of `body` as a length-delimited field.
     ///
-    /// One byte is left for the length; what is longer than that can say moves to make room.
+    /// One byte is reserved for the length. Content of 128 bytes or more is shifted to make room
+    /// for a longer varint.
     @inline(__always)
     private mutating func within(_ field: Int, _ body: (inout WireWriter) -> Void) {
         tag(field, .bytes)
@@ -63,16 +64,16 @@ public struct WireWriter {
         }
     }
 
-    /// Writes the fields of a message, those that it does not know last.
+    /// Writes the known fields of `message`, followed by its unknown fields.
     @inline(__always)
     mutating func write(fieldsOf message: some WireMessage) {
         message.write(to: &self)
         if !message.unknownFields.isEmpty { bytes.append(contentsOf: message.unknownFields) }
     }
 
-    // MARK: What messages call
+    // MARK: Interface for generated code
 
-    /// Writes a number, text or bytes, unless it is the default.
+    /// Writes a scalar field unless it has the default value.
     @inline(__always)
     mutating func write(_ field: Int, _ value: some WireValue) {
         if !value.isDefault { always(field, value) }
@@ -84,12 +85,12 @@ public struct WireWriter {
         value.write(to: &self)
     }
 
-    /// Writes a number, text or bytes if there is one, also the default.
+    /// Writes an optional scalar field if it is set, even to the default value.
     mutating func write<Value: WireValue>(_ field: Int, _ value: Value?) {
         if let value { always(field, value) }
     }
 
-    /// Writes a list, numbers packed behind one tag.
+    /// Writes a repeated scalar field, using the packed encoding for numbers.
     @inline(never)
     mutating func write<Value: WireValue>(_ field: Int, _ values: [Value]) {
         if Value.kind == .bytes {
