@@ -3,18 +3,17 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// What the source of a copy says beyond its files.
+/// Metadata that the source server of a volume copy sends in addition to the files.
 package struct CopyOrigin: Sendable {
-    /// Damage over which an index was rebuilt, and of which nobody knows what it held.
+    /// Corrupt ranges of unknown content that the source skipped when it rebuilt its index.
     package struct Gaps: Sendable {
-        /// Its length in all.
+        /// The total length of the gaps.
         package let bytes: UInt64
-        /// Whether the volume is read-only because of it.
+        /// Whether the gaps have made the volume read-only.
         package let isReadOnly: Bool
         /// Records below this offset may be outdated; see ``Volume/mayBeOutdated(_:)``.
         package let end: UInt64
 
-        /// Gaps as a source reports them.
         package init(bytes: UInt64, isReadOnly: Bool, end: UInt64 = 0) {
             self.bytes = bytes
             self.end = end
@@ -26,30 +25,36 @@ package struct CopyOrigin: Sendable {
     ///
     /// `nil` if the index is a log that ends with the copied data, as SeaweedFS's does.
     package var indexedLength: UInt64?
-    /// `nil` if the source does not say: then all damage that its index does not explain is a gap.
+    /// The source's gaps.
+    ///
+    /// If `nil`, the source does not report gaps, and all damage outside the records in its index
+    /// counts as one.
     package var gaps: Gaps?
-    /// The format version of the volume; 0 if the source does not say.
+    /// The format version of the volume, or 0 if the source does not report it.
     package var version: UInt32 = 0
-    /// Whether the index that came can stay beside the copy; if not, the data file has to say everything.
+    /// Whether the received `.idx` is kept.
+    ///
+    /// If not, the data file must be self-contained.
     var keepsIndex = true
 
-    /// A source that says nothing.
     package init() {}
 }
 
 /// Makes a copied data file agree with the index of its source, and builds the copy's own index.
 ///
-/// A scan alone would skip a damaged record and so uncover an older version or a deleted file. Where the two
-/// disagree, a record is appended that says what the source's index says, so the result also survives the loss of
-/// the new index. Intact copies are left byte for byte as they came.
+/// A scan alone would skip a damaged record and so resurrect an older version or a deleted file.
+/// Where scan and source index disagree, a correction record is appended to the data file, so the
+/// result also survives the loss of the new index. An intact copy is not modified.
 ///
-/// One thread at a time.
+/// Not thread-safe.
 struct CopyCheck {
     private let paths: VolumePaths
     private let data: DataFile
     private var builder: IndexBuilder
     private var end: UInt64
-    /// The append time of corrections: not after the source's last record, from which a tail continues.
+    /// The append time of correction records.
+    ///
+    /// It must not be later than the source's last record, because tailing resumes from that time.
     private let time: UInt64
     private let isReadOnly: Bool
     private var endsDamaged: Bool
@@ -60,7 +65,8 @@ struct CopyCheck {
 
     /// Checks `file` against `rows`, the source's `.idx`.
     ///
-    /// `nil` if recovery can do the work: there is no usable index, or it is SeaweedFS's and all is intact.
+    /// Returns `nil` if ordinary recovery should index the file instead: `rows` is unusable, or it
+    /// comes from SeaweedFS and every record is intact.
     init?(
         _ file: any DiskFile, rows: any DiskFile, paths: VolumePaths, origin: CopyOrigin,
         now: UInt64
@@ -91,7 +97,7 @@ struct CopyCheck {
         builder.counts.gapEnd = origin.gaps?.end ?? 0
         builder.counts.wasRebuiltOverGap = builder.counts.gapEnd > 0
         isReadOnly = origin.gaps?.isReadOnly ?? (scan.skipped.unexplained > 0)
-        // without any intact record: a volume with a time to live must not look expired
+        // A TTL volume without any intact record must not look expired.
         let fallback = data.superBlock.ttl.isNone ? RecordScanner.earliestTime + 1 : now
         time = builder.counts.lastAppend > 0 ? builder.counts.lastAppend : fallback
         end = (scan.end + 7) & ~7
@@ -102,22 +108,24 @@ struct CopyCheck {
         try reconcile(rows, scan, isAuthoritative: origin.gaps != nil)
     }
 
-    /// Where the index is built; the next start removes it.
+    /// Returns the temporary directory for the new index.
+    ///
+    /// The next startup removes it.
     private static func folder(_ paths: VolumePaths) -> String {
         "\(paths.indexDirectory)/\(paths.name).lmdb\(VolumePaths.incomingSuffix)"
     }
 
-    /// Removes what a check has left.
+    /// Removes the temporary files of a check.
     static func discard(_ paths: VolumePaths) { try? PosixDisk().remove(folder(paths)) }
 
     private mutating func reconcile(
         _ rows: LegacyIndex, _ scan: CopyScan, isAuthoritative: Bool
     ) throws(NeedleError) {
-        // the last row of a key counts, and only those that disagree are remembered
+        // The last row of a key wins. Only rows that disagree with the scan are collected.
         var differing: [NeedleKey: LegacyIndex.Row] = [:]
         try rows.forEachRow { [builder] (row) throws(NeedleError) in
             let live = try builder.entry(row.key).flatMap { $0.isDeleted ? nil : $0.offset }
-            // an earlier release rebuilt its index without the damaged record
+            // An earlier release may have skipped the damaged record when it rebuilt its index.
             let wasSkipped =
                 !isAuthoritative && live == scan.sealed[row.key] && live ?? 0 > row.offset
             let agrees = live == (row.isDelete ? nil : row.offset)
@@ -139,7 +147,7 @@ struct CopyCheck {
         }
     }
 
-    /// Makes the record that the source's index names the newest of its key.
+    /// Makes `entry`, taken from the source's index, the current record of `key`.
     private mutating func restore(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
         let needle: StoredNeedle
         do throws(NeedleError) {
@@ -157,7 +165,7 @@ struct CopyCheck {
             offset: entry.offset, header: RecordHeader(buffer: key, size: entry.size),
             length: data.length(size: entry.size), appendedAt: 0, isMarkedEmpty: false)
         if entry.size > 0, known.map({ !$0.isDeleted && $0.offset < entry.offset }) ?? true {
-            // intact, but with a padding that is no seal
+            // The record is intact. The scan skipped it because its padding is not a valid seal.
             let last = max(builder.lastRecord, entry.offset)
             try builder.apply(record, isDelete: false)
             return builder.noteLastRecord(last)
@@ -169,7 +177,7 @@ struct CopyCheck {
                 try file.copy(from: file, at: entry.offset, to: place, length: length)
             }
         } else {
-            // an empty file of SeaweedFS, which a scan takes for a delete
+            // SeaweedFS encodes an empty file like a delete, so re-encode it unambiguously.
             var buffer = ByteBuffer()
             size = try Record.encode(
                 (key, needle.cookie), NeedleContent(body: .bytes(ByteBuffer())), checksum: 0,
@@ -196,7 +204,7 @@ struct CopyCheck {
     mutating func replace(_ key: NeedleKey, with bytes: [UInt8]) throws(NeedleError) -> Bool {
         guard let entry = damaged[key] else { return false }
         let (place, file) = (end, data.file)
-        // what is refused is overwritten, or cut off at the end
+        // A rejected record is later overwritten, or truncated by `complete()`.
         try disk { () throws(DiskError) in try unsafe file.write(bytes.span.bytes, at: place) }
         var scanner = RecordScanner(data, from: place, to: place + UInt64(bytes.count))
         guard case .record(let record) = try scanner.next(), record.header.id == key,
@@ -213,7 +221,7 @@ struct CopyCheck {
 
     /// Records which files stay damaged, and makes the data file and the new index durable.
     mutating func complete() throws(NeedleError) {
-        // a rebuild finds its way again only at an intact record
+        // An index rebuild needs an intact record at which to resume after the damage.
         if endsDamaged {
             end = try builder.appendTerminator(at: end, time: time)
             endsDamaged = false
@@ -237,7 +245,8 @@ struct CopyCheck {
         builder.index.close()
     }
 
-    /// Lists the files that stay damaged in the opened copy, so that its server reports them as the source did.
+    /// Adds the unrepaired files to the damage list of `volume`, so that this server reports them
+    /// too.
     func report(in volume: Volume) throws(NeedleError) {
         for key in damaged.keys.sorted().prefix(Volume.listedDamagedFiles) {
             guard let (generation, entry) = try volume.locateRepairing(key) else { continue }
@@ -248,7 +257,9 @@ struct CopyCheck {
         }
     }
 
-    /// Puts the index where the volume looks for it, after ``complete()``.
+    /// Moves the new index to its final path.
+    ///
+    /// Call ``complete()`` first.
     func installIndex() throws(DiskError) {
         try PosixDisk().rename(builder.index.path, to: paths.index(1))
         try PosixDisk().syncDirectory(paths.indexDirectory)

@@ -3,35 +3,39 @@ internal import Platform
 
 /// Reads a data file that came from another server, and indexes the records that verify.
 ///
-/// The source's index says where records begin and end, so damage hides no other record, and records inside a
-/// stored file are not taken for needles.
+/// The source's index supplies record boundaries. Damage therefore cannot hide the following
+/// records, and file content that looks like a record is not indexed.
 struct CopyScan {
-    /// Bytes of the data file for which the places in the source's index are kept in memory.
+    /// The length of the data file window whose record boundaries are cached in memory.
     private static let windowBytes: UInt64 = 64 << 20
 
     private let data: DataFile
     private let rows: LegacyIndex
     private let length: UInt64
-    /// The source's index knows every record that begins below this offset.
+    /// The source's index covers every record that begins below this offset.
     private let indexed: UInt64
-    /// Whether the data file ends with a whole record, as a source that runs this program promises.
+    /// Whether the data file must end with a complete record, which a weed source guarantees.
     private let isExact: Bool
-    /// The places that the index names in `window`, ascending.
+    /// The byte ranges of the indexed records in `window`, in ascending order.
     private var places: [Range<UInt64>] = []
     private var window: Range<UInt64> = 0..<0
 
-    /// Whether damage of uncertain length lies behind the last intact record.
+    /// Whether the scan has skipped damage of uncertain length since the last intact record.
     private var isAdrift = false
 
-    /// Where the records end; what follows is an unfinished write.
+    /// The end offset of the records.
+    ///
+    /// Any bytes after it are an unfinished write.
     private(set) var end: UInt64
-    /// Bytes that were skipped, and those of them of which nothing says what they held.
+    /// The number of skipped bytes: in total, and outside any known record.
     private(set) var skipped: (all: UInt64, unexplained: UInt64) = (0, 0)
-    /// Where the last damage ends.
+    /// The end offset of the last damaged range.
     private(set) var damageEnd: UInt64 = 0
     /// Keys with records that are newer than the source's index.
     private(set) var newer: Set<NeedleKey> = []
-    /// For each key, its last record whose data alone is damaged; these are indexed.
+    /// For each key, the offset of its last record with a valid seal but corrupt data.
+    ///
+    /// These records are indexed.
     private(set) var sealed: [NeedleKey: UInt64] = [:]
 
     init(_ data: DataFile, length: UInt64, rows: LegacyIndex, indexed: UInt64?) throws(NeedleError)
@@ -50,13 +54,14 @@ struct CopyScan {
         self.indexed = min(indexed ?? furthest, length)
     }
 
-    /// Where the record lies that a row names; empty for a row without one.
+    /// Returns the byte range of the record that `row` points to, or an empty range if there is
+    /// none.
     static func place(of row: LegacyIndex.Row, in data: DataFile) -> Range<UInt64> {
         guard row.offset > 0 else { return 0..<0 }
         return row.offset..<row.offset + data.length(size: UInt32(max(row.size, 0)))
     }
 
-    /// Reads all of the file.
+    /// Scans the whole file and adds its records to `builder`.
     mutating func run(into builder: inout IndexBuilder) throws(NeedleError) {
         var scanner = RecordScanner(data, from: end, to: length)
         while true {
@@ -78,7 +83,9 @@ struct CopyScan {
         }
     }
 
-    /// Moves past damage; `false` if it is an unfinished write at the end of the file.
+    /// Advances past damage.
+    ///
+    /// Returns `false` if the damage is an unfinished write at the end of the file.
     private mutating func skipDamage(
         _ scanner: inout RecordScanner, _ builder: inout IndexBuilder
     ) throws(NeedleError) -> Bool {
@@ -96,7 +103,8 @@ struct CopyScan {
             return true
         }
         let (named, next) = try bounds(at: start)
-        // a rebuild would skip to the next intact record, so those before it must be written down again
+        // After damage of uncertain length, a rebuild would skip to the next intact record. Sealed
+        // records before that one are left unindexed, so that `CopyCheck` appends them again.
         if !isAdrift, let frame = try data.frame(at: start), frame.isSealed,
             start + data.length(size: frame.header.size) <= next
         {
@@ -121,7 +129,8 @@ struct CopyScan {
         return true
     }
 
-    /// Where the source's index says that a record at `offset` ends, and where the next one that it names begins.
+    /// Returns the end of the record at `offset` and the start of the next, from the source's
+    /// index.
     private mutating func bounds(
         at offset: UInt64
     ) throws(NeedleError) -> (end: UInt64?, next: UInt64) {

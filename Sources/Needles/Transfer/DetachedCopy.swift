@@ -3,13 +3,16 @@ package import Model
 package import Platform
 internal import Synchronization
 
-/// A volume's data file, or the end of it, on its way into a folder that no store serves.
+/// Receives a volume's data file, or a suffix of it, into a folder outside any store.
 ///
-/// Unlike an ``IncomingVolume`` it outlives its process, so an interrupted transfer can go on. Every call blocks.
+/// Unlike an ``IncomingVolume``, the partial file survives a restart, so an interrupted transfer
+/// can resume. Every call blocks.
 package final class DetachedCopy: Sendable {
-    /// What a copy lacks of its source.
+    /// The data that could not be copied intact.
     package struct Loss: Sendable {
-        /// The files that cannot be read, by key; a cookie may be damaged too.
+        /// The unreadable files, sorted by key.
+        ///
+        /// Their cookies may be corrupt too.
         package var damaged: [FileID] = []
         /// Bytes of damage whose content is unknown.
         package var gapBytes: UInt64 = 0
@@ -21,11 +24,11 @@ package final class DetachedCopy: Sendable {
     private let target: any Disk
     private let file: any DiskFile
     private let rows: any DiskFile
-    /// The offset, in the source's data file, of the first byte here.
+    /// The offset in the source's data file at which this copy begins.
     private let start: UInt64
     private let checked = Mutex<CopyCheck?>(nil)
 
-    /// Opens or creates the copy in an existing `folder`, and keeps the first `kept` bytes that it has.
+    /// Opens or creates the copy in an existing `folder`, truncated to at most `kept` bytes.
     package init(
         in folder: String, _ name: VolumeName, start: UInt64, keeping kept: UInt64,
         on target: any Disk
@@ -44,7 +47,7 @@ package final class DetachedCopy: Sendable {
         CopyCheck.discard(paths)
     }
 
-    /// Where the bytes that are here end in the source's data file.
+    /// Returns the offset in the source's data file at which the received bytes end.
     package func end() throws(NeedleError) -> UInt64 {
         start + (try disk { () throws(DiskError) in try file.length() })
     }
@@ -68,16 +71,16 @@ package final class DetachedCopy: Sendable {
         try disk { () throws(DiskError) in try file.sync() }
     }
 
-    /// The last bytes that are here; at most `count`.
+    /// Returns the last `count` received bytes, or all if there are fewer.
     package func tail(_ count: Int) throws(NeedleError) -> [UInt8] {
         let length = try end() - start
         let count = min(UInt64(count), length)
         return try DataSnapshot(file, length: length).read(at: length - count, count: Int(count))
     }
 
-    /// Whether it has nothing but intact, sealed records, which mean the same without the source's index.
+    /// Returns whether all records are intact and sealed, so that the source's index is not needed.
     ///
-    /// `each` is given the key of every record that was read.
+    /// Calls `each` with the key of every record read.
     package func isSelfContained(
         version: UInt32, each: (NeedleKey) -> Void = { _ in }
     ) throws(NeedleError) -> Bool {
@@ -99,8 +102,10 @@ package final class DetachedCopy: Sendable {
         return scanner.position == length
     }
 
-    /// Verifies a whole data file against the index that came, and appends what only that index knows.
-    /// - Returns: the keys of the damaged files.
+    /// Verifies a complete data file against the received index, and appends corrections where they
+    /// differ.
+    ///
+    /// - Returns: The keys of the damaged files.
     package func check(_ origin: CopyOrigin) throws(NeedleError) -> Set<NeedleKey> {
         var origin = origin
         origin.keepsIndex = false
@@ -123,9 +128,9 @@ package final class DetachedCopy: Sendable {
         }
     }
 
-    /// Whether what is left of a damaged file proves that its data had this checksum.
+    /// Returns whether the damaged record of `key` proves that its data had `checksum`.
     ///
-    /// A member's record of the same length is the same version; that of an older backup need not be.
+    /// Equal length identifies the version on an in-sync replica, but not in an older backup.
     package func hadChecksum(_ checksum: UInt32, _ key: NeedleKey) throws(NeedleError) -> Bool {
         guard let entry = checked.withLock({ $0?.damaged[key] }) else { return false }
         let footer = entry.offset + UInt64(RecordHeader.length) + UInt64(entry.size)
@@ -136,7 +141,8 @@ package final class DetachedCopy: Sendable {
         }
     }
 
-    /// Makes a whole data file durable with these settings in its superblock, and moves it to `path`.
+    /// Writes the settings to the superblock of a complete data file, syncs it and moves it to
+    /// `path`.
     package func finish(
         at path: String, replication: ReplicaPlacement, ttl: TimeToLive
     ) throws(NeedleError) -> Loss {
@@ -162,7 +168,7 @@ package final class DetachedCopy: Sendable {
         return loss
     }
 
-    /// Puts what is here behind the first `length` bytes of the data file at `path`, durably.
+    /// Truncates the data file at `path` to `length`, appends the received bytes and syncs.
     package func append(to path: String, at length: UInt64) throws(NeedleError) {
         try disk { () throws(DiskError) in
             let target = try self.target.open(path, .readWrite)
@@ -179,7 +185,8 @@ package final class DetachedCopy: Sendable {
 }
 
 extension DetachedCopy {
-    /// Removes a volume from `directory` and writes its `.vif` anew; returns where its data file belongs.
+    /// Removes a volume from `directory`, writes a new `.vif` and returns the path for the data
+    /// file.
     package static func makeRoom(
         for name: VolumeName, in directory: String, replication: ReplicaPlacement, on disk: any Disk
     ) throws(NeedleError) -> String {
@@ -189,7 +196,7 @@ extension DetachedCopy {
         return paths.data
     }
 
-    /// Removes a volume from `directory`, with the files that a server has made for it.
+    /// Removes a volume from `directory`, including its index and other auxiliary files.
     package static func unlink(
         _ name: VolumeName, from directory: String, on disk: any Disk
     ) throws(NeedleError) {

@@ -3,21 +3,24 @@ internal import Log
 internal import Platform
 internal import Synchronization
 
-/// The records that one reconciliation replaces or deletes, in a file beside the volume.
+/// Saves the records that a reconciliation replaces or deletes to a file next to the volume.
 ///
-/// The file is a data file of its own, so an operator gets the content back by serving it as a volume. Nothing
-/// removes it, not even deleting the volume.
+/// The file is a valid data file, so an operator can recover the content by serving it as a volume.
+/// It is never removed automatically, not even when the volume is deleted.
 package final class DisplacedRecords: Sendable {
     private let volume: Volume
     private let saved = Mutex<(file: (any DiskFile)?, end: UInt64)>((nil, 0))
 
-    /// The file is created with the first record.
+    /// Prepares to save records of `volume`.
+    ///
+    /// The file is created by the first save.
     package init(_ volume: Volume) { self.volume = volume }
 
-    /// Saves the live records of keys, durably; one whose header or length is lost is left out.
+    /// Durably saves the live records of `keys`, except records with a corrupt header.
     ///
     /// Blocks.
-    /// - Returns: how many were saved.
+    ///
+    /// - Returns: The number of records saved.
     package func save(_ keys: [NeedleKey]) throws(NeedleError) -> Int {
         try saved.withLock { (saved) throws(NeedleError) -> Int in
             var count = 0
@@ -32,7 +35,7 @@ package final class DisplacedRecords: Sendable {
                         if let file = saved.file { file } else { try create(source.superBlock) }
                     let start = max(saved.end, UInt64(SuperBlock.length))
                     saved.file = file
-                    // the last record of a data file may lack its end
+                    // The last record of a data file may be truncated.
                     let there = try min(length, source.file.length() - entry.offset)
                     try file.copy(from: source.file, at: entry.offset, to: start, length: there)
                     saved.end = start + length
@@ -52,7 +55,7 @@ package final class DisplacedRecords: Sendable {
         let path = volume.paths.displaced(at: time)
         var block = SuperBlock(replication: .single, ttl: .none)
         block.version = original.version
-        // as after a compaction, the records are in the order of their keys and not of their times
+        // Mark the file as compacted, because its records are ordered by key, not by time.
         block.revision = 1
         let bytes = block.bytes
         let file = try environment.disk.open(path, .createOrTruncate)

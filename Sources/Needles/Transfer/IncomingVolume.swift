@@ -3,28 +3,31 @@ public import Model
 internal import Platform
 internal import Synchronization
 
-/// A volume that is being copied here from another server.
+/// A volume that is being copied from another server.
 ///
-/// Its number is taken, but nobody sees it before ``finish(info:)`` returns; an older copy that is here
-/// serves until then. Who began it finishes it or calls ``abandon()``. What a crash leaves is removed at the
-/// next start.
+/// The volume id is reserved, but the volume is not visible until ``finish(info:)`` returns. An
+/// existing local replica keeps serving until then. The caller must either finish the copy or call
+/// ``abandon()``. Files left by a crash are removed at the next startup.
 public final class IncomingVolume: Sendable {
     private let store: VolumeStore
-    /// The index of the directory that it goes to.
+    /// The index of the destination directory.
     package let directory: Int
     private let paths: VolumePaths
-    /// The older copy whose place it takes.
+    /// The local replica that the copy will replace.
     private let older: Volume?
     private let file: any DiskFile
     private let index: any DiskFile
     private let expected: Atomic<UInt64>
     private var length: UInt64 { expected.load(ordering: .acquiring) }
-    /// The volume was opened: what is on disk is whole, and in use.
+    /// Whether the copy is complete and mounted, so that its files must not be removed.
     private let isServed = Atomic(false)
-    /// Whether the copy was checked, and the result if recovery cannot be left to index it.
+    /// The result of ``check(_:)``.
+    ///
+    /// `check` stays `nil` if ordinary recovery can index the copy.
     private let checked = Mutex<(isDone: Bool, check: CopyCheck?)>((false, nil))
 
-    /// Bytes by which the source's index may exceed the data so far, because the volume takes writes.
+    /// The number of bytes by which the index may exceed the data, as the source still accepts
+    /// writes.
     private static let indexSlack: UInt64 = 64 << 20
 
     init(
@@ -41,7 +44,7 @@ public final class IncomingVolume: Sendable {
         let disk = store.configuration.disk
         if older != nil { try paths.makeEmptyDirectories(disk) }
         guard !disk.exists(paths.data) else { throw .exists(name.id) }
-        // an index left by a volume of that name would be taken for this one's
+        // A stale index of an earlier volume with this name would be mistaken for the new one.
         try paths.removeFiles(disk)
         do throws(DiskError) {
             file = try disk.open(paths.incoming, .createOrTruncate)
@@ -53,7 +56,7 @@ public final class IncomingVolume: Sendable {
         }
     }
 
-    /// The other server has appended to its data file, which has `length` bytes now.
+    /// Raises the expected length of the data file after the source has appended to it.
     ///
     /// Blocks.
     public func grow(to length: UInt64) throws(NeedleError) {
@@ -72,9 +75,10 @@ public final class IncomingVolume: Sendable {
         try write(bytes, at: offset, to: file, limit: length)
     }
 
-    /// Writes a piece of the source's `.idx`: without it, damage would uncover older versions and deleted files.
+    /// Writes a piece of the source's `.idx`.
     ///
-    /// Blocks. It is smaller than the data: a row takes less than a record.
+    /// Blocks. Without the index, damage could resurrect older versions and deleted files. Its size
+    /// is limited by that of the data, because a row is smaller than a record.
     public func writeIndex(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
         try write(bytes, at: offset, to: index, limit: length + IncomingVolume.indexSlack)
     }
@@ -89,7 +93,7 @@ public final class IncomingVolume: Sendable {
         try disk { () throws(DiskError) in try unsafe file.write(bytes.span.bytes, at: offset) }
     }
 
-    /// Verifies the data that came against the index that came; nothing more may be written afterwards.
+    /// Verifies the received data against the received index, after the last write.
     ///
     /// Blocks, for as long as reading the whole file takes.
     /// - Returns: the keys of the damaged files.
@@ -120,18 +124,18 @@ public final class IncomingVolume: Sendable {
         }
     }
 
-    /// Makes everything durable, builds the index and serves the volume; `info` is its `.vif`.
+    /// Syncs the files, builds the index and mounts the volume.
     ///
-    /// Blocks, for as long as reading the whole file takes. With `isHeld` changes are to wait from the begin; see
-    /// ``Volume/holdChanges()``.
+    /// Blocks while the whole file is read. `info` is the content of the `.vif`. If `isHeld` is
+    /// true, the volume starts with its changes on hold; see ``Volume/holdChanges()``.
     public func finish(info: [UInt8]?, isHeld: Bool = false) throws(NeedleError) -> Volume {
         try finish(info: info, hold: isHeld ? .waiting : .none) { _, _ in }
     }
 
-    /// The same with any hold from the start.
+    /// Finishes the copy and mounts it with the given hold.
     ///
-    /// `approve` is given the replica that is about to be replaced, which takes no changes by then, and the
-    /// copy. If it throws, the replica stays.
+    /// Before a local replica is replaced, `approve` is called with that replica, which no longer
+    /// accepts changes, and the copy. If `approve` throws, the replica is kept.
     package func finish(
         info: [UInt8]?, hold: VolumeHold, approve: (Volume, Volume) throws(NeedleError) -> Void
     ) throws(NeedleError) -> Volume {
@@ -199,9 +203,10 @@ public final class IncomingVolume: Sendable {
         return volume
     }
 
-    /// Removes what was copied; the number is free again.
+    /// Removes the partial copy and releases the volume id.
     ///
-    /// Blocks. Does nothing once the volume serves: who began the copy may have gone in that moment.
+    /// Blocks. Does nothing once the volume is mounted, because a cancellation can race with the
+    /// end of the copy.
     public func abandon() {
         guard !isServed.load(ordering: .acquiring) else { return }
         checked.withLock { $0.check = nil }
@@ -226,7 +231,7 @@ public final class IncomingVolume: Sendable {
 }
 
 extension IncomingVolume {
-    /// The place where it was made ready is of no more use; the older copy may be replaced again.
+    /// Removes the staging directories and allows another replacement of the volume to start.
     private func leave(_ older: Volume) {
         do throws(NeedleError) {
             try paths.removeDirectories(store.configuration.disk)
@@ -239,11 +244,12 @@ extension IncomingVolume {
 }
 
 extension VolumeStore {
-    /// Begins to copy a volume of `length` bytes here, into the directory with most free slots among
-    /// those with room.
+    /// Starts to receive a volume of `length` bytes.
     ///
-    /// Blocks. One that serves here serves until the copy is whole, and is replaced by it then. One that does
-    /// not serve is ``NeedleError/exists(_:)``; and while a directory cannot be used it may be there.
+    /// Blocks. Of the directories with enough space, the one with the most free slots is used. A
+    /// mounted replica of the volume keeps serving until the complete copy replaces it.
+    ///
+    /// - Throws: If the volume exists but is not served, or may exist in an unavailable directory.
     public func receive(
         _ id: VolumeID, collection: String, diskType: String, length: UInt64
     ) throws(NeedleError) -> IncomingVolume {

@@ -3,15 +3,15 @@ public import Model
 internal import Platform
 internal import Synchronization
 
-/// A record of another server's copy of a volume, verified.
+/// A verified record received from a replica on another server.
 public struct ReceivedRecord: Sendable {
-    /// What it does to the file.
+    /// The effect of a record on its file.
     public enum Change: Sendable {
-        /// Gives it this content.
+        /// Stores this content.
         case write(NeedleContent)
-        /// Deletes it.
+        /// Deletes the file.
         case delete
-        /// Deletes it, or makes it empty: records of the original do not tell.
+        /// Deletes the file or stores an empty one: SeaweedFS writes the same record for both.
         case deleteOrEmpty
     }
 
@@ -19,32 +19,32 @@ public struct ReceivedRecord: Sendable {
     public let key: NeedleKey
     /// The file's cookie.
     public let cookie: UInt32
-    /// What becomes of the file.
+    /// The change to apply to the file.
     public let change: Change
 
-    /// The same for another key.
+    /// Returns a copy of the record with a different key.
     public func renamed(_ key: NeedleKey) -> ReceivedRecord {
         ReceivedRecord(key: key, cookie: cookie, change: change)
     }
 
-    /// The same file, empty.
+    /// A record that stores an empty file under the same key and cookie.
     public var emptied: ReceivedRecord {
         let content = NeedleContent(body: .bytes(ByteBuffer()))
         return ReceivedRecord(key: key, cookie: cookie, change: .write(content))
     }
 }
 
-/// Takes a record as it comes over the network, and verifies it.
+/// Assembles and verifies a record that arrives in pieces over the network.
 ///
-/// Large data goes to a file, not to memory. Blocks on the disk.
+/// Large data is spooled to a file, so calls may block on the disk.
 public struct RecordReceiver: Sendable {
-    /// Bytes of data up to which it is kept in memory.
+    /// The maximum data length that is buffered in memory.
     static let bytesInMemory = 4 << 20
 
     private let volume: Volume
     private let version: UInt8
     private let header: RecordHeader
-    /// Bytes of the field that says how long the data is, as far as they came.
+    /// The bytes of the data length field received so far.
     private var front = ByteBuffer()
     private var dataLength: UInt64?
     private var data = ByteBuffer()
@@ -52,7 +52,7 @@ public struct RecordReceiver: Sendable {
     /// Fields, checksum, time and padding.
     private var rest = ByteBuffer()
 
-    /// Begins with the 16 bytes of the header; `version` is that of the volume it comes from.
+    /// Starts a record from its 16-byte header and the format `version` of the source volume.
     public init(
         header: [UInt8], version: UInt32, for volume: Volume
     ) throws(NeedleError) {
@@ -69,7 +69,7 @@ public struct RecordReceiver: Sendable {
         if version == 1 || parsed.size == 0 { dataLength = UInt64(parsed.size) }
     }
 
-    /// Takes the next bytes behind the header.
+    /// Consumes the next bytes after the header.
     public mutating func take(_ bytes: [UInt8]) throws(NeedleError) {
         var piece = ByteBuffer(bytes: bytes)
         if dataLength == nil {
@@ -110,7 +110,7 @@ public struct RecordReceiver: Sendable {
                 + "\(expected), found \(found); check it on the source server")
     }
 
-    /// The record, when all of it has come.
+    /// Verifies and returns the record once all its bytes have arrived.
     public func finish() throws(NeedleError) -> ReceivedRecord {
         let hasFields = version > 1 && header.size > 0
         let length = dataLength ?? 0
@@ -142,7 +142,9 @@ public struct RecordReceiver: Sendable {
         return ReceivedRecord(key: header.id, cookie: header.cookie, change: .write(content))
     }
 
-    /// What a record without data means: our seal says it.
+    /// The meaning of a record without data.
+    ///
+    /// Only the seal distinguishes a delete from an empty file.
     private var emptiness: ReceivedRecord.Change {
         let length = Record.footerLength(version)
         var covered = ByteBuffer()
@@ -161,10 +163,11 @@ public struct RecordReceiver: Sendable {
 }
 
 extension Volume {
-    /// Makes the changes of records, in their order; `completion` is called once, when all are as durable as
-    /// the store's sync mode says, with the first that failed.
+    /// Applies the records in order.
     ///
-    /// A file that is to be deleted and is not there is none. ``ReceivedRecord/Change/deleteOrEmpty`` deletes.
+    /// Calls `completion` once, with the first error if any, when all changes are as durable as the
+    /// store's sync mode requires. Deleting a missing file is not an error.
+    /// ``ReceivedRecord/Change/deleteOrEmpty`` is applied as a delete.
     public func apply(
         _ records: [ReceivedRecord],
         completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
@@ -186,7 +189,7 @@ extension Volume {
     }
 }
 
-/// Counts answers, and tells when the last has come.
+/// Waits for a fixed number of results, then calls the completion with the first failure, if any.
 private final class Answers: Sendable {
     private let state: Mutex<(missing: Int, result: Result<Void, NeedleError>)>
     private let completion: @Sendable (Result<Void, NeedleError>) -> Void

@@ -1,10 +1,10 @@
 internal import Model
 
-/// What is left of a damaged record to tell which version of its file it was.
+/// The evidence from a damaged record that identifies which version of the file it held.
 package struct RecordRemains: Sendable, Equatable {
-    /// Its data had one of these checksums.
+    /// The candidates for the checksum of the undamaged data.
     package var checksums: [UInt32]
-    /// Bytes of the whole record; 0 if the checksums are certain.
+    /// The length of the record, or 0 if the checksums are reliable.
     package var length: UInt64
 
     package init(checksums: [UInt32], length: UInt64) {
@@ -12,21 +12,21 @@ package struct RecordRemains: Sendable, Equatable {
         self.length = length
     }
 
-    /// Whether an intact record of the same file is that version.
+    /// Returns whether an intact record of the file with `checksum` is the same version.
     package func prove(checksum: UInt32) -> Bool {
         checksums.contains { VolumeContents.isSame($0, checksum) }
     }
 
-    /// Whether an intact record on a current replica is that version.
+    /// Returns whether an intact record on an in-sync replica is the same version.
     ///
-    /// On a stale replica, an older version may well have the same length.
+    /// Do not use this for a stale replica, where an older version may have the same length.
     func fit(length: UInt64, checksum: UInt32) -> Bool {
         length == self.length || prove(checksum: checksum)
     }
 }
 
 extension DataFile {
-    /// What is left of a damaged record: its checksum if that is certain, else also its length.
+    /// Returns the checksums of a damaged record, and also its length if they are unreliable.
     func remains(of entry: IndexEntry) throws(NeedleError) -> RecordRemains {
         let length = length(size: entry.size)
         guard let frame = try frame(at: entry.offset, size: entry.size) else {

@@ -2,9 +2,11 @@ internal import Bytes
 package import Model
 internal import Synchronization
 
-/// The newest record of a file, for another replica; neither later changes nor a compaction alter it.
+/// A handle to the newest record of a file, for sending to another replica.
+///
+/// Later changes and compactions do not affect it.
 package struct StoredRecord: Sendable {
-    /// What a volume can give of a file.
+    /// The result of looking up and verifying a record.
     package enum Lookup: Sendable {
         case intact(StoredRecord)
         /// Unknown, deleted or expired.
@@ -18,28 +20,28 @@ package struct StoredRecord: Sendable {
 
     fileprivate let data: DataFile
     fileprivate let entry: IndexEntry
-    /// Its append time in unix nanoseconds, and the CRC-32C of its data; 0 unless it was verified.
+    /// The append time in Unix nanoseconds and the CRC-32C of the data, both 0 if unverified.
     package fileprivate(set) var stamp: UInt64 = 0, checksum: UInt32 = 0
 
     /// The format version of its data file.
     package var version: UInt8 { data.version }
-    /// Bytes of the whole record.
+    /// The length of the whole record in bytes.
     package var length: UInt64 { data.length(size: entry.size) }
 
-    /// Up to `limit` of its bytes from an offset on.
+    /// Reads up to `limit` bytes, starting at `offset` within the record.
     ///
     /// Blocks.
     package func bytes(from offset: UInt64, limit: Int) throws(NeedleError) -> [UInt8] {
         guard offset < length else { return [] }
         let count = Int(min(length - offset, UInt64(limit)))
         let bytes = try readBuffer(data.file, at: entry.offset + offset, count: count)
-        // the last record of a file may lack its padding
+        // The last record of a data file may lack its padding.
         return Array(bytes.readableBytesView) + repeatElement(0, count: count - bytes.readableBytes)
     }
 }
 
 extension Volume {
-    /// Where the newest record of a file lies, without reading it; `nil` if the key is unknown or deleted.
+    /// Locates a file's record without reading it, or returns `nil` if it is unknown or deleted.
     ///
     /// May wait for the disk.
     package func unverifiedRecord(_ key: NeedleKey) throws(NeedleError) -> StoredRecord? {
@@ -66,7 +68,7 @@ extension Volume {
         }
     }
 
-    /// Whether the record of a file, which was appended at `stamp`, is intact and outlives the next `seconds`.
+    /// Returns whether a file appended at `stamp` is intact and will not expire within `seconds`.
     ///
     /// Blocks.
     package func outlives(_ key: NeedleKey, stamp: UInt64, seconds: UInt64) throws(NeedleError)
@@ -79,18 +81,19 @@ extension Volume {
         return !needle.isExpired(at: then)
     }
 
-    /// Whether the volume's TTL, counted from an append time, is over at a time in unix seconds.
+    /// Returns whether the volume's TTL, counted from `stamp`, has elapsed at `time` (Unix
+    /// seconds).
     func isPastVolumeTTL(stamp: UInt64, at time: UInt64) -> Bool {
         let ttl = state.withLock { $0.generation.data.superBlock.ttl }
         return !ttl.isNone && stamp > 0 && time > stamp / 1_000_000_000 + ttl.seconds
     }
 
-    /// Whether there is a file of that key whose time to live is not known to be over.
+    /// Returns whether the file exists and is not known to have expired.
     ///
     /// Blocks.
     package func isUnexpired(_ key: NeedleKey) throws(NeedleError) -> Bool {
         guard let record = try unverifiedRecord(key) else { return false }
-        // only a file with a TTL is worth reading
+        // Only a file with a TTL needs to be read.
         guard (try? record.data.frame(at: record.entry.offset))?.fields?.ttl.isNone == false,
             let needle = try? record.data.read(key, record.entry)
         else { return true }

@@ -3,18 +3,21 @@ internal import Platform
 internal import Synchronization
 
 extension VolumeStore {
-    /// What the note beside a volume says whose files come one by one; another text is the original's.
+    /// The content of the `.note` file that marks a volume being received file by file.
+    ///
+    /// A note with any other content was written by SeaweedFS.
     private static let receivingNote = Array(
         "its files come one by one, until it is mounted\n".utf8)
-    /// Why such a volume is not served.
+    /// The reason reported for not serving a volume that is being received.
     static let receivingReason =
         "its files are being received; mount it when the transfer is complete"
 
-    /// Begins to write one of the three files that a volume consists of: `.dat`, `.idx` or `.vif`.
+    /// Starts to receive a volume's `.dat`, `.idx` or `.vif` file.
     ///
-    /// The volume serves once it is mounted, when all that there is has come; until then a start leaves it alone,
-    /// and it can be deleted. Blocks. Refused where a volume of that number is, unless it is empty: nothing is
-    /// overwritten but what came this way.
+    /// Blocks. The sender mounts the volume after the last file. Until then it is not loaded at
+    /// startup, but can be deleted.
+    ///
+    /// - Throws: If the volume already exists, unless it is empty or still being received.
     public func receive(
         _ ending: String, of id: VolumeID, collection: String, diskType: String, length: UInt64
     ) throws(NeedleError) -> IncomingCompanion {
@@ -28,7 +31,8 @@ extension VolumeStore {
             default: (paths.data, paths.directory)
             }
         let file = try IncomingCompanion(path, in: parent, on: configuration.disk, length: length)
-        // a mount looks first whether it may begin, then for files on their way; this is the other way round
+        // A mount checks the slot first and incoming files second. Creating the file before
+        // checking the slot ensures that a concurrent mount and transfer cannot both proceed.
         if case .failed? = table.state.withLock({ $0.slots[id] }) { return file }
         file.abandon()
         throw isHere(id)
@@ -57,7 +61,7 @@ extension VolumeStore {
                         + "without that directory")
             }
             let name = VolumeName(collection: collection, id: id)
-            // some came before the last start
+            // Resume a transfer that began before the last restart.
             for number in configuration.directories.indices
             where !workers[number].isStalled && isReceiving(configuration.paths(number, name)) {
                 expectFiles(of: name, in: number)
@@ -94,7 +98,7 @@ extension VolumeStore {
         }
     }
 
-    /// Removes what is left of an earlier volume of that name, and marks the place.
+    /// Writes the `.note` marker and removes the files of any earlier volume with this name.
     private func makeRoom(_ directory: Int, _ name: VolumeName) throws(NeedleError) {
         let paths = configuration.paths(directory, name)
         let disk = configuration.disk
@@ -105,9 +109,10 @@ extension VolumeStore {
         try paths.removeFiles(disk, butNote: true)
     }
 
-    /// Frees the number of a volume whose files were to come one by one, if none has come or is on its way.
+    /// Releases the id of a volume being received, unless a file has arrived or is in transit.
     ///
-    /// Blocks. The sender may try another server, and this one may then be asked for a replica.
+    /// Blocks. The sender may retry on another server, after which this server must still be able
+    /// to accept a replica.
     package func dropUnreceived(_ id: VolumeID) throws(NeedleError) {
         guard case .failed(let directory, let name, _)? = table.state.withLock({ $0.slots[id] })
         else { return }
@@ -123,7 +128,9 @@ extension VolumeStore {
         (try? configuration.disk.readFile(paths.unfinishedCopyNote)) == VolumeStore.receivingNote
     }
 
-    /// From here on the files that came are a volume; not while one of them is on its way.
+    /// Checks the received files and removes the `.note` marker.
+    ///
+    /// Throws if a file is still in transit.
     func endReceiving(_ places: [Int], _ name: VolumeName) throws(NeedleError) {
         for paths in places.map({ configuration.paths($0, name) }) where isReceiving(paths) {
             for path in [paths.data, paths.info, paths.legacyIndex]
@@ -140,10 +147,10 @@ extension VolumeStore {
         }
     }
 
-    /// Indexes a damaged data file as the `.idx` that came with it says.
+    /// Verifies the data file and, if it is damaged, indexes it according to the received `.idx`.
     private func checkReceived(_ paths: VolumePaths) throws(NeedleError) {
         let disk = configuration.disk
-        // left by a mount that was interrupted, and the files may have been sent again since
+        // Indexes left by an interrupted mount are stale if the files were sent again since.
         for number in paths.indexGenerations() { paths.removeIndex(number) }
         guard disk.exists(paths.data), disk.exists(paths.legacyIndex) else { return }
         defer { CopyCheck.discard(paths) }

@@ -3,7 +3,7 @@ internal import Platform
 internal import Synchronization
 
 extension VolumeStore {
-    /// Begins a copy of a volume of which an older one serves here.
+    /// Starts to receive a copy that will replace the mounted replica `older`.
     func receive(
         over older: Volume, collection: String, diskType: String, length: UInt64
     ) throws(NeedleError) -> IncomingVolume {
@@ -34,10 +34,11 @@ extension VolumeStore {
         }
     }
 
-    /// Serves `newer` in place of `older`, unless that has files which the other lacks or has `damaged`.
+    /// Replaces `older` with `newer`, unless a file readable in `older` is missing or damaged in
+    /// `newer`.
     ///
-    /// Blocks. The rename of the data file is the commit point: before it the older copy is there with all it
-    /// had, after it the newer one. Both data files say everything by then, so either index may be lost.
+    /// Blocks. The rename of the data file is the commit point. Both data files are self-contained
+    /// by then, so a crash may safely lose either index.
     func exchange(
         _ older: Volume, for newer: Volume, damaged: Set<NeedleKey>,
         approve: () throws(NeedleError) -> Void
@@ -84,7 +85,7 @@ extension VolumeStore {
 }
 
 extension Volume {
-    /// Throws when this copy has damage from which another one is free.
+    /// Throws if this replica has damage that `other` does not have.
     fileprivate func checkIsNoWorse(
         than other: Volume, damaged: Set<NeedleKey>
     ) throws(NeedleError) {
@@ -108,7 +109,7 @@ extension Volume {
         }
     }
 
-    /// Throws when another copy has files that this one never heard of.
+    /// Throws if `other` has live files that are unknown to this replica.
     fileprivate func checkIncludes(_ other: Volume) throws(NeedleError) {
         let (generation, recent) = other.state.withLock { state in
             (state.generation, state.unindexed)
@@ -133,14 +134,14 @@ extension Volume {
 }
 
 extension VolumePaths {
-    /// Folders beside the volume's files, for a copy that is made ready; the next start removes them.
+    /// The paths in the staging directories for a replacement copy, which the next startup removes.
     var aside: VolumePaths {
         VolumePaths(
             directory: incoming, indexDirectory: "\(indexDirectory)/\(name)\(Self.incomingSuffix)",
             name: name)
     }
 
-    /// Makes the directories, without what an earlier attempt may have left in them.
+    /// Creates the directories, discarding any contents left by an earlier attempt.
     func makeEmptyDirectories(_ disk: any Disk) throws(NeedleError) {
         try removeDirectories(disk)
         for path in Set([directory, indexDirectory]) { try VolumeStore.makeDirectories(path) }
@@ -153,11 +154,14 @@ extension VolumePaths {
         }
     }
 
-    /// Renames the files of a volume, closed and with all it knows in its data file, to those of another.
+    /// Renames this volume's files over those of `other`.
+    ///
+    /// The volume must be closed and its data file self-contained.
     fileprivate func replace(_ other: VolumePaths, on disk: any Disk) throws(NeedleError) {
         let number = (other.indexGenerations().first ?? 0) + 1
         try Needles.disk { () throws(DiskError) in
-            // to the older data file it is one that describes another
+            // Moving the index first is crash-safe: its checkpoint does not match the old data
+            // file.
             if let own = indexGenerations().first {
                 try FileOwner.copy(from: other.index(number - 1), to: index(own))
                 try disk.rename(index(own), to: other.index(number))
