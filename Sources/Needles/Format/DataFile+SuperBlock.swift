@@ -1,10 +1,10 @@
 internal import Model
 
-/// The superblock has no checksum, so the records and the index have to vouch for it.
+/// The superblock has no checksum, so it is validated against the records and the index.
 extension DataFile {
-    /// Throws if the version or the extra length is provably not what the file was written with.
+    /// Throws if the superblock's version or extra length is provably corrupt.
     ///
-    /// A scan that believed them would miss records, and its index would replace a sound one.
+    /// A scan with wrong values would miss records, and its index would replace a valid one.
     /// - Parameters:
     ///   - length: the length of the file.
     ///   - index: the checkpoint of an index that does not match the file as it reads now.
@@ -40,7 +40,9 @@ extension DataFile {
         DataFile(volume: volume, file: file, superBlock: superBlock)
     }
 
-    /// Whether the first two records verify, or the only one; in another version the second lies elsewhere.
+    /// Returns whether the first two records, or the only one, verify.
+    ///
+    /// Two are checked because the offset of the second depends on the format version.
     private func beginsWithRecords(length: UInt64) throws(NeedleError) -> Bool {
         var scanner = RecordScanner(self, from: superBlock.firstRecord, to: length)
         for _ in 0..<2 {

@@ -3,18 +3,20 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// One `.dat` file: the superblock and the records behind it.
+/// An open `.dat` file: a superblock followed by records.
 final class DataFile: Sendable {
-    /// Large needles, and blocks of them, whose checksums are kept; beyond either all are forgotten.
+    /// The limits of the block checksum cache for large needles.
+    ///
+    /// Exceeding either clears the cache.
     static let rememberedLargeNeedles = 4096
     static let rememberedBlocks = 1 << 17
-    /// Piece in which the data of large needles is verified.
+    /// The read size for verifying large needles.
     static let verifyPiece = 1 << 20
 
     let volume: VolumeID
     let file: any DiskFile
     let superBlock: SuperBlock
-    /// Zeros behind the last record.
+    /// The preallocated zeros after the last record.
     let runway = Runway()
     /// Notices writes by other programs.
     let watch: WriteWatch
@@ -40,8 +42,9 @@ final class DataFile: Sendable {
 
     func length(size: UInt32) -> UInt64 { Record.length(size: size, version: version) }
 
-    /// Reads and verifies a needle if memory holds it; `nil` when it would wait for the disk, and for a
-    /// large one whose data was not verified yet.
+    /// Reads and verifies a needle from the page cache.
+    ///
+    /// Returns `nil` if the read would block, or if the needle is large and not yet verified.
     func readCached(_ id: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> StoredNeedle? {
         let count = Int(length(size: entry.size))
         guard entry.size <= UInt32(Volume.largeBodyBytes) else {
@@ -55,9 +58,9 @@ final class DataFile: Sendable {
         return try decode(buffer, id, entry)
     }
 
-    /// Reads and verifies a needle, with `inMemory` also a large one as a whole.
+    /// Reads and verifies a needle.
     ///
-    /// Blocks.
+    /// Blocks. The data of a large needle stays in the file unless `inMemory` is true.
     func read(
         _ id: NeedleKey, _ entry: IndexEntry, inMemory: Bool = false
     ) throws(NeedleError) -> StoredNeedle {
@@ -66,7 +69,7 @@ final class DataFile: Sendable {
         {
             return needle
         }
-        // a last record that lacks only padding bytes is whole
+        // A short read is accepted if only the padding of the last record is missing.
         let count = Int(length(size: entry.size))
         return try decode(try readBuffer(file, at: entry.offset, count: count), id, entry)
     }
@@ -85,8 +88,10 @@ final class DataFile: Sendable {
         RecordHeader(try readBuffer(file, at: offset, count: RecordHeader.length), at: 0)
     }
 
-    /// The cookie of a needle; `nil` when nobody knows it: the record is damaged, so that a new write can
-    /// replace it, or a compaction by SeaweedFS replaced it.
+    /// Returns the cookie of a needle, or `nil` if it is unknown.
+    ///
+    /// The cookie is unknown if the header is corrupt, or if a SeaweedFS compaction replaced it
+    /// with a constant. A write with any cookie may then replace the needle.
     func cookie(_ id: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> UInt32? {
         guard let header = try header(at: entry.offset), header.id == id,
             ![0, Record.emptyFileSize].contains(header.size)
@@ -108,7 +113,7 @@ final class DataFile: Sendable {
         return true
     }
 
-    /// How the seal of a file's record differs; `nil` when it is right or tells nothing.
+    /// Returns the mismatch in a record's seal, or `nil` if the seal is valid or inconclusive.
     func sealFault(_ entry: IndexEntry) throws(NeedleError) -> SealFault? {
         let headLength = RecordHeader.length + (entry.size > 0 ? 4 : 0)
         let head = try readBuffer(file, at: entry.offset, count: headLength)
@@ -126,7 +131,7 @@ final class DataFile: Sendable {
 
     /// Reads the fields of a large needle, and verifies its data unless its block checksums are known.
     ///
-    /// Without `mayBlock` only what memory holds is read: `nil` when that is not all.
+    /// If `mayBlock` is false, returns `nil` unless all required bytes are cached.
     private func readLarge(
         _ id: NeedleKey, _ entry: IndexEntry, mayBlock: Bool
     ) throws(NeedleError) -> StoredNeedle? {
@@ -156,7 +161,7 @@ final class DataFile: Sendable {
                 volume, offset: entry.offset, expected: "fields that fit size \(entry.size)",
                 found: "fields that run past it")
         }
-        // a last record may lack padding
+        // The last record may lack its padding.
         let seal =
             rest.readableBytes < restLength
             ? .unknown
@@ -183,7 +188,7 @@ final class DataFile: Sendable {
         verified.withLock { $0.bodies[record] }.flatMap { $0.isDamaged ? nil : $0 }
     }
 
-    /// Reads the data of a large needle, and remembers its block checksums if it has the stored one.
+    /// Verifies the data of a large needle against `stored`, and caches its block checksums.
     private func verify(
         _ header: RecordHeader, record: UInt64, data: Range<UInt64>, stored: UInt32
     ) throws(NeedleError) -> VerifiedBody {
@@ -206,26 +211,25 @@ final class DataFile: Sendable {
         return body
     }
 
-    /// Sets who is told when a part of a large needle that was verified before no longer verifies.
+    /// Sets the callback for corruption found in a previously verified large needle.
     func onDamage(_ observer: @escaping @Sendable (NeedleKey, Recovery.DamagedFile) -> Void) {
         damageObserver.withLock { $0 = observer }
     }
 
-    /// Has the large needles whose records begin in a range verified anew: a scrub found damage there.
+    /// Invalidates the verification of large needles that begin in `range`, where a scrub found
+    /// damage.
     func forgetVerified(in range: Range<UInt64>) {
         for (record, body) in verified.withLock({ $0.bodies }) where range.contains(record) {
             body.distrust()
         }
     }
 
-    /// Has the next read of a large needle verify all of it.
+    /// Drops a large needle's cached checksums, so that the next read verifies it in full.
     func forgetVerified(at record: UInt64) {
         verified.withLock { $0.blocks -= $0.bodies.removeValue(forKey: record)?.blocks ?? 0 }
     }
 
-    /// CRC-32C of a range of the file, read in pieces.
-    ///
-    /// A range past the end gives the checksum of what is there.
+    /// Returns the CRC-32C of a byte range, clamped to the end of the file.
     func checksum(
         at start: UInt64, length: UInt64, continuing before: UInt32 = 0
     ) throws(NeedleError) -> UInt32 {

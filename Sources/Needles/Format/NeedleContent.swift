@@ -2,16 +2,16 @@ public import Bytes
 public import Model
 internal import Platform
 
-/// What to store under a file id.
+/// The data and metadata to store under a file id.
 public struct NeedleContent: Sendable {
-    /// Where the bytes to store are.
+    /// The data to store.
     public enum Body: Sendable {
         /// In memory.
         case bytes(ByteBuffer)
-        /// In a file beside the volumes, for bodies too large to hold.
+        /// In a temporary file, for bodies too large for memory.
         case spool(Spool)
 
-        /// Its length in bytes.
+        /// The length in bytes.
         public var length: UInt64 {
             switch self {
             case .bytes(let buffer): UInt64(buffer.readableBytes)
@@ -19,7 +19,7 @@ public struct NeedleContent: Sendable {
             }
         }
 
-        /// CRC-32C of the bytes; looks at all of them unless a spool has done so.
+        /// The CRC-32C of the bytes, computed on each access unless the body is spooled.
         public var checksum: UInt32 {
             switch self {
             case .bytes(let buffer): CRC32C.checksum(buffer.readableBytesSpan)
@@ -28,28 +28,28 @@ public struct NeedleContent: Sendable {
         }
     }
 
-    /// The bytes as stored: compressed ones if `isCompressed`.
+    /// The bytes to store, already compressed if `isCompressed` is true.
     public var body: Body
-    /// ``Body/checksum`` of it, for a caller that knows: it is not computed again.
+    /// The precomputed ``Body/checksum``, if the caller has it.
     public var checksum: UInt32?
-    /// The data is gzip.
+    /// Whether the data is gzip-compressed.
     public var isCompressed = false
-    /// The data is a chunk manifest.
+    /// Whether the data is a chunk manifest.
     public var isChunkManifest = false
     /// File name, at most 255 bytes; longer ones are dropped.
     public var name: String? { didSet { verbatim = nil } }
     /// Content type, at most 255 bytes; longer ones are dropped.
     public var mime: String? { didSet { verbatim = nil } }
-    /// Unix seconds; `nil` is now.
+    /// The modification time in Unix seconds, or `nil` for the current time.
     public var lastModified: UInt64? { didSet { verbatim = nil } }
-    /// Its own time to live; `none` takes the volume's.
+    /// The file's time to live, or `none` to inherit the volume's.
     public var ttl: TimeToLive = .none
-    /// JSON object of strings, below 64 KiB; larger ones are dropped.
+    /// Custom metadata as a JSON object of strings; dropped if 64 KiB or larger.
     public var pairs: String? { didSet { verbatim = nil } }
     /// Stored instead of `name`, `mime` and `pairs` until a field is changed; see ``init(copying:body:)``.
     var verbatim: VerbatimFields?
 
-    /// The fields of another record, boxed because few contents have them.
+    /// The raw fields of a copied record, boxed because they are rarely present.
     final class VerbatimFields: Sendable {
         let fields: RecordFields
 
@@ -62,12 +62,13 @@ public struct NeedleContent: Sendable {
         pairs.flatMap { !$0.isEmpty && $0.utf8.count <= Record.longestPairs ? $0 : nil }
     }
 
-    /// Content that is stored with the same fingerprint and expiry as a needle, even if its text is not UTF-8.
+    /// Copies a needle's fields verbatim, so that fingerprint and expiry survive even invalid
+    /// UTF-8.
     package init(copying needle: StoredNeedle, body: Body) {
         self.init(body: body, fields: RecordFields(of: needle))
     }
 
-    /// Content with the fields of a record, byte for byte.
+    /// Creates content with the fields of a record, byte for byte.
     init(body: Body, fields: RecordFields) {
         self.init(
             body: body, name: fields.name.map { String(buffer: $0) },
@@ -80,7 +81,7 @@ public struct NeedleContent: Sendable {
         verbatim = VerbatimFields(fields)
     }
 
-    /// Content with a body, and perhaps its name and type.
+    /// Creates content with an optional file name and content type.
     public init(body: Body, name: String? = nil, mime: String? = nil) {
         self.body = body
         self.name = name
@@ -88,12 +89,13 @@ public struct NeedleContent: Sendable {
     }
 }
 
-/// Says of the needle that a change finds, `nil` without any, whether it may be changed.
+/// A precondition for a write or delete: returns whether the current needle may be changed.
 ///
-/// Asked while no other change of it is under way.
+/// The argument is `nil` if there is no such needle. No other change of the needle is in progress
+/// during the call.
 public typealias NeedleCondition = @Sendable (StoredNeedle?) -> Bool
 
-/// A needle as read back, its checksum verified.
+/// A needle that was read from a volume and passed its checksum.
 public struct StoredNeedle: Sendable {
     /// Where the data is.
     public enum Body: Sendable {
@@ -106,7 +108,7 @@ public struct StoredNeedle: Sendable {
     public let id: NeedleKey
     /// The cookie.
     public let cookie: UInt32
-    /// The size field S of the record, as deletes report it.
+    /// The size field of the record header, which a delete reports as the size.
     public let recordSize: UInt32
     /// The data as stored.
     public let body: Body
@@ -118,28 +120,30 @@ public struct StoredNeedle: Sendable {
     public let name: ByteBuffer?
     /// The stored content type.
     public let mime: ByteBuffer?
-    /// Unix seconds.
+    /// The modification time in Unix seconds.
     public let lastModified: UInt64?
-    /// Its time to live.
+    /// The time to live.
     public let ttl: TimeToLive
-    /// JSON object of strings.
+    /// Custom metadata as a JSON object of strings.
     public let pairs: ByteBuffer?
     /// CRC-32C of the stored data: the ETag.
     public let checksum: UInt32
-    /// The checksum in the form in which the original tells it.
+    /// The checksum in the legacy form that SeaweedFS reports.
     public var toldChecksum: UInt32 { Record.legacyChecksum(checksum) }
-    /// When it was appended, unix nanoseconds; 0 before format version 3.
+    /// The append time in Unix nanoseconds, or 0 before format version 3.
     public let appendedAtNanoseconds: UInt64
     /// See ``Record/Flags/expiresFromLastModified``.
     var expiresFromLastModified = false
     /// Whether a seal of at least two bytes confirms its header and fields.
     var isSealed = false
-    /// The cookie for which a broken seal would be right: a reader who has it asks for this needle.
+    /// The cookie that would make a mismatched seal valid.
+    ///
+    /// A request with this cookie shows that the stored cookie is corrupt.
     var sealedCookie: UInt32?
     /// Whether the seal shows that bytes of the cookie were lost, so that its owner cannot read it.
     var hasZeroedCookie: Bool { SealFault.isZeroed(cookie, of: sealedCookie ?? cookie) }
 
-    /// Bytes of data as stored.
+    /// The length of the stored data in bytes.
     public var length: UInt64 {
         switch body {
         case .bytes(let buffer): UInt64(buffer.readableBytes)
@@ -148,22 +152,22 @@ public struct StoredNeedle: Sendable {
     }
 }
 
-/// What a look-up without blocking found.
+/// The result of a non-blocking read.
 public enum ReadOutcome: Sendable {
     /// The needle.
     case found(StoredNeedle)
-    /// Unknown, deleted, expired, or another cookie.
+    /// The needle is unknown, deleted or expired, or the cookie does not match.
     case notFound
     /// Not in memory: call `read` on a thread that may block.
     case wouldBlock
 }
 
-/// A write that is as durable as was asked.
+/// The result of a write that has reached the requested durability.
 public struct WriteReceipt: Sendable, Equatable {
-    /// The size field S of the record.
+    /// The size field of the record header.
     public let recordSize: UInt32
     /// CRC-32C of the stored data.
     public let checksum: UInt32
-    /// The same needle was there already, nothing was written.
+    /// Whether nothing was written because an identical needle already existed.
     public let isUnchanged: Bool
 }

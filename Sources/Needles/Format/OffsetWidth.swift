@@ -1,20 +1,20 @@
 internal import Platform
 internal import Synchronization
 
-/// Bytes of an offset in the index rows of the original.
+/// The size in bytes of an offset in a SeaweedFS `.idx` row.
 ///
-/// Each of its builds has one width, and reads no rows of the other: the ordinary ones have four, those
-/// called large-disk five.
+/// Each SeaweedFS build reads only one width: four bytes in ordinary builds, five in large-disk
+/// builds.
 public enum OffsetWidth: Int, Sendable {
     /// Ordinary builds, whose version begins with `30GB`.
     case four = 4
     /// Large-disk builds, whose version begins with `8000GB`.
     case five = 5
 
-    /// Where the data files end whose offsets fit into four bytes.
+    /// The maximum size of a data file with four-byte offsets.
     static let fourByteLimit: UInt64 = 1 << 35
 
-    /// The build that a version text names; `nil` for one that is not the original's.
+    /// Derives the width from a SeaweedFS version string, or returns `nil` for any other string.
     public init?(version: String) {
         if version.hasPrefix("30GB ") {
             self = .four
@@ -25,24 +25,26 @@ public enum OffsetWidth: Int, Sendable {
         }
     }
 
-    /// Bytes of an index row: key, offset, size.
+    /// The size of an index row (key, offset and size) in bytes.
     var rowBytes: Int { rawValue + 12 }
 }
 
-/// What the volumes of a store, and the servers around it, tell of the original's build.
+/// Infers the offset width of the cluster's SeaweedFS build from local volumes and from peers.
 final class KnownOffsets: Sendable {
     private let state = Mutex((found: OffsetWidth?.none, told: OffsetWidth?.none))
 
-    /// Takes what a `.vif` says.
+    /// Records the width found in a volume's files.
     ///
-    /// Four counts more than five, which the first release of this program wrote whatever build there was.
+    /// Four takes precedence, because release 0.1 wrote five to every `.vif` regardless of the
+    /// build.
     func find(_ width: OffsetWidth?) {
         guard let width else { return }
         state.withLock { if $0.found != .four { $0.found = width } }
     }
 
-    /// Looks at the rows that lie beside a volume, while nothing else tells: the original does not write a
-    /// `.vif` anew that names no width.
+    /// Infers the width from a volume's `.idx` if it is still unknown.
+    ///
+    /// SeaweedFS does not add the width to an existing `.vif` that lacks it.
     func find(in volume: borrowing Volume.State, _ paths: VolumePaths, _ disk: any Disk) {
         let files = volume.preparation?.staleFiles ?? []
         guard width == nil, files.contains(where: { $0.hasSuffix(".idx") }),
@@ -53,30 +55,31 @@ final class KnownOffsets: Sendable {
         find(OffsetWidth(rawValue: index.width - 12))
     }
 
-    /// Takes what a server or a tool of the original says of itself.
+    /// Records the width that a SeaweedFS server or tool has reported.
     func tell(_ width: OffsetWidth) { state.withLock { $0.told = width } }
 
-    /// The width; `nil` while nothing tells.
+    /// The width, or `nil` if unknown.
     var width: OffsetWidth? { state.withLock { $0.found ?? $0.told } }
 }
 
 extension Volume {
-    /// The width in which a server of the original reads this volume's index; `nil` when nothing tells.
+    /// The width that SeaweedFS expects in this volume's `.idx`, or `nil` if unknown.
     var offsetWidth: OffsetWidth? {
-        // no other build can have such a volume
+        // Only a large-disk build supports a volume of this size.
         if state.withLock({ $0.end }) > OffsetWidth.fourByteLimit { return .five }
         return environment.offsets.width
     }
 }
 
 extension VolumeStore {
-    /// The original's build, from its volumes that are or were here, or because it was told; `nil` when nothing
-    /// tells.
+    /// The offset width of the cluster's SeaweedFS build, or `nil` if unknown.
     public var offsetWidth: OffsetWidth? { offsets.width }
 
-    /// Whether the original's build is known.
+    /// Whether ``offsetWidth`` is known.
     public var knowsOffsetWidth: Bool { offsetWidth != nil }
 
-    /// Says which build of the original there is in the cluster; what its volumes here say counts more.
+    /// Records the width that a SeaweedFS peer reported.
+    ///
+    /// A width found in local volumes takes precedence.
     public func tell(_ width: OffsetWidth) { offsets.tell(width) }
 }

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// The optional fields of a record of version 2 or 3, as ranges of the buffer they were found in.
+/// The optional fields of a version 2 or 3 record, as slices of the decoded buffer.
 struct RecordFields {
     var flags = Record.Flags()
     var name: ByteBuffer?
@@ -10,13 +10,12 @@ struct RecordFields {
     var lastModified: UInt64?
     var ttl = TimeToLive.none
     var pairs: ByteBuffer?
-    /// Bytes the fields take.
+    /// The encoded length of the fields in bytes.
     private(set) var length = 0
 
-    /// No fields at all.
     init() {}
 
-    /// The fields of a needle that was read; of the flags only those that say more than that a field is there.
+    /// Copies the fields of a needle, omitting the flags that only mark a field as present.
     init(of needle: StoredNeedle) {
         if needle.isCompressed { flags.insert(.compressed) }
         if needle.isChunkManifest { flags.insert(.chunkManifest) }
@@ -27,8 +26,8 @@ struct RecordFields {
 
     /// Reads the fields in `buffer`, which begins with the flags and ends with the last field.
     ///
-    /// A field for which no bytes are left is quietly absent; one that runs past the end is damage
-    /// and gives `nil` (`docs/reference/format.md`, records).
+    /// A field for which no bytes remain is treated as absent. Returns `nil` if a field is
+    /// truncated, which is corruption (`docs/reference/format.md`, records).
     init?(_ buffer: ByteBuffer) {
         var buffer = buffer
         let start = buffer.readerIndex
@@ -73,7 +72,7 @@ extension Record {
 extension StoredNeedle {
     /// Decodes a whole record and verifies its checksum.
     ///
-    /// `record` holds exactly the record at `offset`; `expected` is what the index says of it.
+    /// `record` holds exactly the record at `offset`. `id` and `size` are the values in the index.
     init(
         record: ByteBuffer, volume: VolumeID, version: UInt8, offset: UInt64, id: NeedleKey,
         size: UInt32
@@ -129,7 +128,6 @@ extension StoredNeedle {
             seal: seal)
     }
 
-    /// Puts the parts of a needle together.
     init(
         header: RecordHeader, body: Body, fields: RecordFields, checksum: UInt32,
         appendedAt: UInt64, seal: SealFault.Check = .unknown
@@ -152,7 +150,7 @@ extension StoredNeedle {
         if case .confirmed = seal { isSealed = true }
     }
 
-    /// The header and fields of a file, with an empty body; `nil` for an envelope or damaged fields.
+    /// Creates a needle with an empty body, or returns `nil` for an envelope or corrupt fields.
     init?(withoutData frame: RecordFrame) {
         guard !frame.isEnvelope, let fields = frame.fields else { return nil }
         self.init(
@@ -160,7 +158,7 @@ extension StoredNeedle {
             checksum: frame.checksum, appendedAt: frame.appendedAt)
     }
 
-    /// The data and the fields of a record with its header in front.
+    /// Splits a record, which must include its header, into data and fields.
     static func split(
         _ record: ByteBuffer, volume: VolumeID, version: UInt8, offset: UInt64, size: UInt32
     ) throws(NeedleError) -> (ByteBuffer, RecordFields) {
@@ -173,7 +171,7 @@ extension StoredNeedle {
             }
             return (data, RecordFields())
         }
-        // a body of zeros has the right checksum for no data
+        // Reject a length of 0: a zeroed record would pass, because empty data has checksum 0.
         guard let length = record.getInteger(at: start, as: UInt32.self), length > 0,
             UInt64(length) + 4 <= UInt64(size),
             let data = record.getSlice(at: start + 4, length: Int(length)),
@@ -188,10 +186,10 @@ extension StoredNeedle {
         return (data, fields)
     }
 
-    /// Whether its time to live is over at `now` (unix seconds).
+    /// Returns whether the needle has expired at `now` (Unix seconds).
     ///
-    /// Counts from the append time, whose second is rounded down: it never ends early. Needs both a ttl and a
-    /// last-modified time, as the format has it.
+    /// The TTL normally counts from the append time, and rounding never ends it early. By the
+    /// format's rules, only a needle with both a TTL and a last-modified time expires.
     func isExpired(at now: UInt64) -> Bool {
         guard !ttl.isNone, let lastModified else { return false }
         if expiresFromLastModified { return now > lastModified + Record.storingDelay + ttl.seconds }

@@ -3,19 +3,17 @@ internal import Model
 internal import Platform
 
 extension Record {
-    /// Appends the record of a needle to `buffer`, for a volume of `version`.
+    /// Appends the record of a needle to `buffer`, in format `version`.
     ///
-    /// Version 1 keeps only the bytes.
+    /// Version 1 stores no fields. If the body is spooled or `hasData` is false, the data is
+    /// omitted, and the caller must write it after the first `headLength` bytes of the record.
     ///
-    /// Of a body in a spool the data is left out, as of another one when `hasData` is false: it belongs
-    /// at the returned place in `buffer`.
+    /// `offset` is the record's position in the data file. `now` is the monotonic append time,
+    /// which may be ahead of the wall time `clock`.
     ///
-    /// A body whose record would not fit the signed size field is refused, and nothing is appended.
-    ///
-    /// `offset` is where in the data file the record is to begin; `clock` is the time of day, which an
-    /// append time that never falls may be ahead of.
-    /// - Returns: the size field S, the bytes of the record that precede the data, and its append
-    ///   time, which is `now` or some nanoseconds later.
+    /// - Returns: The size field, the number of bytes before the data, and the append time, which
+    ///   is `now` or a few nanoseconds later.
+    /// - Throws: If the record would overflow the signed size field. Nothing is appended then.
     static func encode(
         _ header: (key: NeedleKey, cookie: UInt32), _ content: NeedleContent, checksum: UInt32,
         version: UInt8, volumeTTL: TimeToLive, now: UInt64, clock: UInt64? = nil, at offset: UInt64,
@@ -28,7 +26,7 @@ extension Record {
         }
         let start = buffer.writerIndex
         let hasFields = version >= 2 && dataLength > 0
-        // one by one: the types of a pack are looked up while the program runs
+        // Separate calls avoid the runtime type lookups of a parameter pack.
         buffer.writeInteger(header.cookie)
         buffer.writeInteger(header.key)
         buffer.writeInteger(UInt32(dataLength))
@@ -85,7 +83,7 @@ extension Record {
     ) {
         let start = buffer.writerIndex
         buffer.writeMultipleIntegers(cookie, key, UInt32(0))
-        // its padding has room for the whole seal, wherever it lies
+        // The offset is irrelevant, because the padding of a delete always fits a full seal.
         let parts = Parts(
             head: start..<buffer.writerIndex, fields: buffer.writerIndex, size: 0, offset: 0)
         put(
@@ -106,11 +104,13 @@ extension Record {
         if name != nil || verbatim?.name != nil { flags.insert(.name) }
         if mime != nil || verbatim?.mime != nil { flags.insert(.mime) }
         if !ttl.isNone { flags.insert(.ttl) }
-        // with a TTL it is part of the fingerprint, so a copy must not get one that its source lacks
+        // With a TTL, the last-modified time is part of the fingerprint, so a copy must not add
+        // one.
         if !ttl.isNone, let verbatim, verbatim.lastModified == nil { flags.remove(.lastModified) }
         let second = clock / 1_000_000_000
         let modified = content.lastModified ?? second
-        // not from an old time that the writer chose: a file may expire late, but never early
+        // If the append time is ahead of the clock, count the TTL from the last-modified time,
+        // unless the client backdated that time: a file may expire late, but never early.
         if !ttl.isNone, now > clock + toleratedLead, modified < now / 1_000_000_000,
             modified + storingDelay >= second
         {
@@ -144,9 +144,9 @@ extension Record {
         }
     }
 
-    /// Where the parts of a record that the seal covers lie in a buffer, and the record in its file.
+    /// The positions of a record's sealed parts in a buffer, and the record's size and file offset.
     private struct Parts {
-        /// What precedes the data.
+        /// The bytes before the data.
         var head: Range<Int>
         /// Where the fields begin; checksum and time follow them.
         var fields: Int
@@ -156,8 +156,8 @@ extension Record {
 
     /// Writes checksum, append time and padding.
     ///
-    /// The time is moved on while a power cut could turn the record into one with another cookie
-    /// that a short seal does not tell from a whole one.
+    /// If the seal is shorter than four bytes, the time is incremented until the seal would detect
+    /// a torn write that zeroes the cookie.
     /// - Returns: the append time.
     @discardableResult
     private static func put(
@@ -184,10 +184,11 @@ extension Record {
         return time
     }
 
-    /// Whether `seal`, of which the padding holds but `padding` bytes, is also what the original
-    /// would have there, or right for what is left without the sector that the cookie lies in.
+    /// Returns whether a seal truncated to `padding` bytes could fail to detect a torn write.
     ///
-    /// A lost sector reads as zeros. One that holds the size or a part of the data shows by itself.
+    /// That is the case if it equals SeaweedFS's padding, or still matches after the sector with
+    /// the cookie is zeroed. The loss of a sector with the size or with data is detected without
+    /// the seal.
     private static func passesWhenTorn(
         _ buffer: ByteBuffer, _ parts: Parts, seal: UInt32, _ padding: Int
     ) -> Bool {
@@ -204,7 +205,7 @@ extension Record {
         let left = Record.seal(
             crc: CRC32C.checksum(torn.readableBytesSpan), isDelete: false, room: padding)
         if left >> unused == seal >> unused { return true }
-        // the last sector, with the end of the time and the padding, may be lost as well
+        // The last sector, with the end of the time and the padding, may be lost as well.
         let end = parts.offset + length(size: parts.size, version: 3)
         guard end % sector == 8 else { return false }
         for i in 0..<8 - padding { torn.setInteger(UInt8(0), at: torn.writerIndex - 1 - i) }

@@ -3,14 +3,18 @@ internal import Model
 internal import Platform
 
 extension Record {
-    /// "LOST", before and behind the fingerprint: no sector of the record is all zeros, which would look torn.
+    /// The ASCII text "LOST".
+    ///
+    /// It surrounds the fingerprint so that no sector of the record is all zeros, which would look
+    /// like a torn write.
     fileprivate static let lostMagic: UInt32 = 0x4c4f_5354
     fileprivate static let lostLength = 24
 
     /// Appends an envelope for a file of which no replica has an intact record.
     ///
-    /// Its data is the file's fingerprint.
-    /// - Returns: the size field S.
+    /// The envelope's data is the file's fingerprint.
+    ///
+    /// - Returns: The size field of the record.
     static func encodeLost(
         key: NeedleKey, cookie: UInt32, fingerprint: UInt64, version: UInt8, now: UInt64,
         into buffer: inout ByteBuffer
@@ -28,8 +32,8 @@ extension Record {
 }
 
 extension DataFile {
-    /// The fingerprint in a record of ``Record/encodeLost(key:cookie:fingerprint:version:now:into:)``; `nil` for
-    /// any other.
+    /// Returns the fingerprint in a record written by `Record.encodeLost`, or `nil` for other
+    /// records.
     func lostFingerprint(in frame: RecordFrame) throws(NeedleError) -> UInt64? {
         guard frame.isSealed, frame.data.count == Record.lostLength else { return nil }
         var data = try readBuffer(file, at: frame.data.lowerBound, count: Record.lostLength)

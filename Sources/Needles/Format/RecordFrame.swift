@@ -2,12 +2,12 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// Everything of a record with data except the data, which may be damaged.
+/// The header, fields and footer of a record, read without its possibly corrupt data.
 struct RecordFrame {
     let header: RecordHeader
-    /// Where the data lies in the file.
+    /// The byte range of the data in the file.
     let data: Range<UInt64>
-    /// `nil` if they run past the size.
+    /// The optional fields, or `nil` if they overrun the record.
     let fields: RecordFields?
     /// The stored checksum of the data.
     let checksum: UInt32
@@ -22,7 +22,9 @@ struct RecordFrame {
     static let envelopeFlags: UInt8 = 0x40
 }
 
-/// What surrounds the data of a record that is sealed, and whose checksum is wrong on purpose.
+/// Encodes an envelope: a sealed record with a deliberately wrong data checksum.
+///
+/// An envelope stands in for a damaged or lost file, so that reading the file remains an error.
 struct Envelope {
     let header: RecordHeader
     /// The bytes before the data.
@@ -38,7 +40,7 @@ struct Envelope {
         (self.header, self.head, self.version) = (header, head, version)
     }
 
-    /// The bytes behind the data.
+    /// Returns the bytes after the data.
     func tail(dataChecksum right: UInt32, time: UInt64) -> ByteBuffer {
         var wrong = ~right
         while Record.isRight(stored: wrong, for: right) { wrong &+= 1 }
@@ -55,9 +57,9 @@ struct Envelope {
 }
 
 extension DataFile {
-    /// The frame of the record at an offset; `nil` if its sizes do not fit together, or it has no data.
+    /// Reads the frame at `offset`, or returns `nil` if it has no data or inconsistent sizes.
     ///
-    /// `size`, as an index knows it, takes the place of the one in the header.
+    /// Pass the `size` from the index to override the size in the header.
     func frame(at offset: UInt64, size: UInt32? = nil) throws(NeedleError) -> RecordFrame? {
         let headLength = RecordHeader.length + (version >= 2 ? 4 : 0)
         var head = try readBuffer(file, at: offset, count: headLength)
@@ -95,12 +97,12 @@ extension DataFile {
 
     /// Whether damage may have changed these bits of a record's cookie.
     func isCookieDamaged(_ entry: IndexEntry, by bits: UInt32) -> Bool {
-        // an envelope has the cookie of a damaged header
+        // An envelope copies its cookie from a damaged header, so any bit may be wrong.
         (try? sealFault(entry))?.cookieChange == bits
             || (try? frame(at: entry.offset))?.isEnvelope == true
     }
 
-    /// The frame of a damaged record, if it proves without an index which file the record belongs to.
+    /// Returns the frame of a damaged record if its seal confirms the key and size.
     func sealedFrame(of key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> RecordFrame? {
         guard let frame = try frame(at: entry.offset), frame.isSealed, frame.header.id == key,
             frame.header.size == entry.size
@@ -108,7 +110,7 @@ extension DataFile {
         return frame
     }
 
-    /// Writes a record that names a damaged file whose own header or seal cannot be trusted.
+    /// Writes an envelope for a damaged file whose own header or seal cannot be trusted.
     ///
     /// It has a full seal, the damaged record as its data, and a checksum that is wrong on purpose: every reader
     /// fails on it, a rebuild of the index finds the key, and no byte is discarded.
@@ -120,7 +122,7 @@ extension DataFile {
         let available = try disk { () throws(DiskError) in try source.file.length() }
         let wanted = min(source.length(size: entry.size), (Record.largestSize - 8) & ~7)
         let there = min(wanted, available - min(entry.offset, available)) & ~7
-        // a record without data would be a delete
+        // A record without data would be read as a delete.
         let filler = [UInt8](repeating: 0, count: there == 0 ? 8 : 0)
         let dataLength = there + UInt64(filler.count)
         let envelope = Envelope(
@@ -160,9 +162,12 @@ extension DataFile {
 }
 
 extension IndexBuilder {
-    /// Writes and applies a record without effect at `offset`, behind a damaged one: without an index, a damaged
-    /// last record cannot be told from an unfinished write, which is cut off.
-    /// - Returns: where it ends.
+    /// Writes a no-op delete at `offset`, after a damaged record, and applies it.
+    ///
+    /// Without an index, a damaged last record looks like an unfinished write and would be
+    /// truncated.
+    ///
+    /// - Returns: The end offset of the new record.
     mutating func appendTerminator(at offset: UInt64, time: UInt64) throws(NeedleError) -> UInt64 {
         var key: NeedleKey = 0
         while try entry(key)?.isDeleted == false { key += 1 }

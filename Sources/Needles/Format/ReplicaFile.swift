@@ -2,9 +2,9 @@ internal import Bytes
 internal import Platform
 internal import Synchronization
 
-/// What a replica remembers of its place in a cluster, in `<volume>.replica`.
+/// A replica's persistent membership state, stored in `<volume>.replica`.
 ///
-/// The file is one sector, so that an overwrite in place is whole or absent after a power failure.
+/// The file is one sector long, so an in-place overwrite is atomic across a power failure.
 package struct ReplicaFile: Sendable, Equatable {
     static let length = 512
     /// `WRP` and the format version.
@@ -25,9 +25,10 @@ package struct ReplicaFile: Sendable, Equatable {
         self.wasActive = wasActive
     }
 
-    /// Reads the file of a volume whose newest record is of `lastAppend`; `nil` if there is none.
+    /// Reads the replica file, or returns `nil` if it does not exist.
     ///
-    /// An unreadable file proves nothing, and may be that of an active replica.
+    /// `lastAppend` is the time of the volume's newest record. An unreadable file yields no epoch,
+    /// and the replica is assumed to have been active.
     init?(reading paths: VolumePaths, on disk: any Disk, lastAppend: UInt64) {
         guard disk.exists(paths.replica) else { return nil }
         self.init(directory: 0, wasActive: true)
@@ -41,7 +42,7 @@ package struct ReplicaFile: Sendable, Equatable {
                 as: (UInt32, UInt64, UInt64, UInt64, UInt8).self), magic == ReplicaFile.magic
         else { return }
         (self.directory, wasActive) = (directory, flags & 1 != 0)
-        // An older data file was put here by hand, and has not reached that epoch.
+        // Ignore the epoch if the data file was manually replaced with an older one.
         if lastAppend >= storedAppend { self.epoch = epoch }
         while let length = buffer.readInteger(as: UInt8.self), length > 0,
             let peer = buffer.readString(length: Int(length))

@@ -1,13 +1,15 @@
 internal import Bytes
 internal import Platform
 
-/// How a full seal differs from the checksum of the bytes that it covers.
+/// A mismatch between a record's four-byte seal and the checksum of the bytes that it covers.
 ///
-/// A difference alone proves nothing: the padding of a record that another program wrote or restamped may
-/// hold anything. It is damage when a change of one byte, or of the cookie, accounts for it exactly.
+/// The seal is a metadata checksum stored in the padding. A mismatch alone does not prove
+/// corruption, because another program may have written the padding or changed the append time. It
+/// counts as corruption only if a change of one byte, or of the cookie, explains it exactly.
 struct SealFault {
-    /// Covered bytes up to which any change of one byte is looked for; in longer records only that of one
-    /// bit, so that a match by chance stays rare.
+    /// The maximum covered length at which any single-byte change is accepted as the cause.
+    ///
+    /// Longer records accept only a single-bit change, to keep false matches rare.
     private static let bytewiseLength = 1024
     private static let polynomial: UInt32 = 0x82f6_3b78
 
@@ -22,7 +24,7 @@ struct SealFault {
     /// padding is one that SeaweedFS writes.
     init?(seal: UInt32, expected: UInt32, length: Int, size: UInt32) {
         guard seal != expected, seal != size, seal != 0 else { return nil }
-        // CRC-32C is linear: run backwards, the difference turns into the change that caused it
+        // CRC-32C is linear, so running it backwards over the difference recovers the change.
         var change = seal ^ expected
         isInSeal = change >> UInt32(change.trailingZeroBitCount & ~7) < 256
         for index in (0..<length).reversed() {
@@ -36,19 +38,18 @@ struct SealFault {
         cookieChange = change.byteSwapped
     }
 
-    /// What the seal of a file's record says of its header and fields.
+    /// The result of checking a record's header and fields against its seal.
     enum Check {
-        /// Two or more bytes of it match.
+        /// The seal has at least two bytes and matches.
         case confirmed
-        /// It is SeaweedFS's padding, or too short to tell.
+        /// The padding was written by SeaweedFS, or is too short to be conclusive.
         case unknown
         case broken(SealFault)
 
         var fault: SealFault? { if case .broken(let fault) = self { fault } else { nil } }
     }
 
-    /// Checks the seal of a file's record: `head` is what precedes its data, `rest` what follows, padding
-    /// included.
+    /// Checks a record's seal, given the bytes before its data and those after, including padding.
     static func check(head: RawSpan, rest: ByteBuffer, size: UInt32, version: UInt8) -> Check {
         let padding = Record.padding(size: size, version: version)
         let length = rest.readableBytes - padding
@@ -58,7 +59,7 @@ struct SealFault {
         let crc = CRC32C.checksum(
             rest.readableBytesSpan.extracting(0..<length), continuing: CRC32C.checksum(head))
         guard padding >= 4 else {
-            // the last four bytes, of which the seal is the lower two or three
+            // The seal is the low two or three bytes of the record's last four.
             let stored = rest.getInteger(at: rest.writerIndex - 4, as: UInt32.self) ?? 0
             let spare = UInt32(32 - 8 * padding)
             let seal = Record.seal(crc: crc, isDelete: false, room: padding)
@@ -84,7 +85,7 @@ struct SealFault {
             version: version)
     }
 
-    /// Whether `stored` is the cookie that was `sealed`, with some of its bytes zeroed: too rare to be chance.
+    /// Returns whether `stored` is `sealed` with some bytes zeroed, which is unlikely by chance.
     static func isZeroed(_ stored: UInt32, of sealed: UInt32) -> Bool {
         stored != sealed
             && stride(from: 0, to: 32, by: 8).allSatisfy {
@@ -92,10 +93,10 @@ struct SealFault {
             }
     }
 
-    /// What was found, for messages.
+    /// The description of a seal mismatch in error messages.
     static let text = "a header or field that does not match the seal"
 
-    /// The header as it was sealed, if the changed byte lies in its cookie or key.
+    /// Returns the header with the changed byte restored, if that byte is in the cookie or key.
     func corrected(_ header: RecordHeader) -> RecordHeader {
         guard let (index, bits) = changedByte else { return header }
         var header = header

@@ -4,7 +4,7 @@ internal import Model
 /// placement, time to live, compaction revision, and the length of an extra section that is
 /// skipped.
 struct SuperBlock: Equatable {
-    /// Bytes of a superblock without an extra section.
+    /// The length of a superblock without an extra section.
     static let length = 8
     /// The version of new volumes.
     static let currentVersion: UInt8 = 3
@@ -15,13 +15,13 @@ struct SuperBlock: Equatable {
     var revision: UInt16 = 0
     var extraLength: UInt16 = 0
 
-    /// Where the first record begins.
+    /// The offset of the first record.
     var firstRecord: UInt64 {
         let end = UInt64(SuperBlock.length) + (version >= 2 ? UInt64(extraLength) : 0)
         return (end + 7) & ~7
     }
 
-    /// The eight bytes.
+    /// The encoded superblock.
     var bytes: [UInt8] {
         [
             version, replication.stored, ttl.count, ttl.unit.rawValue,

@@ -2,10 +2,10 @@ internal import FoundationEssentials
 internal import Model
 internal import Platform
 
-/// The original's `.vif`: JSON beside the data file.
+/// SeaweedFS's `.vif` file: volume settings in JSON, next to the data file.
 ///
-/// Unlike the original, whose parser stops at the first field it does not know, unknown fields are
-/// skipped, and a file that is no JSON at all is treated as absent and left alone.
+/// Unlike SeaweedFS's parser, this one skips unknown fields. A file with invalid JSON is treated as
+/// absent and is not modified.
 struct VolumeInfoFile: Decodable, Equatable {
     var version: Int?
     var replication: String?
@@ -17,7 +17,7 @@ struct VolumeInfoFile: Decodable, Equatable {
     /// A file in a remote tier; only its presence matters here.
     struct RemoteFile: Decodable, Equatable {}
 
-    /// Reads `path`; `nil` when it is absent, empty or no JSON.
+    /// Reads `path`, or returns `nil` if the file is missing, empty or not valid JSON.
     init?(reading path: String, on disk: any Disk) {
         guard let bytes = try? disk.readFile(path), !bytes.isEmpty,
             let decoded = try? JSONDecoder().decode(
@@ -29,7 +29,7 @@ struct VolumeInfoFile: Decodable, Equatable {
     /// The width of offsets that the file states; `nil` for none.
     var offsetWidth: OffsetWidth? { bytesOffset.flatMap(OffsetWidth.init) }
 
-    /// Changes what the file says of writes, and nothing else; makes the file if there is none.
+    /// Sets the read-only flags and preserves all other fields, creating the file if necessary.
     static func mark(
         _ paths: VolumePaths, on disk: any Disk, isReadOnly: Bool, canDelete: Bool
     ) throws(NeedleError) {
@@ -38,7 +38,9 @@ struct VolumeInfoFile: Decodable, Equatable {
             ["readOnly": .bool(isReadOnly), "readOnlyCanDelete": .bool(isReadOnly && canDelete)])
     }
 
-    /// Changes where copies are to be; empty for what the data file says.
+    /// Sets the replication.
+    ///
+    /// An empty string selects the setting in the superblock.
     static func configure(
         _ paths: VolumePaths, on disk: any Disk, replication: String
     ) throws(NeedleError) {
@@ -54,11 +56,11 @@ struct VolumeInfoFile: Decodable, Equatable {
             if !found.isEmpty { text = corrected(found) }
         }
         guard var fields = fields(text) else {
-            // then it says nothing of this either
+            // An invalid file already reads as all defaults.
             guard new.values.contains(where: { !$0.isDefault }) else { return }
             throw .invalid("\(paths.info) is not valid JSON: fix or remove it, then try again")
         }
-        // the original leaves fields out, too
+        // A missing field equals its default, as in SeaweedFS.
         let isNew = new.contains { name, value in
             fields[name].map { $0 != value } ?? !value.isDefault
         }
@@ -67,10 +69,11 @@ struct VolumeInfoFile: Decodable, Equatable {
         try write(fields, paths, on: disk)
     }
 
-    /// Takes a width out of the file that only the first release of this program wrote there, if it would end
-    /// a server of the original; makes the file if there is none, or such a server may not see the volume.
+    /// Makes the `.vif` safe for a SeaweedFS server whose offset width is `width` (`nil` if
+    /// unknown).
     ///
-    /// `width` is the one that such a server has, `nil` when nobody knows. Blocks.
+    /// Blocks. Removes a `bytesOffset` written by release 0.1 that could make such a server exit.
+    /// Creates the file if it is missing, because SeaweedFS might otherwise not load the volume.
     static func correct(
         _ paths: VolumePaths, on disk: any Disk, width: OffsetWidth?
     ) throws(NeedleError) {
@@ -109,15 +112,15 @@ struct VolumeInfoFile: Decodable, Equatable {
         }
     }
 
-    /// What a new volume's file says.
+    /// The content for a new volume.
     ///
-    /// Without `bytesOffset`: a server of the original ends when it finds another width than its own, and
-    /// takes its own when it finds none.
+    /// `bytesOffset` is omitted: SeaweedFS exits if it differs from the width of its build, and
+    /// assumes that width if it is absent.
     static let initial = text(bytesOffset: "")
 
-    /// What the first release of this program wrote, whatever build of the original there was.
+    /// The content that release 0.1 wrote, with a width of five regardless of the SeaweedFS build.
     ///
-    /// The original never writes all on one line.
+    /// It is recognizable because SeaweedFS never writes the file on a single line.
     private static let misleading = text(bytesOffset: #""bytesOffset":5,"#)
 
     private static func text(bytesOffset: String) -> [UInt8] {
@@ -128,11 +131,11 @@ struct VolumeInfoFile: Decodable, Equatable {
             """.utf8)
     }
 
-    /// A file's bytes, without a width that only looks as if the original had written it.
+    /// Returns `bytes`, without `bytesOffset` if they are exactly what release 0.1 wrote.
     static func corrected(_ bytes: [UInt8]) -> [UInt8] { bytes == misleading ? initial : bytes }
 }
 
-/// Any JSON, so that a file can be written again with fields in it that are not known here.
+/// An arbitrary JSON value, used to preserve unknown fields when the file is rewritten.
 private enum JSONValue: Codable, Equatable {
     case null
     case bool(Bool)

@@ -5,9 +5,9 @@ internal import Platform
 extension VolumePaths {
     /// Moves an index that `weed compact` left beside the data into the index directory.
     ///
-    /// A compaction that was not given `-dir.idx` cannot remove the `.idx` there, whose offsets are then
-    /// those of the old data file. Its own index is durable before the switch, so it is the evidence:
-    /// if it covers the whole data file and is complete, every index in the index directory is stale.
+    /// A compaction run without `-dir.idx` leaves stale indexes in that directory. The compaction
+    /// syncs its own index before it replaces the data file. So if that index is complete and
+    /// covers the whole data file, every index in the index directory is known to be stale.
     func adoptIndexBesideData(on disk: any Disk) throws(NeedleError) {
         guard indexDirectory != directory else { return }
         let beside = VolumePaths(directory: directory, indexDirectory: directory, name: name)

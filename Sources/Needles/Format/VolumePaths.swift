@@ -2,9 +2,9 @@ internal import Glibc
 internal import Model
 internal import Platform
 
-/// The files of a volume.
+/// The paths of a volume's files.
 ///
-/// Data files go through the `Disk`; index files are LMDB's and lie on the real one.
+/// Data files are accessed through `Disk`. LMDB index files are always on the real file system.
 struct VolumePaths: Sendable, Equatable {
     /// Directory of the data files.
     let directory: String
@@ -16,66 +16,68 @@ struct VolumePaths: Sendable, Equatable {
     var data: String { base + ".dat" }
     var info: String { base + ".vif" }
     private var indexBase: String { "\(indexDirectory)/\(name)" }
-    /// The original's index, where it looks for it.
+    /// The SeaweedFS index.
     var legacyIndex: String { indexBase + ".idx" }
-    /// The copy that compaction makes.
+    /// The new data file during a compaction.
     var compaction: String { base + ".cpd" }
-    /// How the names of files end that are being copied from another server.
+    /// The suffix of files that are being copied from another server.
     static let incomingSuffix = ".incoming"
     /// The data file while it is being copied from another server.
     var incoming: String { base + VolumePaths.incomingSuffix }
-    /// The original's index while it is being copied.
+    /// The SeaweedFS index while it is being copied.
     var incomingIndex: String { legacyIndex + VolumePaths.incomingSuffix }
-    /// The original's compacted index and commit marker.
+    /// The index and commit marker of a SeaweedFS compaction.
     var legacyCompactedIndex: String { indexBase + ".cpx" }
     var legacyCommitMarker: String { base + ".cpc" }
-    /// Marks a copy of a volume that the original did not finish.
+    /// Marks an unfinished copy of a volume.
     var unfinishedCopyNote: String { base + ".note" }
-    /// Marks a volume that has stopped because it was about to go on elsewhere.
+    /// Marks a volume whose changes are on hold for a move to another server.
     var held: String { base + ".held" }
     /// See ``ReplicaFile``.
     var replica: String { base + ".replica" }
-    /// Left by the original after a write error it could not undo.
+    /// Left by SeaweedFS after a write error that it could not undo.
     var unavailable: String { base + ".unavailable" }
-    /// Files that say the same as `.idx` and go stale with it, and folders of such files.
+    /// The `.idx` and the other SeaweedFS index files and folders that go stale with it.
     ///
-    /// Beside the data, too: the original may have had another place for them before.
+    /// Both directories are included, because SeaweedFS may have run with a different `-dir.idx`.
     var derived: [String] {
         let bases = indexBase == base ? [base] : [indexBase, base]
         return bases.flatMap { base in [".idx", ".sdx", ".rdb", ".ldb"].map { base + $0 } }
     }
 
-    /// The original's index that is there, beside the data if it is nowhere else.
+    /// Returns the path of the `.idx`, falling back to the data directory if it exists only there.
     func foundLegacyIndex(_ disk: any Disk) -> String {
         let beside = base + ".idx"
         return !disk.exists(legacyIndex) && disk.exists(beside) ? beside : legacyIndex
     }
 
-    /// Makes what was removed or renamed durable.
+    /// Makes removals and renames in both directories durable.
     func syncDirectories(_ disk: any Disk) throws(DiskError) {
         try disk.syncDirectory(directory)
         if indexDirectory != directory { try disk.syncDirectory(indexDirectory) }
     }
 
-    /// Where cut-off bytes are kept.
+    /// Returns the path for saving a torn tail that is truncated at `offset`.
     func torn(at offset: UInt64) -> String { "\(base).torn-\(offset)-\(WallClock.seconds)" }
 
-    /// Where records are kept that a reconciliation replaced or deleted; `time` is in unix nanoseconds.
+    /// Returns the path for ``DisplacedRecords`` saved at `time` (Unix nanoseconds).
     func displaced(at time: UInt64) -> String { "\(base).displaced-\(time)" }
 
-    /// The index file of a generation: a number that only grows, so that no name is used twice
-    /// while a reader may still have the old file open.
+    /// Returns the path of an index file.
+    ///
+    /// Generations only increase, so a name is not reused while a reader may have the old file
+    /// open.
     func index(_ generation: UInt64) -> String {
         "\(indexDirectory)/\(name).\(generation).lmdb"
     }
 
-    /// Generations of index files there are, newest first.
+    /// Returns the generations of the existing index files, newest first.
     func indexGenerations() -> [UInt64] {
         let files = try? PosixDisk().list(indexDirectory, prefix: "\(name).")
         return VolumePaths.indexGenerations(files ?? [])["\(name)"] ?? []
     }
 
-    /// Generations of index files among files, newest first, by the names of their volumes.
+    /// Returns the index generations found in `files`, grouped by volume name, newest first.
     static func indexGenerations(_ files: [String]) -> [String: [UInt64]] {
         var found: [String: [UInt64]] = [:]
         for file in files where file.hasSuffix(".lmdb") {
@@ -88,12 +90,12 @@ struct VolumePaths: Sendable, Equatable {
         return found.mapValues { $0.sorted(by: >) }
     }
 
-    /// Removes the volume from disk; bytes cut off by a repair and displaced records stay.
+    /// Removes the volume's files, except for saved torn tails and displaced records.
     ///
-    /// Blocks. With `butNote` the one stays that marks an unfinished copy.
+    /// Blocks. If `butNote` is true, ``unfinishedCopyNote`` is kept too.
     func removeFiles(_ disk: any Disk, butNote: Bool = false) throws(NeedleError) {
         do throws(DiskError) {
-            // the data file first: without it the rest is no volume
+            // Remove the data file first: without it, leftover files are not loaded as a volume.
             for file in [data, info, compaction, held, replica, unavailable] + derived {
                 try disk.remove(file)
             }
