@@ -1,19 +1,21 @@
 internal import Model
 internal import Synchronization
 
-/// Every file of a volume, in the order in which they lie in the data file; each as it is now, once.
+/// Iterates over the current version of every file in a volume, in data file order.
 public struct LiveNeedles: Sendable {
-    /// Files that are read at once, and bytes of their records, except for a larger one.
+    /// The limits of one batch.
+    ///
+    /// Its last record may exceed the byte limit.
     static let needlesAtOnce = 256
     static let bytesAtOnce: UInt64 = 1 << 20
 
     private let volume: Volume
     private let generation: Volume.Generation
     private var cursor: RecordCursor
-    /// The first place that is no record.
+    /// The first damage found, which is thrown at the end.
     private var damage: NeedleError?
 
-    /// What the volume has now.
+    /// Starts an iteration that stops at the current end of the volume.
     public init(_ volume: Volume) {
         self.volume = volume
         let end: UInt64
@@ -21,9 +23,9 @@ public struct LiveNeedles: Sendable {
         cursor = RecordCursor(generation.data, to: end, of: volume)
     }
 
-    /// The next files, their data in memory; none behind the last.
+    /// Returns the next batch of files with their data in memory, or an empty array at the end.
     ///
-    /// Blocks. Damage is passed over, and thrown at the end: whoever wants all files has to know that some
+    /// Blocks. Damage is skipped and thrown after the last batch, so the caller learns that files
     /// are missing.
     public mutating func next() throws(NeedleError) -> [StoredNeedle] {
         var cursor = cursor

@@ -4,23 +4,21 @@ internal import Platform
 
 /// Walks a data file that a server may be appending to, and skips damage.
 ///
-/// Above the watermark, bytes that are no record may be a record that is being written, or zeros
-/// written ahead that have been overwritten since they were read. They are read again before they count
-/// as damage.
+/// Above the watermark, invalid bytes may be a write in progress, or preallocated zeros that have
+/// been overwritten since they were read. They are read again before they count as damage.
 struct LiveScanner {
-    /// What comes next.
     enum Step {
         case record(ScannedRecord)
         case damage(Damage)
         case end
     }
 
-    /// Bytes that are no record.
+    /// A range of bytes that is not a valid record.
     struct Damage {
         let offset: UInt64
-        /// What was found there.
+        /// A description of the invalid bytes.
         let reason: String
-        /// A sentence about it.
+        /// The full message, with path and offset.
         let text: String
         /// The only file that is affected, if that is certain.
         let key: NeedleKey?
@@ -28,9 +26,9 @@ struct LiveScanner {
         let isTorn: Bool
     }
 
-    /// Seconds without a change of the file after which nobody is taken to be writing its last record.
+    /// How long the file must be unmodified before its last write is considered abandoned.
     private static let quietSeconds = 3
-    /// How long an incomplete last record is waited for while the file keeps changing.
+    /// The maximum wait for an incomplete last record while the file keeps changing.
     private static let timeout = Duration.seconds(60)
 
     private let data: DataFile
@@ -46,7 +44,7 @@ struct LiveScanner {
         self.waitsForWriter = waitsForWriter
     }
 
-    /// Whether a file was written to in the last seconds.
+    /// Returns whether the file was modified within the last `seconds`.
     static func wasModified(_ path: String, within seconds: Int) -> Bool {
         var status = stat()
         guard unsafe stat(PathText.path(path), &status) == 0 else { return false }
@@ -63,7 +61,7 @@ struct LiveScanner {
         let place = scanner.position
         let isTail = place >= mark.watermark
         if let step = try lookAgain(at: place, isTail: isTail) { return step }
-        // above the watermark times rise; older records there are the contents of a stored file
+        // Append times increase above the watermark, so an older record there is only file content.
         let since = isTail ? mark.counts.lastAppend : RecordScanner.earliestTime
         let damaged = try scanner.identify()
         let next = try scanner.resynchronise(since: since)
@@ -93,7 +91,8 @@ struct LiveScanner {
         return .damage(Damage(offset: place, reason: reason, text: text, key: key, isTorn: isTorn))
     }
 
-    /// The record that is at `place` by now, or the end if only zeros follow; otherwise `nil`.
+    /// Rereads `place`, and returns the record now there, `.end` if only zeros follow, or else
+    /// `nil`.
     private mutating func lookAgain(at place: UInt64, isTail: Bool) throws(NeedleError) -> Step? {
         let (end, isStrict) = (scanner.end, scanner.rejectsBrokenSeals)
         if isTail {

@@ -1,16 +1,17 @@
 internal import Bytes
 internal import Platform
 
-/// A window onto a file, moved when something outside is asked for.
+/// A read buffer over a window of a file, refilled when a read falls outside the window.
 struct PositionedBuffer {
-    /// Bytes of a window.
+    /// The default window size in bytes.
     static let window = 1 << 20
 
     private(set) var buffer = ByteBuffer()
     private var start: UInt64 = 0
 
     /// Makes `count` bytes at `offset` available.
-    /// - Returns: their index in ``buffer``; `nil` when the file, taken to end at `end`, has fewer.
+    /// - Returns: Their index in ``buffer``, or `nil` if they extend past `end` or the end of the
+    ///   file.
     mutating func load(
         _ file: any DiskFile, _ offset: UInt64, _ count: Int, end: UInt64
     ) throws(NeedleError) -> Int? {

@@ -9,7 +9,9 @@ struct RecordCursor: Sendable {
         case record(ScannedRecord)
         case damage(Damage)
 
-        /// The record, where this program has just written one: damage, and a broken seal, are errors.
+        /// Returns a record that weed has just written.
+        ///
+        /// Throws for damage or a broken seal.
         func sealedRecord(in volume: VolumeID) throws(NeedleError) -> ScannedRecord {
             switch self {
             case .damage(let damage): throw damage.error(in: volume)
@@ -22,23 +24,23 @@ struct RecordCursor: Sendable {
         }
     }
 
-    /// Bytes that are no record.
+    /// A range of bytes that is not a valid record.
     struct Damage {
         enum Kind {
-            /// One record whose data is damaged; its seal proves the rest.
+            /// One record with corrupt data, whose header and fields match their seal.
             case sealed(RecordFrame)
             /// Any number of records, up to the next intact one or the end.
             case unknown(next: ScannedRecord?)
-            /// Zeros up to the end, as a server writes ahead of its records.
+            /// Preallocated zeros up to the end.
             case zeros
         }
 
         let range: Range<UInt64>
-        /// What was found there.
+        /// A description of the invalid bytes.
         let reason: String
         let kind: Kind
 
-        /// The error for a reader that cannot do without these bytes.
+        /// Returns the error to throw if the caller cannot skip this damage.
         func error(in volume: VolumeID, advice: String? = nil) -> NeedleError {
             .damaged(
                 volume, offset: range.lowerBound, expected: "a needle",
@@ -46,9 +48,9 @@ struct RecordCursor: Sendable {
         }
     }
 
-    /// Records in one batch.
+    /// The maximum number of records in a batch.
     static let recordsPerBatch = 1024
-    /// Bytes that are read for one batch, except for a larger record.
+    /// The number of scanned bytes after which a batch ends.
     static let bytesPerBatch: UInt64 = 64 << 20
 
     private var scanner: RecordScanner
@@ -56,7 +58,7 @@ struct RecordCursor: Sendable {
 
     /// Starts at an offset, or at the first record.
     ///
-    /// With a `volume`, reading fails once that is closed: a server that stops does not wait for a scan.
+    /// If `volume` is given, reads fail once it is closed, so that a scan cannot delay shutdown.
     init(_ data: DataFile, from start: UInt64? = nil, to end: UInt64, of volume: Volume? = nil) {
         scanner = RecordScanner(data, from: start ?? data.superBlock.firstRecord, to: end)
         self.volume = volume
@@ -66,7 +68,7 @@ struct RecordCursor: Sendable {
     var position: UInt64 { scanner.position }
     var isAtEnd: Bool { scanner.position >= scanner.end }
 
-    /// The next record or damage, behind which the cursor moves; `nil` at the end.
+    /// Returns the next record or damaged range and advances past it, or returns `nil` at the end.
     ///
     /// Blocks.
     mutating func next() throws(NeedleError) -> Step? {
@@ -81,7 +83,7 @@ struct RecordCursor: Sendable {
         }
     }
 
-    /// Hands steps to `keep` until it has kept `count` of them, or they were `bytes` long in all.
+    /// Maps steps through `keep` until there are `count` results or `bytes` have been scanned.
     mutating func batch<Element>(
         count: Int = RecordCursor.recordsPerBatch, bytes: UInt64 = RecordCursor.bytesPerBatch,
         _ keep: (Step) throws(NeedleError) -> Element?

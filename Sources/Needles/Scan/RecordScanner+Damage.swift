@@ -2,17 +2,20 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// A record that does not verify, as far as its bytes tell what it was.
+/// A record that fails verification, but whose key and length could be reconstructed.
 struct DamagedRecord {
     let offset: UInt64
     /// The header as it was written.
     let header: RecordHeader
     let length: UInt64
-    /// How sure key and length are.
+    /// How the key and length were established.
     let evidence: Evidence
-    /// An empty file by its seal; other records without data are deletes.
+    /// Whether the seal marks an empty file.
+    ///
+    /// Other records without data are deletes.
     var isMarkedEmpty = false
-    /// Its size was damaged, and with the right one its padding is still no seal: so may its key have been.
+    /// Whether the seal mismatches even after the size was corrected, so the key may be corrupt
+    /// too.
     var hasBrokenSeal = false
 
     enum Evidence {
@@ -20,7 +23,7 @@ struct DamagedRecord {
         case seal
         /// The data's checksum or the footer confirms the length.
         case length
-        /// The two sizes fit each other, and nothing else is left.
+        /// The only evidence is that record size and data size are consistent.
         case header
     }
 
@@ -28,7 +31,9 @@ struct DamagedRecord {
 }
 
 extension RecordScanner {
-    /// What the damaged record at the position was; `nil` when nothing tells, or the file ends inside it.
+    /// Identifies the damaged record at `position`.
+    ///
+    /// Returns `nil` if the record is unrecognizable or truncated.
     mutating func identify() throws(NeedleError) -> DamagedRecord? {
         guard data.version >= 2, let stored = try header(at: position),
             stored.id != 0 || stored.cookie != 0
@@ -81,7 +86,7 @@ extension RecordScanner {
         time >= RecordScanner.earliestTime && time <= latestTime
     }
 
-    /// A delete or an empty file of ours of which the size, or one other byte, was changed.
+    /// Recognizes a sealed delete or empty file in which the size, or one other byte, is corrupt.
     private mutating func sealedWithoutData(
         _ stored: RecordHeader
     ) throws(NeedleError) -> DamagedRecord? {
@@ -110,7 +115,7 @@ extension RecordScanner {
         return nil
     }
 
-    /// A delete of SeaweedFS whose size was changed: its time and its padding are where they belong.
+    /// Recognizes a SeaweedFS delete with a corrupt size by its append time and padding.
     private mutating func unsealedWithoutData(
         _ stored: RecordHeader
     ) throws(NeedleError) -> DamagedRecord? {
@@ -126,8 +131,9 @@ extension RecordScanner {
         return record
     }
 
-    /// The size field that the record at `offset` has by its data size, if the checksum behind data and
-    /// fields confirms it.
+    /// Recomputes the size field of the record at `offset` from its data size and fields.
+    ///
+    /// Returns `nil` unless the data checksum confirms the result.
     mutating func sizeByChecksum(at offset: UInt64) throws(NeedleError) -> UInt32? {
         let start = offset + UInt64(RecordHeader.length) + 4
         guard data.version >= 2, let index = try load(start - 4, 4),
@@ -142,7 +148,7 @@ extension RecordScanner {
         else { return nil }
         let size = UInt64(length) + 4 + UInt64(fields.length)
         let time = buffer.getInteger(at: found + fields.length + 4, as: UInt64.self) ?? 0
-        // garbage names gigabytes: most of it is rejected before they are read
+        // A garbage length can be gigabytes, so run the cheap checks before reading the data.
         guard size <= Record.largestSize,
             data.version < 3 || (RecordScanner.earliestTime..<1 << 62).contains(time),
             Record.isRight(
@@ -151,7 +157,7 @@ extension RecordScanner {
         return UInt32(size)
     }
 
-    /// Whether the data has its checksum once one byte of the data size is changed.
+    /// Returns whether correcting one byte of the data size makes the data match its checksum.
     private mutating func hasChangedDataSize(_ header: RecordHeader) throws(NeedleError) -> Bool {
         let start = position + UInt64(RecordHeader.length) + 4
         guard let index = try load(start - 4, 4),
@@ -173,9 +179,9 @@ extension RecordScanner {
         return false
     }
 
-    /// Whether a power cut may have left a record as it is: what did not reach the disk reads as zeros.
+    /// Returns whether a record has a zeroed part that a power failure could have left unwritten.
     ///
-    /// Sectors are lost as a whole, and head, data and the rest may be written separately.
+    /// Sectors are lost whole, and the header, the data and the remainder may be separate writes.
     mutating func hasLostSector(at offset: UInt64, size: UInt32) throws(NeedleError) -> Bool {
         let recordEnd = offset + data.length(size: size)
         var cuts: [UInt64] = []
@@ -201,12 +207,14 @@ extension RecordScanner {
         return try !zerosWereWritten(in: cuts[0]..<cuts[1], checksumAt: footer)
     }
 
-    /// Data up to which a changed bit is looked for: a torn write matches one by chance with a probability
-    /// of its bits in 2^32.
+    /// The maximum data length that is searched for a flipped bit.
+    ///
+    /// A torn write of n bits gives a false match with a probability of n / 2^32.
     private static let longestSearchedData = 4 << 20
 
-    /// Whether the zero sectors in a record's data are its content: the checksum is right with them, or
-    /// would be but for one changed bit or byte elsewhere.
+    /// Returns whether the zero sectors in a record's data are real content.
+    ///
+    /// They are if the checksum matches, or would match but for one corrupt bit or byte elsewhere.
     private mutating func zerosWereWritten(
         in range: Range<UInt64>, checksumAt footer: UInt64
     ) throws(NeedleError) -> Bool {
@@ -219,12 +227,12 @@ extension RecordScanner {
             let fault = SealFault(seal: stored, expected: crc, length: range.count, size: 0),
             let changed = fault.changedByte
         else { return false }
-        // a lost sector may have held nothing but that byte
+        // The changed byte may have been the only nonzero byte of a lost sector.
         let sector = (range.lowerBound + UInt64(changed.index)) / Record.sector * Record.sector
         return try !isZero((sector..<sector + Record.sector).clamped(to: range))
     }
 
-    /// Whether a power cut or an unfinished write may have left this record as it is.
+    /// Returns whether a power failure or an unfinished write could explain the record's damage.
     mutating func mayBeTorn(_ record: DamagedRecord) throws(NeedleError) -> Bool {
         if try hasLostSector(at: record.offset, size: record.header.size) { return true }
         guard record.evidence != .seal, try hasZeroEdge(at: record.offset, length: record.length)
@@ -232,9 +240,10 @@ extension RecordScanner {
         return try data.isZero(from: record.end, to: end)
     }
 
-    /// Whether a power cut or an unfinished write may have left the damage at the position.
+    /// Returns whether a power failure or an unfinished write could explain the damage at
+    /// `position`.
     ///
-    /// They leave what was written, zeros or the end of the file, but never other bytes.
+    /// A torn write leaves zeros or a truncated file, but never wrong nonzero bytes.
     mutating func mayBeTorn() throws(NeedleError) -> Bool {
         if let record = try identify() { return try mayBeTorn(record) }
         if try isCutShort() { return true }
@@ -245,7 +254,7 @@ extension RecordScanner {
         return false
     }
 
-    /// Whether a record begins or ends with eight zeros, as a write that was interrupted leaves it.
+    /// Returns whether a record begins or ends with eight zeros, a sign of an interrupted write.
     mutating func hasZeroEdge(at offset: UInt64, length: UInt64) throws(NeedleError) -> Bool {
         if try isZero(offset..<offset + 8) { return true }
         return try isZero(offset + length - 8..<offset + length)

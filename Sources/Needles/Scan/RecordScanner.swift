@@ -6,61 +6,63 @@ internal import Platform
 struct ScannedRecord {
     let offset: UInt64
     let header: RecordHeader
-    /// Bytes of the whole record.
+    /// The length of the whole record in bytes.
     let length: UInt64
-    /// What is stored as the checksum over the data.
+    /// The stored checksum of the data.
     var checksum: UInt32 = 0
     /// Append time, unix nanoseconds; 0 before version 3.
     let appendedAt: UInt64
-    /// Size 0 and our seal says so: an empty file, not a delete.
+    /// Whether the record has size 0 and its seal marks it as an empty file rather than a delete.
     let isMarkedEmpty: Bool
-    /// If it is one of ours, a power cut left only parts of it.
+    /// Whether the record must be a torn write, assuming that weed wrote it.
     var isTorn = false
-    /// Whose record it is.
     var seal = RecordSeal.foreign
-    /// How a full seal that is broken differs.
+    /// The details of the mismatch, if a four-byte seal is broken.
     var fault: SealFault?
 
     var end: UInt64 { offset + length }
 }
 
-/// What the padding of a record says; see ``Record/seal(crc:isDelete:room:)``.
+/// The state of the seal, a metadata checksum that weed stores in a record's padding.
+///
+/// See ``Record/seal(crc:isDelete:room:)``.
 enum RecordSeal: Equatable {
-    /// Ours, and everything but the data is as it was written.
+    /// A valid seal: weed wrote the record, and its header and fields are intact.
     case own
-    /// What the original writes there.
+    /// The padding that SeaweedFS writes.
     case foreign
-    /// Neither.
+    /// Neither a valid seal nor SeaweedFS's padding.
     case broken
 }
 
 /// Walks a data file record by record and verifies each.
 struct RecordScanner {
-    /// What comes next.
     enum Step {
         case record(ScannedRecord)
-        /// What lies at the position is no record.
+        /// The bytes at `position` are not a valid record.
         case damage(reason: String)
         case end
     }
 
-    /// Append times of records found behind damage must lie after this (2011, in nanoseconds).
+    /// The earliest plausible append time (2011), in Unix nanoseconds.
     static let earliestTime: UInt64 = 1_300_000_000_000_000_000
-    /// And not after this: a day from now, or from the newest record if the clock was ever ahead.
+    /// The latest plausible append time: one day after the clock or the newest record, if later.
     var latestTime: UInt64 {
         max(WallClock.nanoseconds, min(newestTime, Counts.latestTime)) + 86_400_000_000_000
     }
     private var newestTime: UInt64 = 0
 
-    /// Torn records that are remembered; behind so many the rest of a tail is not worth the memory.
+    /// The maximum number of torn records to track, which bounds memory use.
     static let rememberedTornRecords = 65_536
 
     let data: DataFile
     /// Where the file ends for this scan.
     let end: UInt64
-    /// Every record is ours or the original's: one with a broken seal was torn by a power cut.
+    /// Whether to reject records whose seal shows a torn write.
+    ///
+    /// This is safe only if weed or SeaweedFS wrote every record.
     let rejectsBrokenSeals: Bool
-    /// Where records with broken seals were rejected.
+    /// The offsets of the records rejected as torn.
     private var torn: [UInt64] = []
     /// Where the next record is expected.
     private(set) var position: UInt64
@@ -71,15 +73,15 @@ struct RecordScanner {
         _ data: DataFile, from position: UInt64, to end: UInt64, rejectsBrokenSeals: Bool = false
     ) {
         self.data = data
-        // the seals of older formats are not told from what the original writes there
+        // Before version 3, a seal cannot be distinguished from SeaweedFS's padding.
         self.rejectsBrokenSeals = rejectsBrokenSeals && data.version == 3
         self.position = position
         self.end = end
     }
 
-    /// The record at the position; moves behind it.
+    /// Verifies the record at `position` and advances past it.
     ///
-    /// Damage does not move.
+    /// On damage, the position does not change.
     mutating func next() throws(NeedleError) -> Step {
         guard position < end else { return .end }
         let step = try examine(position)
@@ -94,10 +96,10 @@ struct RecordScanner {
         return step
     }
 
-    /// Moves the position without looking.
+    /// Sets the position without verifying the skipped bytes.
     mutating func skip(to offset: UInt64) { position = offset }
 
-    /// After damage: moves to the next record and returns it, or to the end when none follows.
+    /// Moves past damage to the next record and returns it, or moves to the end if there is none.
     @discardableResult
     mutating func skipDamage() throws(NeedleError) -> ScannedRecord? {
         let next = try resynchronise(since: RecordScanner.earliestTime)
@@ -105,18 +107,16 @@ struct RecordScanner {
         return next
     }
 
-    /// Where records with broken seals were rejected, if their headers end before `offset`.
+    /// Clears the list of torn records, and returns those whose headers end at or before `offset`.
     mutating func takeTorn(before offset: UInt64) -> [UInt64] {
         defer { torn = [] }
         return torn.filter { $0 + UInt64(RecordHeader.length) <= offset }
     }
 
-    /// After damage: the next record at a multiple of 8, at most `distance` bytes on.
+    /// Searches up to `distance` bytes past damage for an aligned, valid record, and moves to it.
     ///
-    /// Moves there.
-    ///
-    /// Random bytes can look like a record without data, so what is found must carry a time that is
-    /// possible: after `since`, and not in the future.
+    /// Random bytes can look like a record without data, so a candidate also needs a plausible
+    /// append time: not before `since`, and not in the future.
     mutating func resynchronise(
         since: UInt64, distance: UInt64 = .max
     ) throws(NeedleError) -> ScannedRecord? {
@@ -141,10 +141,10 @@ struct RecordScanner {
         return nil
     }
 
-    /// Where the damaged record at the position ends if one of its sizes is right: the size field;
-    /// or the data size, which the checksum behind data and fields confirms.
+    /// Returns where the damaged record at `position` ends according to its data size and size
+    /// field.
     ///
-    /// Without them, records inside a stored file would be taken for needles.
+    /// Trying these offsets first avoids mistaking the content of a stored file for records.
     private mutating func likelyEnds() throws(NeedleError) -> [UInt64] {
         guard let header = try header(at: position) else { return [] }
         var ends: [UInt64] = []
@@ -158,14 +158,15 @@ struct RecordScanner {
     private mutating func plausible(
         _ offset: UInt64, _ since: UInt64, _ until: UInt64, _ checksums: inout RangeChecksums
     ) throws(NeedleError) -> ScannedRecord? {
-        // a look at the size field alone rejects nearly every place
+        // The size field alone rules out nearly every offset.
         guard let header = try header(at: offset), header.isPlausible,
             data.length(size: header.size) <= end - offset,
             try isRight(offset, header, &checksums),
             case .record(let record) = try examine(offset)
         else { return nil }
         if data.version == 3 {
-            // a checksum that is right needs no possible time; a clock may have been wrong once
+            // A valid checksum and seal excuse a time in the future, as the clock may have been
+            // wrong.
             let isProven = record.seal == .own && record.header.size > 0
             guard isProven || record.appendedAt <= until,
                 record.appendedAt >= RecordScanner.earliestTime,
@@ -176,7 +177,7 @@ struct RecordScanner {
         return record.header.size > 0 ? record : nil
     }
 
-    /// Whether the checksum of a record that may begin at `offset` is right, at little cost.
+    /// Checks the data checksum of a candidate record cheaply, using cached range checksums.
     private mutating func isRight(
         _ offset: UInt64, _ header: RecordHeader, _ checksums: inout RangeChecksums
     ) throws(NeedleError) -> Bool {
@@ -210,7 +211,7 @@ struct RecordScanner {
             return .damage(
                 reason: "a record of \(length) bytes, truncated to \(end - offset)")
         }
-        // before anything far away is read, which makes walking through garbage quick
+        // Check this before any distant read, to keep scanning through garbage fast.
         guard let (start, dataLength) = try dataRange(offset, header) else {
             return .damage(reason: "a data size that does not fit size \(header.size)")
         }
@@ -223,7 +224,8 @@ struct RecordScanner {
         if header.size > 0, let reason = try checkData(start, dataLength, footer.checksum) {
             return .damage(reason: reason)
         }
-        // a file whose size became 0 looks like a delete, with data in place of time and padding
+        // A record whose size was zeroed looks like a delete, with data in place of time and
+        // padding.
         if header.size == 0, data.version == 3, footer.seal != .own,
             footer.seal == .broken || !isPossible(footer.time),
             try sizeByChecksum(at: offset) != nil
@@ -239,16 +241,16 @@ struct RecordScanner {
                 seal: footer.seal, fault: footer.fault))
     }
 
-    /// Whether a record is to be passed over because a power cut left only parts of it.
+    /// Returns whether a record must be skipped as a torn write, and records its offset if so.
     ///
-    /// Behind damage times rise: one that is too early only because its last bytes are zeros was
-    /// cut, and the seal behind it with it, which can leave what the original has there.
+    /// Append times increase, so a time that is before `since` only because its low bytes are zero
+    /// was torn. The seal after it is then zero too, which can look like SeaweedFS's padding.
     private mutating func rejects(
         _ record: ScannedRecord, since: UInt64 = 0
     ) throws(NeedleError) -> Bool {
         guard rejectsBrokenSeals else { return false }
         let time = record.appendedAt
-        // zeros and the end of something else can pass for a delete of the original
+        // Zeros followed by the end of another record can look like a SeaweedFS delete.
         let isImpossible =
             record.header.size == 0 && record.seal == .foreign
             && (time < RecordScanner.earliestTime || time > latestTime)
@@ -259,7 +261,7 @@ struct RecordScanner {
         return true
     }
 
-    /// Whether a seal is broken because parts of the record were not written, and not by later damage.
+    /// Returns whether a seal was broken by a torn write rather than by later corruption.
     private mutating func lostItsSeal(_ record: ScannedRecord) throws(NeedleError) -> Bool {
         guard record.seal == .broken else { return false }
         if try hasLostSector(at: record.offset, size: record.header.size) { return true }
@@ -274,11 +276,10 @@ struct RecordScanner {
         var isDelete: Bool
         var fault: SealFault?
 
-        /// Whether a power cut left only parts of the record, if it is one of ours; `isLong` says
-        /// that it does not end behind the file.
+        /// Returns whether the record must be a torn write, assuming that weed wrote it.
         ///
-        /// Without its last eight bytes ours has zeros for a padding, as the original has in
-        /// deletes and behind small needles.
+        /// `isLong` is whether the record ends within the file. A record that lost its last eight
+        /// bytes has zero padding, just like SeaweedFS's deletes and small needles.
         func isTorn(_ header: RecordHeader, at offset: UInt64, isLong: Bool) -> Bool {
             guard header.size == 0 else {
                 return seal == .foreign && header.cookie == 0
@@ -288,7 +289,7 @@ struct RecordScanner {
         }
     }
 
-    /// Everything behind the data of a record.
+    /// Reads the checksum and append time of a record, and checks its seal.
     mutating func footer(
         _ offset: UInt64, _ header: RecordHeader, _ dataLength: UInt64
     ) throws(NeedleError) -> Footer? {
@@ -296,7 +297,7 @@ struct RecordScanner {
         guard let headIndex = try load(offset, headLength),
             var head = buffer.getSlice(at: headIndex, length: headLength)
         else { return nil }
-        // the caller may have corrected a damaged size
+        // The caller may have corrected a damaged size.
         let sizeIndex = head.readerIndex + RecordHeader.length - 4
         if head.getInteger(at: sizeIndex, as: UInt32.self) != header.size {
             head.setInteger(header.size, at: sizeIndex)
@@ -310,7 +311,7 @@ struct RecordScanner {
         var padding = Int(min(UInt64(width), room))
         var found = try load(place, covered + padding)
         if found == nil {
-            // a last record that lacks padding: the file ends before the scan does
+            // The file ends before `end`: the last record may lack its padding.
             padding = 0
             found = try load(place, covered)
         }
@@ -343,7 +344,7 @@ struct RecordScanner {
             isDelete: isDelete, fault: fault)
     }
 
-    /// Whether the padding at `index` is a word and zeros, as far as it has room.
+    /// Returns whether the `count` padding bytes at `index` match `word` followed by zeros.
     private func hasPadding(_ word: UInt32, at index: Int, _ count: Int) -> Bool {
         for i in 0..<count {
             let expected = i < 4 ? UInt8(truncatingIfNeeded: word >> UInt32(24 - 8 * i)) : 0
@@ -352,7 +353,8 @@ struct RecordScanner {
         return true
     }
 
-    /// Where the data of a record lies, if its data size fits the size field; `nil` if not.
+    /// Returns the location of a record's data, or `nil` if the data size contradicts the size
+    /// field.
     mutating func dataRange(
         _ offset: UInt64, _ header: RecordHeader
     ) throws(NeedleError) -> (start: UInt64, length: UInt64)? {
@@ -366,7 +368,7 @@ struct RecordScanner {
         return (start + 4, UInt64(length))
     }
 
-    /// Why the data of a record is not what was written; `nil` when it is.
+    /// Returns a description of the checksum mismatch, or `nil` if the data is intact.
     private mutating func checkData(
         _ start: UInt64, _ length: UInt64, _ stored: UInt32
     ) throws(NeedleError) -> String? {

@@ -1,17 +1,19 @@
 public import Model
 internal import Platform
 
-/// Every change of the files of a volume on disk, in the order of its data file; each is verified.
+/// Iterates over the verified writes and deletes in a volume's data file, in file order.
 ///
-/// Changes nothing. While a server writes to the volume, what it has written so far is found.
+/// The volume is only read, and may be in use by a server.
 public struct VolumeContents {
-    /// A file that was stored or deleted; the last change of a key counts.
+    /// A write or delete.
+    ///
+    /// The last change of a key wins.
     public struct Change: Sendable, Equatable {
         /// The needle's key.
         public let key: NeedleKey
-        /// Its cookie.
+        /// The needle's cookie.
         public let cookie: UInt32
-        /// The checksum over its data, in either of the forms that are stored.
+        /// The stored data checksum, in the current or the legacy form.
         public let checksum: UInt32
         /// Size field of the record; 0 for an empty file.
         public let size: UInt32
@@ -19,15 +21,15 @@ public struct VolumeContents {
         public let isDelete: Bool
     }
 
-    /// Length of the data file when this began.
+    /// The length of the data file when it was opened.
     public let length: UInt64
-    /// Places at which something is that is no record.
+    /// The number of damaged ranges skipped so far.
     public private(set) var damages = 0
     private var cursor: RecordCursor
-    /// Where records without data lie that are no deletes, as an index says.
+    /// The offsets of records without data that an index lists as empty files, not deletes.
     private let empty: Set<UInt64>
 
-    /// Volumes whose data files lie in a directory.
+    /// Returns the volumes that have a data file in `directory`.
     public static func volumes(in directory: String) throws(NeedleError) -> [VolumeName] {
         let files = try disk { () throws(DiskError) in try PosixDisk().list(directory) }
         return files.filter { $0.hasSuffix(".dat") }.compactMap { file in
@@ -35,7 +37,9 @@ public struct VolumeContents {
         }
     }
 
-    /// Opens a volume of a directory; its index may lie in another one.
+    /// Opens a volume in `directory`.
+    ///
+    /// Pass `indexDirectory` if its index is stored separately.
     public init(
         directory: String, indexDirectory: String? = nil, name: VolumeName
     ) throws(NeedleError) {
@@ -49,10 +53,10 @@ public struct VolumeContents {
         empty = try VolumeContents.emptyFiles(paths, data, real)
     }
 
-    /// Where we are in the data file.
+    /// The current offset in the data file.
     public var position: UInt64 { cursor.position }
 
-    /// The next change; `nil` behind the last.
+    /// Returns the next change, or `nil` at the end.
     public mutating func next() throws(NeedleError) -> Change? {
         while let step = try cursor.next() {
             switch step {
@@ -69,17 +73,17 @@ public struct VolumeContents {
         return nil
     }
 
-    /// Whether a record is that of an empty file, by its size field and its checksum.
+    /// Returns whether a record with this size field and checksum stores an empty file.
     public static func isEmptyFile(size: UInt32, checksum: UInt32) -> Bool {
         size == 0 || size == Record.emptyFileSize && isSame(checksum, Record.emptyFileChecksum)
     }
 
-    /// Whether two checksums are those of the same data.
+    /// Returns whether two checksums are equal, allowing either to be in the legacy form.
     public static func isSame(_ one: UInt32, _ other: UInt32) -> Bool {
         Record.isRight(stored: one, for: other) || Record.isRight(stored: other, for: one)
     }
 
-    /// The original's records of empty files are those of deletes: only an index tells them apart.
+    /// Returns the offsets of empty files from the indexes, as SeaweedFS encodes them like deletes.
     private static func emptyFiles(
         _ paths: VolumePaths, _ data: DataFile, _ disk: PosixDisk
     ) throws(NeedleError) -> Set<UInt64> {

@@ -2,7 +2,7 @@ internal import Bytes
 package import Model
 internal import Platform
 
-/// A volume as it was when its data file had some length.
+/// A point-in-time view of a volume, defined by a prefix of its data file.
 ///
 /// The file is only read. Opening verifies every record, and builds an index in a scratch folder. Every call blocks.
 package final class VolumeImage: Sendable {
@@ -11,25 +11,25 @@ package final class VolumeImage: Sendable {
         package let key: NeedleKey
         /// Where the record lies in the data file.
         package let range: Range<UInt64>
-        /// `nil` if it is damaged.
+        /// The needle, or `nil` if the record is damaged.
         package let needle: StoredNeedle?
 
         /// Whether its TTL has run out.
         package var isExpired: Bool { needle?.isExpired(at: WallClock.seconds) ?? false }
     }
 
-    /// Damaged ranges that are remembered.
+    /// The maximum number of ranges in ``gaps``.
     private static let gapLimit = 1 << 16
 
     private let data: DataFile
     private let index: NeedleIndex
-    /// Less than was asked for if the file is shorter.
+    /// The length of the prefix, limited to the length of the file.
     package let length: UInt64
-    /// Files that are not deleted, expired and damaged ones included.
+    /// The number of files that are not deleted, including expired and damaged ones.
     package let fileCount: UInt64
     /// The files whose newest record is damaged, by key.
     package let damaged: [FileID]
-    /// Damage that names no file, ascending.
+    /// The damaged ranges that cannot be attributed to a file, in ascending order.
     package let gaps: [Range<UInt64>]
 
     /// Reads the first `length` bytes of a data file.
@@ -87,10 +87,10 @@ package final class VolumeImage: Sendable {
 
     /// The format version of the data file.
     package var version: UInt8 { data.version }
-    /// Where the superblock lies.
+    /// The byte range of the superblock.
     package var superBlock: Range<UInt64> { 0..<data.superBlock.firstRecord }
 
-    /// The first bytes of the data file, with other settings in them.
+    /// Returns the encoded superblock with the given settings substituted.
     package func head(replication: ReplicaPlacement, ttl: TimeToLive) -> [UInt8] {
         var block = data.superBlock
         (block.replication, block.ttl) = (replication, ttl)
@@ -103,17 +103,18 @@ package final class VolumeImage: Sendable {
         return try DataFile(volume: 0, opening: file).superBlock.ttl
     }
 
-    /// The largest key below a limit, of deleted files too; 0 when there is none.
+    /// Returns the largest key below `limit`, including deleted files, or 0 if there is none.
     package func largestKey(below limit: NeedleKey) throws(NeedleError) -> NeedleKey {
         try index.largestKey(below: limit)
     }
 
-    /// A file; `nil` if the key is unknown or deleted.
+    /// Reads a file, or returns `nil` if the key is unknown or deleted.
     package func file(_ key: NeedleKey) throws(NeedleError) -> File? {
         try file(key, try index.lookup(key))
     }
 
-    /// The keys of the files among at most `limit` entries from `first` on, and the key to go on from.
+    /// Returns the live keys among up to `limit` entries from `first`, and the key at which to
+    /// resume.
     package func keys(
         from first: NeedleKey, limit: Int
     ) throws(NeedleError) -> (keys: [NeedleKey], next: NeedleKey?) {
@@ -134,7 +135,7 @@ package final class VolumeImage: Sendable {
         }
     }
 
-    /// Bytes of the data file.
+    /// Reads a range of the data file.
     package func bytes(_ range: Range<UInt64>) throws(NeedleError) -> [UInt8] {
         try DataSnapshot(data, length: length).read(at: range.lowerBound, count: range.count)
     }

@@ -1,38 +1,39 @@
 internal import Model
 internal import Synchronization
 
-/// Follows what is appended to a volume.
+/// Follows the records appended to a volume, like `tail -f`.
 public struct VolumeTail: Sendable {
-    /// Some records, oldest first.
+    /// A batch of records in data file order.
     public struct Batch: Sendable {
-        /// Where they lie.
+        /// The data file that contains the records.
         public let data: DataSnapshot
-        /// Their places in it, padding included.
+        /// The byte ranges of the records, including padding.
         public let records: [Range<UInt64>]
-        /// Whether nothing follows for now.
+        /// Whether the batch reaches the current end of the volume.
         public let isLast: Bool
     }
 
     private let volume: Volume
-    /// Everything up to this time was handed out, or is not wanted, unix nanoseconds.
+    /// Records appended at or before this time, in Unix nanoseconds, are skipped.
     private var since: UInt64
-    /// The newest time that was seen.
+    /// The latest append time seen.
     private var newest: UInt64
     /// How far the data file was read, and its compaction revision.
     private var place: (revision: UInt16, offset: UInt64)?
 
-    /// Everything that was, or will be, appended after `since`, in unix nanoseconds.
+    /// Starts to follow the records appended after `since`, in Unix nanoseconds.
     public init(_ volume: Volume, since: UInt64) {
         self.volume = volume
         self.since = since
         newest = since
     }
 
-    /// The next records.
+    /// Returns the next batch of records.
     ///
-    /// Blocks. The first time that there are any, the data file is read from the record appended at `since`
-    /// on; from its begin when that is not found quickly, and after a compaction, which mixes old and new.
-    /// Damage that may hide a wanted change is an error.
+    /// Blocks. The scan starts after the record appended at `since`. It starts at the beginning if
+    /// that record is not found quickly, or after a compaction, which reorders records.
+    ///
+    /// - Throws: If damage may hide a change after `since`.
     public mutating func next() throws(NeedleError) -> Batch {
         let (generation, end, latest, isClosed) = volume.state.withLock {
             ($0.generation, $0.end, $0.counts.lastAppend, $0.isClosed)
@@ -44,7 +45,7 @@ public struct VolumeTail: Sendable {
             return Batch(data: snapshot, records: [], isLast: true)
         }
         var known = place.flatMap { $0.revision == snapshot.revision ? $0.offset : nil }
-        // a compaction may have put what is newer in front of that record
+        // In a compacted file, newer records may precede the one appended at `since`.
         if place == nil, snapshot.revision == 0 {
             known = try volume.end(ofRecordAppendedAt: since, in: generation, upTo: end)
         }
@@ -68,7 +69,8 @@ public struct VolumeTail: Sendable {
         return Batch(data: snapshot, records: records, isLast: cursor.isAtEnd)
     }
 
-    /// Whether a wanted change may be lost in damage: the follower would keep an older version or a deleted file.
+    /// Returns whether `damage` may hide a change after `since`, which would leave the follower
+    /// stale.
     private func mayHideChange(
         _ damage: RecordCursor.Damage, in generation: Volume.Generation
     ) throws(NeedleError) -> Bool {
@@ -78,7 +80,7 @@ public struct VolumeTail: Sendable {
                 && frame.appendedAt > since
         }
         guard case .unknown(let next?) = damage.kind, next.appendedAt <= since else { return true }
-        // times rise, except among the files that a compaction copied
+        // Append times increase, except among the records that a compaction copied.
         guard generation.data.superBlock.revision > 0 else { return false }
         var hasFile = false
         try generation.index.forEach { (_, entry) throws(NeedleError) in
