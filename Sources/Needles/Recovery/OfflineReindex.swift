@@ -4,20 +4,19 @@ package import Model
 internal import Platform
 internal import Synchronization
 
-/// Rebuilds the indexes of a volume that no server uses from its data file, whose records it leaves as they
-/// are.
+/// Rebuilds the indexes of an offline volume from its data file, without modifying any record.
 package struct OfflineReindex {
     /// What a rebuild found.
     package struct Report: Sendable {
         /// Live files, damaged ones included.
         package var files: UInt64 = 0
-        /// Damage of the data file, a sentence each.
+        /// One message for each damaged range of the data file.
         package var damages: [String] = []
-        /// Whether damage may hide deletes or newer versions, because no index says what it held.
+        /// Whether damage that no index covers may hide deletes or newer versions.
         package var hasUnknownDamage = false
         /// Whether the index was replaced.
         package var isRebuilt = false
-        /// Whether there is a new `.idx`, for which SeaweedFS's build must be known.
+        /// Whether a new `.idx` was written, which requires a known offset width.
         package var hasLegacyIndex = false
     }
 
@@ -32,7 +31,7 @@ package struct OfflineReindex {
     /// Blocks. The old index stays until the new one is durable; files keep their owner and mode.
     /// - Parameters:
     ///   - acceptsLoss: rebuild even if deleted or overwritten files may come back.
-    ///   - width: of the `.idx`, unless the volume's files tell.
+    ///   - width: the offset width of the `.idx`, unless the volume's files determine it.
     package static func run(
         in directory: OfflineDirectory, indexDirectory: String?, name: VolumeName,
         acceptsLoss: Bool, width: OffsetWidth?
@@ -53,16 +52,17 @@ package struct OfflineReindex {
         return report
     }
 
-    /// Whether some process has a file open for writing: SeaweedFS does not take our lock.
+    /// Returns whether any process has the file open for writing, as SeaweedFS ignores weed's lock.
     ///
-    /// The kernel then grants no read lease. Where leases are not available the answer is no.
+    /// The kernel refuses a read lease on such a file. Returns `false` where leases are not
+    /// supported.
     private static func isOpenForWriting(_ path: String) -> Bool {
         guard PosixDisk().networkFileSystem(at: path) == nil,
             let file = try? PosixDisk().open(path, .read), let descriptor = file.systemDescriptor
         else { return false }
         defer { withExtendedLifetime(file) {} }
         let (setSignal, setLease): (CInt, CInt) = (10, 1024)
-        // a broken lease is announced by SIGIO, which would end the process
+        // A lease break sends SIGIO by default, which would kill the process.
         _ = fcntl(descriptor, setSignal, SIGURG)
         return fcntl(descriptor, setLease, F_RDLCK) != 0 && errno == EAGAIN
     }
@@ -104,7 +104,7 @@ package struct OfflineReindex {
         builder.counts.maxKey = max(builder.counts.maxKey, old?.mark.counts.maxKey ?? 0)
         var mark = try builder.checkpoint(at: walk.end)
         mark.isDamaged = unknown > 0 || old?.mark.isDamaged == true
-        // the index must never be durable ahead of the data
+        // The index must never be durable ahead of the data.
         try disk { () throws(DiskError) in try data.file.sync() }
         try builder.flush(mark, damaged: try walk.stillDamaged(builder))
         try index.forEach { (_, entry) throws(NeedleError) in
@@ -132,7 +132,7 @@ package struct OfflineReindex {
         return nil
     }
 
-    /// The records without data that either index knows as empty files.
+    /// Collects the records without data that either index lists as empty files.
     private func hints(_ old: NeedleIndex?) throws(NeedleError) -> LegacyHints {
         var hints = try recovery.legacyHints(data)
         try old?.forEach { (_, entry) throws(NeedleError) in
@@ -141,7 +141,8 @@ package struct OfflineReindex {
         return hints
     }
 
-    /// Adds what only the old indexes know; returns the damaged bytes whose content stays unknown.
+    /// Recovers lost entries from the old indexes, and returns the damaged bytes still unaccounted
+    /// for.
     private mutating func recover(
         from old: (index: NeedleIndex, mark: Checkpoint)?, _ walk: inout Recovery.Walk,
         _ builder: inout IndexBuilder
@@ -155,7 +156,8 @@ package struct OfflineReindex {
         var cutOff: UInt64 = 0
         try legacy?.forEachRow { (row) throws(NeedleError) in
             guard !row.isDelete, row.offset >= covered else { return }
-            // a corrupt row hardly names the very next record, or a file that exists
+            // The row may be corrupt. Trust it only if it points to the next offset or has a known
+            // key.
             let isKnown = try builder.entry(row.key) != nil
             guard row.offset == covered || isKnown else { return }
             cutOff += data.length(size: UInt32(row.size))
@@ -187,13 +189,14 @@ package struct OfflineReindex {
                 "volume \(data.volume): the records from offset \(walk.end) to \(mark.watermark) "
                     + "are missing")
         }
-        // no new record may take the place of a lost one
+        // A new record must not reuse the offset of a lost one.
         walk.end = mark.watermark
         return try cutOff + (data.isZero(from: walk.end, to: length) ? 0 : length - walk.end)
     }
 
-    /// Applies the deletes that SeaweedFS noted in `.idx` alone; nothing else of it outweighs an intact data
-    /// file.
+    /// Applies the deletes that SeaweedFS recorded only in the `.idx`.
+    ///
+    /// In all other respects, an intact data file takes precedence over the `.idx`.
     private func addUnrecordedDeletes(
         _ legacy: LegacyIndex, end: UInt64, into builder: inout IndexBuilder
     ) throws(NeedleError) {

@@ -1,10 +1,12 @@
 internal import Model
 
-/// What an earlier index knows about records that the data file no longer has whole.
+/// Recovers entries from an earlier index for records that are damaged or missing in the data file.
 extension Recovery {
-    /// Adds the entries of `old` whose records are damaged or cut off, and the deletes that were lost with
-    /// such records: those files stay errors, or deleted.
-    /// - Returns: whether `old` is an index of this data file; if not, nothing was added.
+    /// Adds the entries of `old` whose write or delete records are damaged or truncated.
+    ///
+    /// Reading such a file then remains an error, and a deleted file stays deleted.
+    ///
+    /// - Returns: Whether `old` belongs to this data file. If not, nothing was added.
     mutating func salvage(
         _ old: NeedleIndex, _ walk: inout Walk, into builder: inout IndexBuilder
     ) throws(NeedleError) -> Bool {
@@ -46,7 +48,7 @@ extension Recovery {
                 return
             }
             for case (let key, let entry?) in found { try body(key, entry) }
-            // a damaged key must not send the walk backwards
+            // A corrupt key must not send the iteration backwards.
             guard found.count == 4096, let last = found.last(where: { $0.entry != nil }),
                 last.key >= from, last.key < .max
             else { return }
@@ -54,10 +56,10 @@ extension Recovery {
         }
     }
 
-    /// After a walk: adds what only `.idx` knows.
+    /// Adds the entries of the `.idx` that the scan of the data file did not find.
     ///
-    /// Needles it names whose records are damaged stay known, so that reading them is an error and
-    /// not "no such file" or an older version; deletes whose records are gone stay deletes.
+    /// A needle with a damaged record stays indexed, so that a read fails instead of returning "not
+    /// found" or an older version. A delete whose record is lost stays in effect.
     mutating func addLegacy(
         _ legacy: LegacyIndex, _ walk: inout Walk, into builder: inout IndexBuilder
     ) throws(NeedleError) {
@@ -68,13 +70,14 @@ extension Recovery {
                 row.isDelete
                 ? known?.isDeleted ?? true
                 : known.map { $0.offset >= row.offset } ?? false
-            // only rows that disagree with the data file are remembered
+            // Collect only the rows that disagree with the data file.
             if agrees { lastRows[row.key] = nil } else { lastRows[row.key] = row }
         }
         for (key, row) in lastRows.sorted(by: { $0.key < $1.key }) {
             let known = try builder.entry(key)
             if row.isDelete {
-                // the rows that we write name the deleted record, those of SeaweedFS the delete
+                // A delete row points to the deleted record if weed wrote it, and to the delete
+                // record if SeaweedFS did.
                 guard var known, row.offset == 0 || row.offset >= known.offset else { continue }
                 known.isDeleted = true
                 try builder.set(key, known)
@@ -87,12 +90,12 @@ extension Recovery {
         }
     }
 
-    /// Whether the record that a row names is damaged, and not the row.
+    /// Returns whether a mismatch is due to a damaged record rather than a corrupt row.
     private func isLost(
         _ row: LegacyIndex.Row, _ walk: Walk, _ data: DataFile
     ) throws(NeedleError) -> Bool {
         if walk.isUnreadable(row.offset) { return true }
-        // without a seal a record with a damaged key passes for whole
+        // An unsealed record with a corrupt key still passes verification.
         return try data.header(at: row.offset)?.size == UInt32(row.size)
     }
 }

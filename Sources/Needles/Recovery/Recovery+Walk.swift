@@ -2,40 +2,42 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// What the original's `.idx` knows and the data file cannot say.
+/// Information from SeaweedFS's `.idx` that cannot be derived from the data file.
 struct LegacyHints {
     /// Offsets of records without data that are empty files, not deletes.
     var emptyFiles: Set<UInt64> = []
 }
 
 extension Recovery {
-    /// What a walk through a data file found.
+    /// The result of scanning a data file.
     struct Walk {
         let start: UInt64
-        /// Behind the last record.
+        /// The end offset of the last record.
         var end: UInt64
         /// Why the walk ended before the file did.
         var tailReason = ""
-        /// Bytes behind the last record that are more than the begin of one.
+        /// The number of invalid bytes after the last record, unless they are a truncated record.
         var unexplainedTail: UInt64 = 0
-        /// Bytes behind the last record that no crash explains: they may have held acknowledged writes.
+        /// The number of trailing bytes that a crash cannot explain.
+        ///
+        /// They may have held acknowledged writes.
         var lostTail: UInt64 = 0
-        /// Zeros at the end of the file: a runway, or what a power cut left of an append.
+        /// The number of trailing zeros, from preallocation or an append lost in a power failure.
         var zeros: UInt64 = 0
-        /// Damage with whole records behind it.
+        /// One message for each damaged range.
         var damages: [String] = []
-        /// Where records lie of which a power cut left only parts.
+        /// The offsets of torn records whose data checksum still matches.
         var torn: [UInt64] = []
-        /// Where the headers of such records lie whose data is incomplete.
+        /// The offsets of torn records whose data is incomplete.
         var tornData: [UInt64] = []
-        /// What is no whole record, ascending.
+        /// The ranges that are not valid records, in ascending order.
         var unreadable: [Range<UInt64>] = []
-        /// The parts of that of which nothing tells what they held.
+        /// The unreadable ranges whose content is unknown.
         var gaps: [Range<UInt64>] = []
         /// Files whose newest record may be damaged.
         var damagedFiles: [NeedleKey: DamagedFile] = [:]
 
-        /// The first damage, and how many there are.
+        /// The first damage message and the total count.
         var damageSummary: String {
             "\(damages.first ?? "it is damaged"); \(damages.count) damaged regions in total"
         }
@@ -45,7 +47,7 @@ extension Recovery {
             offset >= end || unreadable.containsOffset(offset)
         }
 
-        /// Bytes of the gaps that end behind an offset.
+        /// Returns the total length of the gaps that end after `offset`.
         func gapBytes(behind offset: UInt64 = 0) -> UInt64 {
             gaps.reduce(0) { $0 + ($1.upperBound > offset ? UInt64($1.count) : 0) }
         }
@@ -54,7 +56,7 @@ extension Recovery {
             if damagedFiles.count < Volume.listedDamagedFiles { damagedFiles[key] = file }
         }
 
-        /// Notes a file that an index names and the data file lacks.
+        /// Records a file that is in an index but missing from the data file.
         mutating func noteLost(_ key: NeedleKey, at offset: UInt64) {
             note(key, DamagedFile(cookie: nil, offset: offset, found: "no record of it"))
         }
@@ -67,33 +69,37 @@ extension Recovery {
 
     /// A file whose record does not verify.
     struct DamagedFile: Sendable {
-        /// What is found in place of a file that was recorded as lost.
+        /// The `found` text for a file that was recorded as lost.
         static let lost = "a note that no replica has an intact copy"
 
-        /// `nil` when it was lost with the record.
+        /// The cookie, or `nil` if it was lost with the record.
         let cookie: UInt32?
         let offset: UInt64
         let found: String
-        /// Only the disk has it wrong, so a read that succeeds proves nothing.
+        /// Whether the page cache still has intact bytes, so that a successful read proves nothing.
         var isIntactInCache = false
     }
 
     /// Which part of a data file is walked.
     enum Stretch {
-        /// All of it: a damaged record is taken to have been acknowledged.
+        /// The whole file.
+        ///
+        /// A damaged record is assumed to have been acknowledged.
         case wholeFile
-        /// What no index covers: a power cut may have torn records there. `isOwn`: we wrote all of them.
+        /// The part that no index covers, where a power failure may have torn records.
+        ///
+        /// `isOwn` is true if weed wrote all of them.
         case tail(isOwn: Bool)
     }
 
-    /// A record that has its full length and does not verify.
+    /// The last record of a data file, if it has its full length but fails verification.
     struct DamagedLast: Sendable {
         let file: FileID
         let offset: UInt64
         let found: String
     }
 
-    /// The record at which a walk ended, unless it is one that the file ends in.
+    /// Returns the damaged record at which a walk ended, unless it is truncated or unrecognizable.
     func damagedLast(
         _ data: DataFile, _ walk: Walk, _ length: UInt64
     ) throws(NeedleError) -> DamagedLast? {
@@ -116,8 +122,8 @@ extension Recovery {
     ) throws(NeedleError) -> Walk {
         let isOwn = if case .tail(true) = stretch { true } else { false }
         var scanner = RecordScanner(data, from: start, to: length, rejectsBrokenSeals: isOwn)
-        // a last record that lacks only padding ends behind the file: what follows it still starts
-        // there
+        // If the last record lacks only padding, `walk.end` exceeds the file length, which keeps
+        // the next record aligned.
         var walk = Walk(start: start, end: start)
         var expectsSeal = isOwn
         while true {
@@ -128,7 +134,7 @@ extension Recovery {
                 try apply(record, hints, &builder)
                 walk.end = record.end
                 if expectsSeal, record.fault?.isInSeal == false {
-                    // its data is whole, but it may belong to another key
+                    // The data is intact, but the key may be corrupt.
                     walk.unreadable.append(record.offset..<record.end)
                     noteGap(record.offset..<record.end, SealFault.text, &walk)
                 }
@@ -142,7 +148,9 @@ extension Recovery {
         }
     }
 
-    /// Moves the scanner past the damage at its position; `false` when that is the end of the records.
+    /// Moves the scanner past the damage at its position.
+    ///
+    /// Returns `false` if no record follows.
     private func pass(
         _ reason: String, _ stretch: Stretch, _ expectsSeal: Bool, _ scanner: inout RecordScanner,
         _ walk: inout Walk,
@@ -157,7 +165,7 @@ extension Recovery {
         if let record = damaged {
             let mayBeTorn = try scanner.mayBeTorn(record)
             if case .tail(let isOwn) = stretch, mayBeTorn {
-                // it was never synced, so the version before it is the acknowledged one
+                // A torn record was never synced, so the previous version is the acknowledged one.
                 if isOwn { walk.tornData.append(place) }
                 damaged = nil
             } else if record.evidence == .seal || record.evidence == .length && !mayBeTorn {
@@ -170,7 +178,7 @@ extension Recovery {
                 return true
             }
         }
-        // behind a watermark times rise; a compacted file is in the order of ids
+        // Append times increase only above a watermark, because compaction orders records by key.
         var since = RecordScanner.earliestTime
         if case .tail = stretch, walk.start > data.superBlock.firstRecord {
             since = builder.counts.lastAppend
@@ -233,7 +241,7 @@ extension Recovery {
         try builder.applySummarizing(record, isDelete: isDelete)
     }
 
-    /// Reads from `.idx`, if there is one, which records without data are files.
+    /// Reads the offsets of empty files from the `.idx`, if there is one.
     func legacyHints(_ data: DataFile) throws(NeedleError) -> LegacyHints {
         var hints = LegacyHints()
         guard
@@ -247,8 +255,9 @@ extension Recovery {
         return hints
     }
 
-    /// Takes the state from `.idx` by position, if every row names a record that is there.
-    /// - Returns: where the last record named ends; `nil` when the rows cannot be trusted.
+    /// Builds the index from the `.idx`, checking each row against its record's header.
+    ///
+    /// - Returns: The end offset of the last indexed record, or `nil` if any row is invalid.
     mutating func adopt(
         _ legacy: LegacyIndex, _ data: DataFile, _ length: UInt64, into builder: inout IndexBuilder
     ) throws(NeedleError) -> UInt64? {
@@ -283,7 +292,7 @@ extension Recovery {
     }
 }
 
-/// Reads headers in the order of an index, through a window.
+/// Reads record headers and append times at arbitrary offsets through a buffer.
 struct HeaderReader {
     let data: DataFile
     let length: UInt64

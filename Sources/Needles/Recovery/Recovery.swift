@@ -3,26 +3,28 @@ internal import Log
 internal import Model
 internal import Platform
 
-/// Opens a volume's files and finds out what is in them (`docs/design/storage.md`, recovery).
+/// Opens a volume's files and recovers its state (`docs/design/storage.md`, recovery).
 ///
-/// Opening changes nothing that the original wrote: a torn tail is cut, and stale index files go,
-/// only before the first change.
+/// Opening preserves the files that SeaweedFS wrote. Truncating a torn tail and removing stale
+/// index files are deferred until the first change.
 struct Recovery {
     let paths: VolumePaths
     let disk: any Disk
     let logger: Logger
-    /// What was found, for the start-up report.
+    /// The findings for the startup report.
     private(set) var report = RecoveryReport()
-    /// Why the volume takes no writes, when the disk failed.
+    /// The disk failure that makes the volume read-only, if any.
     private var fault: String?
-    /// Generations of its index files, newest first.
+    /// The generations of the volume's index files, newest first.
     private var generations: [UInt64]
-    /// A sound index that does not fit the data file: that may have been cut short or damaged at its end.
+    /// A valid index that does not match the data file, whose end may be truncated or damaged.
     private var outdated: (number: UInt64, index: NeedleIndex, mark: Checkpoint)?
-    /// What `.vif` says of the original's build.
+    /// The offset width in the `.vif`.
     private(set) var offsetWidth: OffsetWidth?
 
-    /// `indexes` are the generations of its index files, newest first, where they are known.
+    /// Prepares a recovery.
+    ///
+    /// Pass `indexes`, the index generations newest first, to avoid listing them.
     init(paths: VolumePaths, disk: any Disk, logger: Logger, indexes: [UInt64]? = nil) {
         generations = indexes ?? []
         self.paths = paths
@@ -43,7 +45,7 @@ struct Recovery {
         let length = try diskCall { () throws(DiskError) in try file.length() }
         let info = VolumeInfoFile(reading: paths.info, on: disk)
         offsetWidth = info?.offsetWidth
-        // a directory that cannot be listed is not one without indexes
+        // A failed listing must throw rather than look like a volume without indexes.
         if generations.isEmpty { generations = try listIndexes() }
         defer { outdated?.index.close() }
         if data.version != SuperBlock.currentVersion { try data.checkSuperBlock(length: length) }
@@ -81,8 +83,9 @@ struct Recovery {
         }
     }
 
-    /// Finishes or undoes what a compaction left behind, ours or the original's (`docs/reference/format.md`,
-    /// compaction).
+    /// Completes or rolls back an interrupted compaction by weed or SeaweedFS.
+    ///
+    /// See `docs/reference/format.md`, compaction.
     private mutating func finishCompaction() throws(NeedleError) {
         let hasCopy = disk.exists(paths.compaction)
         let hasIndex = disk.exists(paths.legacyCompactedIndex)
@@ -104,8 +107,8 @@ struct Recovery {
         }
     }
 
-    /// The state from our index, if it describes this data file; the records above its watermark
-    /// are scanned.
+    /// Loads the newest index that matches the data file, and scans the records above its
+    /// watermark.
     private mutating func stateFromIndex(
         _ data: DataFile, _ length: UInt64
     ) throws(NeedleError) -> Volume.State? {
@@ -120,7 +123,7 @@ struct Recovery {
 
     /// Opens an index if it is sound and describes the data file.
     ///
-    /// Throws when the system lacks memory, descriptors or permission: that says nothing about the index.
+    /// A lack of memory, descriptors or permission is thrown, because the index may still be valid.
     private mutating func usableIndex(
         _ number: UInt64, _ data: DataFile, _ length: UInt64
     ) throws(NeedleError) -> (NeedleIndex, Checkpoint)? {
@@ -158,18 +161,18 @@ struct Recovery {
         var builder = IndexBuilder(index: generation.index, data: generation.data, from: mark)
         builder.digest = try? generation.index.volumeDigest()
         let hints = mark.watermark < length ? try legacyHints(generation.data) : LegacyHints()
-        // files of the original beside ours tell that it, or another program, may have written
-        // since
+        // If SeaweedFS index files exist, another program may have appended since the checkpoint.
         let isOwn = !paths.derived.contains { disk.exists($0) }
         let walk = try walk(
             generation.data, .tail(isOwn: isOwn), from: mark.watermark, to: length, hints: hints,
             into: &builder)
-        // not added: every start finds the same tail until a write cuts it off
+        // Assign rather than add: every startup finds the same tail until a write truncates it.
         if walk.lostTail > mark.counts.damagedBytes {
             builder.counts.damagedBytes = walk.lostTail
             var noted = mark
             noted.counts.damagedBytes = walk.lostTail
-            // stored before that write; a full or read-only disk must not keep the volume closed
+            // Persist the loss before the tail is truncated. Errors are ignored, so that the volume
+            // still opens on a full or read-only disk.
             try? generation.index.commit([], noted, volumeDigest: generation.index.volumeDigest())
         }
         builder.counts.damagedBytes += walk.gapBytes()
@@ -184,7 +187,7 @@ struct Recovery {
         state.tally = builder.digest.map(DigestTally.init(complete:))
         state.damagedFiles = try walk.stillDamaged(builder)
         state.restoreDamage(builder)
-        // who wrote since has written to .idx, too
+        // A program that appended since the checkpoint has also changed the `.idx`.
         let isSame = mark.isComplete && walk.end == mark.watermark
         prepare(&state, walk, length, isForeign: !isSame)
         if mark.isDamaged {
@@ -194,9 +197,10 @@ struct Recovery {
         return state
     }
 
-    /// A process that was killed between the rename at the end of a compaction and the sync of the
-    /// directory leaves a new file that a power cut takes away, with everything written to it
-    /// since.
+    /// Syncs the directory, in case a compaction was killed between its rename and its directory
+    /// sync.
+    ///
+    /// A power failure could otherwise undo the rename and lose all later writes.
     private mutating func makeNamesDurable() {
         do throws(DiskError) {
             try disk.syncDirectory(paths.directory)
@@ -207,26 +211,25 @@ struct Recovery {
         }
     }
 
-    /// What was read may be in memory only, left by a process that was killed before its sync.
+    /// Zeroes the headers of torn records, so that later scans reject them, and syncs the data
+    /// file.
     ///
-    /// Nothing may be served, and no index be built on it, that a power cut can still take away.
-    ///
-    /// Records of which only parts were written are made zeros, so that no later reader takes them
-    /// for whole.
+    /// After a process was killed, the scanned records may exist only in the page cache. They must
+    /// be durable before they are served or indexed.
     private mutating func makeDurable(_ data: DataFile, _ walk: Walk) throws(NeedleError) {
         do throws(DiskError) {
             for offset in walk.torn {
                 let zeros = [UInt8](repeating: 0, count: RecordHeader.length)
                 try unsafe data.file.write(zeros.span.bytes, at: offset)
             }
-            // cookie and key only: the size tells later walks where the next record begins
+            // Zero only the cookie and key. Later scans need the size to find the next record.
             for offset in walk.tornData {
                 let zeros = [UInt8](repeating: 0, count: RecordHeader.length - 4)
                 try unsafe data.file.write(zeros.span.bytes, at: offset)
             }
             try data.file.sync()
         } catch {
-            // a file that cannot be written has no writer either
+            // A read-only file has no unsynced writes.
             guard !error.isPermission, error.code != DiskError.badDescriptor else { return }
             fault =
                 "the data file could not be synced at startup (\(error)); restart after checking the "
@@ -234,12 +237,14 @@ struct Recovery {
         }
     }
 
-    /// Makes a new index from the original's `.idx` if that is sound, else from the data file.
+    /// Builds a new index from SeaweedFS's `.idx` if that is valid, and otherwise from the data
+    /// file.
     private mutating func rebuilt(
         _ data: DataFile, _ length: UInt64, _ info: VolumeInfoFile?
     ) throws(NeedleError) -> Volume.State {
         let number = (generations.first ?? 0) + 1
-        // before anything is removed: it may be unreadable for lack of permission or descriptors
+        // Open the `.idx` before removing anything, as this can fail for lack of permission or
+        // descriptors.
         let legacy = try LegacyIndex(
             opening: paths.foundLegacyIndex(disk), on: disk, data: data, declared: info?.bytesOffset
         )
@@ -265,7 +270,7 @@ struct Recovery {
         }
         report.scannedBytes += length - min(walk.start, length) - walk.zeros
         builder.counts.damagedBytes = walk.gapBytes() + (isWholeFile ? walk.unexplainedTail : 0)
-        // the next start takes this index and does not read the file again
+        // Record the damage in the checkpoint, because the next startup will not rescan the file.
         var isDamaged = isWholeFile && !walk.gaps.isEmpty
         builder.counts.wasRebuiltOverGap = builder.counts.damagedBytes > 0 && isWholeFile
         if legacy == nil { builder.counts.gapEnd = walk.gaps.last?.upperBound ?? 0 }
@@ -283,22 +288,22 @@ struct Recovery {
         state.lastRecord = builder.lastRecord
         state.damagedFiles = try walk.stillDamaged(builder)
         state.savedDamage = state.damagedFiles.mapValues(\.offset)
-        // a replicated volume has fingerprints from birth
+        // An empty replicated volume keeps fingerprints from the start.
         if builder.counts.files == 0, state.replication != .single { builder.digest = Digest() }
         state.tally = builder.digest.map(DigestTally.init(complete:))
         try builder.flush(mark, damaged: state.damagedFiles)
         if let outdated { paths.removeIndex(outdated.number) }
-        // only an index could tell whether it was ever whole
+        // Without an index, a damaged last record cannot be distinguished from a torn write.
         if isWholeFile { state.damagedLast = try damagedLast(data, walk, length) }
         prepare(&state, walk, length, isForeign: true)
         if isDamaged { state.freezeForDamage(walk.damageSummary) }
         return state
     }
 
-    /// Keeps everything that an earlier index covered inside the volume: none of it is a torn tail or a gap
-    /// of unknown content.
+    /// Keeps the range that an earlier index covered from being treated as a torn tail or a gap.
     ///
-    /// A file that was cut short is extended with zeros, so that no new record takes the place of a lost one.
+    /// A truncated file is extended with zeros, so that no new record reuses the offset of a lost
+    /// one.
     /// - Returns: whether the volume is to be read-only.
     private func keepExtent(
         of mark: Checkpoint, _ data: DataFile, _ length: UInt64, _ walk: inout Walk,
@@ -326,7 +331,7 @@ struct Recovery {
         return true
     }
 
-    /// What has to be done before the first change.
+    /// Records the cleanup that is needed before the first change, and reports the walk's findings.
     private mutating func prepare(
         _ state: inout Volume.State, _ walk: Walk, _ length: UInt64, isForeign: Bool
     ) {
@@ -366,18 +371,18 @@ struct Recovery {
         }
     }
 
-    /// Notes damage of the index build in the report; used by the walk.
+    /// Adds a note to the report.
     mutating func note(_ text: String) { report.notes.append(text) }
 }
 
-/// What opening a volume found.
+/// The findings of a volume's recovery.
 struct RecoveryReport: Sendable {
     /// Needles in the volume, replaced and deleted ones included.
     var needles: UInt64 = 0
     /// Bytes of the data file that were read.
     var scannedBytes: UInt64 = 0
-    /// What was done beyond the ordinary.
+    /// Messages about unusual recovery steps.
     var notes: [String] = []
-    /// Damaged places.
+    /// One message for each damaged range.
     var damages: [String] = []
 }
