@@ -2,8 +2,9 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// What the index knows about the data file it describes; stored with the entries in one
-/// transaction.
+/// Describes which data file an index belongs to and how much of it the index covers.
+///
+/// It is stored in the same transaction as the entries.
 struct Checkpoint: Equatable {
     static let formatVersion: UInt32 = 1
     static let length = 100
@@ -14,17 +15,18 @@ struct Checkpoint: Equatable {
     var watermark: UInt64 = 0
     /// Where the last record below the watermark begins; 0 when there is none.
     var lastRecord: UInt64 = 0
-    /// CRC-32C over the header and footer of that record: tells whether the file is still the same.
+    /// The CRC-32C of the last record's header and footer, which detects a replaced data file.
     var fingerprint: UInt32 = 0
     /// Counts at the watermark.
     var counts = Counts()
     /// Whether the volume is read-only because of damage in the data file.
     var isDamaged = false
-    /// Whether no index of the original knows more of what is below the watermark: one that lies beside
-    /// the data was written from this one.
+    /// Whether any SeaweedFS `.idx` of the volume was exported from this index.
+    ///
+    /// Such an `.idx` has no additional information about the records below the watermark.
     var isComplete = false
 
-    /// The bytes: fields big-endian in order, then their CRC-32C.
+    /// The encoded checkpoint: big-endian fields followed by their CRC-32C.
     var bytes: ByteBuffer {
         var buffer = ByteBuffer()
         buffer.writeMultipleIntegers(Checkpoint.formatVersion, UInt32(revision))
@@ -41,7 +43,6 @@ struct Checkpoint: Equatable {
         return buffer
     }
 
-    /// A checkpoint of nothing.
     init() {}
 
     /// The checkpoint of a data file whose records end at `watermark`.
@@ -55,7 +56,7 @@ struct Checkpoint: Equatable {
         fingerprint = try Volume.fingerprint(data, record: lastRecord)
     }
 
-    /// Decodes; `nil` when the bytes are not a checkpoint of this format.
+    /// Decodes a checkpoint, or returns `nil` if it is corrupt or has another format version.
     init?(_ bytes: ByteBuffer) {
         var buffer = bytes
         guard buffer.readableBytes == Checkpoint.length,
@@ -87,16 +88,16 @@ struct Checkpoint: Equatable {
     }
 }
 
-/// What a volume counts as records come.
+/// A volume's counters, updated for each record.
 struct Counts: Equatable {
-    /// Append times above this (the year 2262) are damage.
+    /// Append times after this (the year 2262) are treated as corrupt.
     static let latestTime = UInt64(Int64.max)
 
     /// Needles written, replaced and deleted ones included.
     var files: UInt64 = 0
     /// Needles replaced or deleted.
     var deletes: UInt64 = 0
-    /// Bytes of their records.
+    /// The total length of replaced and deleted records, and of the delete records.
     var deletedBytes: UInt64 = 0
     /// Largest key.
     var maxKey: NeedleKey = 0
@@ -106,21 +107,23 @@ struct Counts: Equatable {
     var lastWrite: UInt64 = 0
     /// See ``Volume/lostBytes``.
     var damagedBytes: UInt64 = 0
-    /// Whether an index was rebuilt without what some of those bytes held; see ``Volume/isIncomplete``.
+    /// Whether the index was rebuilt over damage of unknown content; see ``Volume/isIncomplete``.
     var wasRebuiltOverGap = false
-    /// Where the last of those gaps ends that no other index explains; 0 without one.
+    /// The end offset of the last gap that no other index covers, or 0 if there is none.
     var gapEnd: UInt64 = 0
 
-    /// Records below this offset may have been replaced or deleted in a gap, until that is accepted or reconciled.
+    /// The offset below which a record may have been superseded by one lost in a gap.
+    ///
+    /// It is 0 once the loss has been accepted or reconciled.
     var doubtfulEnd: UInt64 { wasRebuiltOverGap ? gapEnd : 0 }
 
-    /// Counts a record: `old` is the entry it replaces, `isDelete` whether it is a delete.
+    /// Updates the counters for a record that supersedes the entry `old`.
     mutating func count(
         key: NeedleKey, old: IndexEntry?, oldLength: UInt64, ownLength: UInt64, isDelete: Bool,
         appendedAt: UInt64
     ) {
         maxKey = max(maxKey, key)
-        // a damaged time must not push all later ones to the end of time, or past it
+        // Append times never decrease, so a corrupt one could make later ones overflow.
         if appendedAt <= Counts.latestTime { lastAppend = max(lastAppend, appendedAt) }
         if isDelete {
             deletedBytes += ownLength

@@ -1,6 +1,6 @@
 internal import Model
 
-/// Puts records into an index in the order they lie in the data file, and counts them.
+/// Builds an index and its counters from records that are applied in data file order.
 struct IndexBuilder {
     let index: NeedleIndex
     let data: DataFile
@@ -10,7 +10,7 @@ struct IndexBuilder {
     /// The digest of the index and the pending entries; `nil` when it is not kept, or a summary was missing.
     var digest: Digest?
     private(set) var lastRecord: UInt64
-    /// Whether `index` may hold entries of the keys that come.
+    /// Whether `index` had entries before this builder was created.
     private let indexHasEntries: Bool
     /// The largest key when entries were last stored.
     private var flushedMaxKey: NeedleKey?
@@ -30,7 +30,7 @@ struct IndexBuilder {
         return try index.lookup(key)
     }
 
-    /// Those damaged files that are still the newest records of live keys.
+    /// Returns the files in `damaged` that have not been overwritten or deleted since.
     func current(
         _ damaged: [NeedleKey: Recovery.DamagedFile]
     ) throws(NeedleError) -> [NeedleKey: Recovery.DamagedFile] {
@@ -57,7 +57,7 @@ struct IndexBuilder {
         if isDelete {
             guard let old else { return }
             (new.offset, new.size, new.isDeleted) = (old.offset, old.size, true)
-            // the first tombstone counts
+            // A repeated delete keeps the time of the first.
             if old.isDeleted { new.summary = try summarized(key)?.summary }
         }
         try put(key, new)
@@ -76,10 +76,10 @@ struct IndexBuilder {
         try apply(record, isDelete: isDelete, summary: summary)
     }
 
-    /// The newest entry of a key with its summary.
+    /// Returns the newest entry of a key with its summary.
     ///
-    /// Also above `counts.maxKey`: an interrupted recovery leaves entries ahead of the checkpoint, and the stored
-    /// digest includes them.
+    /// Keys above `counts.maxKey` are looked up too: an interrupted recovery leaves entries ahead
+    /// of the checkpoint, and the stored digest includes them.
     private func summarized(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
         if let entry = pending[key] { return entry }
         guard indexHasEntries || flushedMaxKey.map({ key <= $0 }) == true else { return nil }
@@ -109,7 +109,7 @@ struct IndexBuilder {
         digest = tally.complete
     }
 
-    /// Sets an entry without a record: one that SeaweedFS's index has and the data file lacks.
+    /// Sets an entry taken from another index, whose record is missing from the data file.
     mutating func set(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
         let old = try self.entry(key)
         if old == nil { counts.files += 1 }
@@ -118,15 +118,15 @@ struct IndexBuilder {
         try put(key, entry)
     }
 
-    /// Notes the last record when entries came without a scan.
+    /// Sets the offset of the last record, if records were applied out of order.
     mutating func noteLastRecord(_ offset: UInt64) { lastRecord = offset }
 
-    /// The checkpoint of what was applied, for a data file whose records end at `watermark`.
+    /// Returns the checkpoint for the applied records, which end at `watermark`.
     func checkpoint(at watermark: UInt64) throws(NeedleError) -> Checkpoint {
         try Checkpoint(of: data, watermark: watermark, lastRecord: lastRecord, counts: counts)
     }
 
-    /// Stores what is pending.
+    /// Commits the pending entries, and `checkpoint` if given.
     mutating func flush(
         _ checkpoint: Checkpoint?, damaged: [NeedleKey: Recovery.DamagedFile]? = nil
     ) throws(NeedleError) {

@@ -4,19 +4,24 @@ internal import Platform
 /// An index entry with its key.
 typealias KeyedEntry = (key: NeedleKey, entry: IndexEntry)
 
-/// Where the newest record of a needle lies.
+/// The location of a needle's newest record.
 struct IndexEntry: Equatable {
     /// Byte offset of the record in the data file; a multiple of 8.
     var offset: UInt64
-    /// The size field S of the record.
+    /// The size field of the record header.
     var size: UInt32
-    /// Whether a delete followed; offset and size still name what was deleted, until compaction.
+    /// Whether the needle was deleted.
+    ///
+    /// `offset` and `size` still refer to the deleted record.
     var isDeleted: Bool
-    /// In two parts because an optional would take eight more bytes in each recent entry.
+    /// The storage for ``summary``.
+    ///
+    /// An optional would add eight bytes to each entry.
     private var hasSummary = false
     private var storedSummary = RecordSummary(fingerprint: 0, stamp: 0)
 
-    /// Its fingerprint and append time; `nil` unless the volume keeps them and they were asked for.
+    /// The record's fingerprint and append time, if the volume keeps them and the lookup loaded
+    /// them.
     var summary: RecordSummary? {
         get { hasSummary ? storedSummary : nil }
         set {
@@ -25,12 +30,12 @@ struct IndexEntry: Equatable {
         }
     }
 
-    /// Whether both name the same record in the same state, with or without a summary.
+    /// Returns whether the entries are equal, ignoring their summaries.
     func isSameRecord(as other: IndexEntry) -> Bool {
         offset == other.offset && size == other.size && isDeleted == other.isDeleted
     }
 
-    /// Bytes of data files that entries can address: 2^40 steps of 8.
+    /// The maximum addressable size of a data file: 2^40 units of 8 bytes.
     static let largestOffset: UInt64 = 1 << 43
 
     /// The 16 bytes of an index value as two words: offset ÷ 8 (5 bytes), flags (1), zeros (2);
@@ -43,7 +48,6 @@ struct IndexEntry: Equatable {
         return (first, UInt64(size) << 32 | UInt64(crc))
     }
 
-    /// An entry at a place.
     init(offset: UInt64, size: UInt32, isDeleted: Bool = false) {
         self.offset = offset
         self.size = size
@@ -71,7 +75,7 @@ struct IndexEntry: Equatable {
 }
 
 extension [NeedleKey: IndexEntry] {
-    /// The entries in the order of an index.
+    /// The entries sorted by key.
     var ascending: [(key: NeedleKey, entry: IndexEntry)] {
         var entries = map { (key: $0.key, entry: $0.value) }
         entries.sort { $0.key < $1.key }

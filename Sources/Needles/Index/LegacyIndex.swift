@@ -2,24 +2,24 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// The original's `.idx`: a log of rows of 16 or 17 bytes (`docs/reference/format.md`, index rows).
+/// Reads SeaweedFS's `.idx`, a log of 16- or 17-byte rows (`docs/reference/format.md`, index rows).
 struct LegacyIndex {
     typealias Row = IndexRow
 
-    /// Bytes of the pieces in which rows are read.
+    /// The read size in bytes.
     static let piece = 1 << 20
 
     let file: any DiskFile
     let width: Int
-    /// Whole rows in the file.
+    /// The number of complete rows.
     let rows: UInt64
-    /// Bytes of a cut row at the end.
+    /// The length of a partial row at the end of the file.
     let tornBytes: Int
 
-    /// Opens `path` and tells the row width: from `declared` (`.vif` bytesOffset 4 or 5) if the
-    /// file's length agrees, else from the first row, which names the first record.
+    /// Opens `path` and detects the row width by matching the first rows against the data file.
     ///
-    /// `nil` when there is no such file or its rows make no sense.
+    /// `declared`, the `bytesOffset` of the `.vif`, breaks ties. Returns `nil` if the file does not
+    /// exist or the width cannot be determined.
     init?(
         opening path: String, on disk: any Disk, data: DataFile, declared: Int?
     ) throws(NeedleError) {
@@ -42,9 +42,10 @@ struct LegacyIndex {
         }
     }
 
-    /// An index that came with a data file of `length` bytes; `nil` if it is empty or its rows make no sense.
+    /// Opens an index that was received with a data file of `length` bytes.
     ///
-    /// The first records may be the damaged ones, so the width is that under which all rows lie within the file.
+    /// The first records may be damaged, so the preferred width is the one with which all offsets
+    /// are within the file. Returns `nil` if the index is empty or the width cannot be determined.
     init?(received file: any DiskFile, data: DataFile, length: UInt64) throws(NeedleError) {
         let bytes = try disk { () throws(DiskError) in try file.length() }
         guard bytes > 0 else { return nil }
@@ -81,7 +82,7 @@ struct LegacyIndex {
         if let declared, candidates.contains(declared) {
             candidates = [declared] + candidates.filter { $0 != declared }
         }
-        // the width under which most of the first rows name records with their key
+        // Choose the width with which the most rows point to a record with the same key.
         var best: (width: Int, hits: Int)?
         for width in candidates {
             var hits = 0

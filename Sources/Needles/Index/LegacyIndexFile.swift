@@ -4,14 +4,15 @@ internal import Platform
 internal import Synchronization
 
 extension Volume {
-    /// Leaves `.idx` beside the data as the original would have written it, and a `.vif` that it reads, after
-    /// ``finish()``; returns whether it is there.
+    /// Writes an `.idx` and a `.vif` for SeaweedFS, and returns whether an `.idx` exists
+    /// afterwards.
     ///
-    /// Blocks, not much longer than until `deadline`: then there is none. The first change after the next start
-    /// removes it durably, before it is made, so there is never one that is out of date.
+    /// Call this after ``finish()``. Blocks, and gives up at `deadline`. The `.idx` cannot go
+    /// stale, because it is durably removed before the volume's next change.
     func leaveLegacyIndex(until deadline: ContinuousClock.Instant) throws(NeedleError) -> Bool {
         let (isFaulty, isThere, generation) = state.withLock { state in
-            // what was there at the start is as good as then: nothing was changed
+            // Index files from before startup are still current, or a change would have removed
+            // them.
             let files = state.preparation?.staleFiles ?? []
             return (state.restrictions.isFaulted, !files.isEmpty, state.generation)
         }
@@ -19,7 +20,7 @@ extension Volume {
         let width = offsetWidth
         try VolumeInfoFile.correct(paths, on: environment.disk, width: width)
         guard !isThere, width != nil else { return isThere }
-        // from here on our index says that .idx knows nothing more, whether there is one or not
+        // Record in the checkpoint that any `.idx` is derived from the LMDB index.
         if try generation.index.checkpoint()?.isComplete != true { try checkpoint() }
         var rows = try LegacyIndexRows(self)
         let path = paths.incomingIndex
@@ -53,10 +54,10 @@ extension Volume {
 }
 
 extension Volume {
-    /// Whether there are empty files as release 0.1 stored them, which nothing but an `.idx` tells from deleted
-    /// ones to the original.
+    /// Returns whether release 0.1 stored empty files here, which SeaweedFS needs an `.idx` to
+    /// find.
     ///
-    /// Blocks, not much longer than until `deadline`: then there may be some.
+    /// Blocks. Returns `true` if `deadline` passes first.
     fileprivate func hasEmptyFiles(
         until deadline: ContinuousClock.Instant
     ) throws(NeedleError) -> Bool {
@@ -80,10 +81,11 @@ extension Volume {
 }
 
 extension VolumeStore {
-    /// Leaves the index that the original expects beside each volume, those of few files first, for as long
-    /// as the configuration allows; says which have none although it matters, and returns them.
+    /// Writes an `.idx` for each volume, fewest files first, within the configured time limit.
     ///
     /// Blocks.
+    ///
+    /// - Returns: The volumes that may need an `.idx` and have none. They are also logged.
     func leaveLegacyIndexes(of volumes: [Volume]) -> [VolumeID] {
         let deadline = ContinuousClock.now + .seconds(configuration.legacyIndexSeconds)
         let ordered = volumes.map { (volume: $0, files: $0.info.fileCount) }
@@ -116,7 +118,7 @@ extension VolumeStore {
         return missing
     }
 
-    /// What to type for an `.idx` beside each volume.
+    /// The shell command that writes an `.idx` for each volume.
     private var legacyIndexCommand: String {
         let directories = configuration.directories.map(\.path).joined(separator: ",")
         let indexes = configuration.directories.compactMap(\.indexPath).first

@@ -2,36 +2,35 @@ internal import Bytes
 internal import Model
 internal import Synchronization
 
-/// The index of a volume as the original writes it, made piece by piece from ours.
+/// Generates a volume's index in SeaweedFS's `.idx` format, piece by piece.
 ///
-/// It has a row for every needle that was ever written, and one for each that was replaced or
-/// deleted, as the volume's counts have it; where the index has forgotten them, rows without effect
-/// stand for them. So its length tells whether the volume was changed. Rows are in the order of keys,
-/// as after a compaction of the original. The last one names the last record: by it the original
-/// sees that nothing is missing.
+/// As in SeaweedFS, the length shows whether the volume has changed: there is one row for each
+/// needle written, and one for each needle replaced or deleted. No-op filler rows stand in for old
+/// versions that the LMDB index no longer has. Rows are in key order, except that the last row
+/// points to the last record, which SeaweedFS checks for completeness.
 ///
-/// Between two pieces nothing is held open.
+/// No transaction stays open between pieces.
 public struct LegacyIndexRows: Sendable {
-    /// Bytes of all rows.
+    /// The total length of the rows in bytes.
     public let length: UInt64
 
-    /// Entries of the index that are read at once.
+    /// The number of index entries read for one piece.
     private let entriesPerPiece: Int
     private let volume: Volume
     private let generation: Volume.Generation
-    /// Where the data file ended when this began.
+    /// The end of the data file when the export began.
     private let end: UInt64
     private let width: Int
     /// Needles that are not in the index yet, ascending by key.
     private let recent: [(key: NeedleKey, entry: IndexEntry)]
     private var nextRecent = 0
-    /// Where to go on in the index; `nil` behind its last entry.
+    /// The key at which to resume, or `nil` after the last index entry.
     private var nextKey: NeedleKey? = 0
     /// The rows of the needle that the last record belongs to.
     private var last: [LegacyIndex.Row] = []
-    /// Replaced and deleted needles without rows so far, and the bytes of their records.
+    /// The count and total length of replaced and deleted needles that still need rows.
     private var forgotten: (needles: UInt64, bytes: UInt64)
-    /// Entries that the index has at least, and how many were read.
+    /// The minimum number of entries that the iteration must find.
     private let entries: Int
     private var seen = 0
 
@@ -54,10 +53,11 @@ public struct LegacyIndexRows: Sendable {
             if entry == nil { entry = try generation.index.lookup(header.id) }
             if let entry { last = LegacyIndexRows.rows(header.id, entry) }
             if entry?.offset != place, entry?.isDeleted ?? true {
-                // a delete: its row names its own record, not the deleted one
+                // The last record is a delete, so the last row must point to the delete record
+                // itself.
                 if last.count == 2 { last.removeLast() }
                 last.append(.init(key: header.id, offset: place, size: -1))
-                // the original's compaction leaves deletes of needles that are in no index
+                // A SeaweedFS compaction can leave deletes of needles that are not in the index.
                 if entry == nil { rows += 1 }
             }
         }
@@ -70,14 +70,14 @@ public struct LegacyIndexRows: Sendable {
         return entry.isDeleted ? [row, .init(key: key, offset: entry.offset, size: -1)] : [row]
     }
 
-    /// Whether the volume has changed since this began.
+    /// Whether the volume has changed since the export began.
     public var isOutdated: Bool {
         volume.state.withLock { $0.end != end || $0.generation !== generation }
     }
 
-    /// The next rows, which may be none; `nil` behind the last.
+    /// Returns the next piece, which may be empty, or `nil` at the end.
     ///
-    /// Blocks. An index that turns out to be damaged is built anew, and the error says so.
+    /// Blocks. If the index is corrupt, rebuilds it and throws.
     public mutating func next() throws(NeedleError) -> [UInt8]? {
         do {
             return try piece()
@@ -87,9 +87,7 @@ public struct LegacyIndexRows: Sendable {
         }
     }
 
-    /// The next rows, which may be none; `nil` behind the last.
-    ///
-    /// Blocks. A damaged index is an error and stays as it is.
+    /// Like ``next()``, but does not rebuild a corrupt index.
     mutating func piece() throws(NeedleError) -> [UInt8]? {
         var buffer = ByteBuffer()
         if let key = nextKey {
@@ -121,7 +119,7 @@ public struct LegacyIndexRows: Sendable {
         if page.count == entriesPerPiece, let last = page.last?.key, last < .max {
             nextKey = last + 1
         } else {
-            // LMDB's pages carry no checksums: a damaged branch could hide needles from the walk
+            // LMDB pages have no checksums, so a corrupt branch page could silently hide entries.
             guard seen >= entries else {
                 throw .index(volume.id, "expected \(entries) entries, found \(seen)")
             }
@@ -146,16 +144,17 @@ public struct LegacyIndexRows: Sendable {
         if rows.count == 2 { forget(rows[0]) }
     }
 
-    /// Notes that a deleted needle has its rows.
+    /// Subtracts a deleted needle that has real rows from the needles that need filler rows.
     private mutating func forget(_ row: LegacyIndex.Row) {
         let length = generation.data.length(size: UInt32(row.size))
         forgotten.needles -= min(1, forgotten.needles)
         forgotten.bytes -= min(length, forgotten.bytes)
     }
 
-    /// Rows that write and delete the needle of the last record, whose own rows follow.
+    /// Appends filler rows that write and delete the last record's key, whose real rows follow.
     ///
-    /// Their sizes add up to what was replaced, so that the original knows what a compaction gains.
+    /// Their sizes add up to the replaced bytes, so that SeaweedFS can estimate the gain of a
+    /// compaction.
     private mutating func appendForgotten(to buffer: inout ByteBuffer) {
         let first = generation.data.superBlock.firstRecord
         let count = min(forgotten.needles, UInt64(entriesPerPiece))
@@ -173,7 +172,7 @@ public struct LegacyIndexRows: Sendable {
 }
 
 extension Volume {
-    /// The index as the original has it, of the volume as it is now.
+    /// Starts to export the volume's current index in SeaweedFS's `.idx` format.
     ///
     /// Blocks.
     public func legacyIndex() throws(NeedleError) -> LegacyIndexRows {

@@ -3,20 +3,20 @@ internal import LMDB
 internal import Model
 internal import Synchronization
 
-/// Fingerprints, their digest and the list of damaged files (`docs/reference/format.md`, index).
+/// Stores record summaries (fingerprint and append time), the digest and the list of damaged files.
 ///
-/// They are rows of `meta`. A table of their own would have to be created in every existing index, which a full or
-/// read-only disk does not allow. Each row has a check value over what it describes, so rows that an earlier
-/// release left behind when it changed entries or the checkpoint are not believed.
+/// They are rows of `meta` (`docs/reference/format.md`, index), because a new table cannot be added
+/// to an existing index on a full or read-only disk. Summaries and the digest carry a hash of the
+/// entry or checkpoint that they describe, so rows left stale by an earlier release are ignored.
 extension NeedleIndex {
-    /// Summaries that are kept in memory when the index cannot be written.
+    /// The maximum number of summaries kept in memory when the index cannot be written.
     static let maximumUnsavedSummaries = 1 << 22
 
     private static let volumeDigestKey: UInt64 = 2
     private static let damagedKey: UInt64 = 3
     private static let summaryPrefix = UInt8(ascii: "f")
 
-    /// At most `limit` entries in a range, ascending, with their summaries where those are valid.
+    /// Returns up to `limit` entries of a range in key order, with their summaries if valid.
     func summarizedPage(
         _ keys: ClosedRange<NeedleKey>, limit: Int
     ) throws(NeedleError) -> [KeyedEntry] {
@@ -158,7 +158,9 @@ extension NeedleIndex {
         }
     }
 
-    /// Stores the digest, after the checkpoint that it belongs to, or removes it.
+    /// Stores or removes the digest.
+    ///
+    /// Call this after storing the checkpoint, which its hash covers.
     func putVolumeDigest(
         _ digest: Digest?, _ transaction: borrowing WriteTransaction
     ) throws(LMDBError) {

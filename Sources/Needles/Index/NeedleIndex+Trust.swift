@@ -3,20 +3,20 @@ internal import LMDB
 internal import Model
 internal import Synchronization
 
-/// Tells an index that this server left from one that was copied, restored or edited.
+/// Detects an index that was copied, restored or edited since this server last wrote it.
 ///
-/// LMDB has no page checksums, and a copy made while the file was written mixes pages of several
-/// transactions. Reading every index at every start would make restarts as slow as volumes are large, so
-/// after each commit the change time of the index file, which no program can set, is noted as the
-/// modification time of its lock file. An index that differs from that note is verified in full, once.
+/// LMDB has no page checksums, and a copy taken during writes mixes pages of several transactions.
+/// Verifying every index at startup would be too slow. Instead, each commit writes a stamp: the
+/// index file's ctime, which programs cannot set, is saved as the mtime of the lock file. An index
+/// that does not match its stamp is verified in full, once.
 extension NeedleIndex {
-    /// Key in `meta` of the digest: the sum of all entries' hashes, and the hash of the checkpoint that it
-    /// was stored with.
+    /// The `meta` key of the entry digest: the sum of all entry hashes, paired with the
+    /// checkpoint's hash.
     ///
-    /// Earlier releases replace the checkpoint and leave the digest, which then is void.
+    /// Earlier releases update only the checkpoint, which invalidates the digest.
     private static let digestKey: UInt64 = 1
 
-    /// Opens an index that exists, and verifies it unless it is as this server left it.
+    /// Opens an existing index, and verifies it unless it matches its stamp.
     static func openVerified(volume: VolumeID, path: String) throws(NeedleError) -> NeedleIndex {
         let changed = times(of: path)?.changed
         let isUntouched = changed != nil && changed.map(note) == times(of: path + "-lock")?.modified
@@ -31,20 +31,21 @@ extension NeedleIndex {
         return index
     }
 
-    /// Notes that the file is sound as it is now.
+    /// Stamps the file as valid in its current state.
     ///
-    /// Best effort: without the note the next start verifies it.
+    /// This is best effort: without a stamp, the next startup verifies the file.
     func stamp() {
         guard let changed = NeedleIndex.times(of: path)?.changed else { return }
         stamped.withLock { $0 = changed }
         let lock = path + "-lock"
         let time = timespec(tv_sec: NeedleIndex.note(changed).seconds, tv_nsec: changed.nanoseconds)
-        // not by opening it: to close a descriptor of the lock file drops LMDB's locks
+        // Do not open the lock file: closing any descriptor of it would drop LMDB's locks.
         _ = unsafe mknod(lock, S_IFREG | 0o644, 0)
         _ = unsafe utimensat(AT_FDCWD, lock, [time, time], 0)
     }
 
-    /// Renews the note, which readers in other processes void, unless the index was changed since.
+    /// Restores the stamp, which readers in other processes overwrite, unless the index has
+    /// changed.
     func renewStamp() {
         guard let last = stamped.withLock({ $0 }), NeedleIndex.times(of: path)?.changed == last
         else {
@@ -53,7 +54,9 @@ extension NeedleIndex {
         stamp()
     }
 
-    /// The note for a change time: a minute earlier, as files that are copied together may get the same time.
+    /// Returns the stamp for a ctime.
+    ///
+    /// It is offset by a minute, because files that are copied together may get equal times.
     private static func note(_ changed: FileTime) -> FileTime {
         FileTime(timespec(tv_sec: changed.seconds - 60, tv_nsec: changed.nanoseconds))
     }
@@ -81,7 +84,7 @@ extension NeedleIndex {
             throw .index(
                 volume, "its entries do not match its checkpoint; was it copied while in use?")
         }
-        // an index of an earlier release gets a digest, unless it cannot be written now
+        // Add a digest to an index of an earlier release, if the index is writable.
         try? environment.write { transaction throws(LMDBError) in
             try store(digest: sum, transaction)
         }
@@ -101,7 +104,9 @@ extension NeedleIndex {
         return sum
     }
 
-    /// Stores the digest, after the checkpoint that it belongs to.
+    /// Stores the digest.
+    ///
+    /// Call this after storing the checkpoint, whose hash is saved with it.
     func store(digest: UInt64, _ transaction: borrowing WriteTransaction) throws(LMDBError) {
         let owner = try checkpointHash(transaction.reading)
         try transaction.put16(digest, owner, for: NeedleIndex.digestKey, in: meta)
@@ -114,7 +119,7 @@ extension NeedleIndex {
         (try transaction.value(for: 0, in: meta) ?? []).suffix(4).reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    /// What an entry adds to the digest.
+    /// Returns an entry's contribution to the digest.
     static func hash(_ key: NeedleKey, _ words: (UInt64, UInt64)) -> UInt64 {
         let mixed = (key ^ words.0) &* 0x9e37_79b9_7f4a_7c15 &+ words.1
         return (mixed ^ mixed >> 32) &* 0x9e37_79b9_7f4a_7c15

@@ -5,13 +5,15 @@ internal import Synchronization
 
 /// The index of one volume: an LMDB file with an entry for every needle below a watermark.
 ///
-/// The data file is the truth; the index may be thrown away and built again at any time.
+/// The data file is the source of truth, so the index can be discarded and rebuilt at any time.
 final class NeedleIndex: Sendable {
-    /// Entries put in one transaction while an index is built.
+    /// The number of entries per transaction while an index is built.
     static let buildBatch = 65_536
-    /// Least size of the map of an index that this process writes; LMDB maps all of a larger file.
+    /// The minimum map size of a writable index.
+    ///
+    /// LMDB maps all of a larger file.
     static let leastMap = 256 << 10
-    /// Least size of the map of an index that another process may be writing.
+    /// The minimum map size of an index that another process may be writing.
     static let leastSharedMap = 16 << 20
 
     let volume: VolumeID
@@ -25,7 +27,8 @@ final class NeedleIndex: Sendable {
     let stamped = Mutex<FileTime?>(nil)
     /// Entries with summaries that could not be stored.
     let unsavedSummaries = Mutex<[NeedleKey: IndexEntry]>([:])
-    /// Keys between two neighbouring entries, and the commits so far, each of which may put one there.
+    /// A cached key range that has no entries, and a commit counter, as every commit invalidates
+    /// it.
     private let gap = Mutex<(keys: ClosedRange<NeedleKey>?, commits: Int)>((nil, 0))
 
     /// Opens or creates the file at `path`.
@@ -42,7 +45,7 @@ final class NeedleIndex: Sendable {
             options.readOnly = readOnly
             options.createIfMissing = !readOnly
             options.randomAccess = true
-            // other processes look into it, the directory's lock keeps writers away
+            // Other processes may read the index, but the directory lock excludes other writers.
             options.restsBetweenWrites = !readOnly
             options.role = readOnly ? .guest : .owner
             file = try OpenIndexFile(path, options)
@@ -56,7 +59,7 @@ final class NeedleIndex: Sendable {
 
     private static func failure(_ error: LMDBError, _ volume: VolumeID) -> NeedleError {
         if case .diskFull = error { return .diskFull(error.description) }
-        // callers answer `.index` with a rebuild
+        // Callers rebuild the index on `.index`, which a lack of resources does not justify.
         if error.isLackOfResources { return .io("volume \(volume): index: \(error)") }
         return .index(volume, error.description)
     }
@@ -69,9 +72,9 @@ final class NeedleIndex: Sendable {
         }
     }
 
-    /// The entry of a key; `nil` when there is none.
+    /// Returns the entry of a key, or `nil` if there is none.
     ///
-    /// An entry whose checksum is wrong is an error. Without `mayBlock`, so is one that is not in memory.
+    /// - Throws: If the entry is corrupt, or if it is not in memory and `mayBlock` is false.
     func lookup(_ key: NeedleKey, mayBlock: Bool = true) throws(NeedleError) -> IndexEntry? {
         let found = try attempt { () throws(LMDBError) -> (UInt64, UInt64)?? in
             guard mayBlock else { return try environment.residentValue16(for: key, in: entries) }
@@ -90,8 +93,8 @@ final class NeedleIndex: Sendable {
 
     /// Like ``lookup(_:mayBlock:)``, for a key that is about to be written.
     ///
-    /// Ids that were taken ahead, and copies that catch up, bring runs of new keys below the largest:
-    /// one search answers for a whole run.
+    /// Preassigned ids and replicas that catch up write runs of new keys below the largest key.
+    /// Caching the empty range around a miss serves a whole run with one search.
     func lookup(new key: NeedleKey) throws(NeedleError) -> IndexEntry? {
         let known = gap.withLock { $0 }
         if known.keys?.contains(key) == true { return nil }
@@ -101,7 +104,10 @@ final class NeedleIndex: Sendable {
         return nil
     }
 
-    /// `nil` when the key has an entry, or a neighbour is damaged: a wrong key would hide those between.
+    /// Returns the range without entries around `key`.
+    ///
+    /// Returns `nil` if `key` exists or a neighbour is corrupt, as a wrong bound could hide
+    /// entries.
     private func gap(around key: NeedleKey) throws(NeedleError) -> ClosedRange<NeedleKey>? {
         try attempt { () throws(LMDBError) in
             try environment.read { transaction throws(LMDBError) in
@@ -133,7 +139,7 @@ final class NeedleIndex: Sendable {
 
     /// Stores entries, ascending by key, and the checkpoint if given, in one durable transaction.
     ///
-    /// With a checkpoint the index is complete for a while and takes one descriptor until the next.
+    /// After a checkpoint, the index keeps only one descriptor open until the next write.
     /// - Parameters:
     ///   - volumeDigest: the digest of all files in the index after the changes, if it is known.
     ///   - damaged: the offsets of damaged records by key; `nil` keeps the stored list.
@@ -150,7 +156,7 @@ final class NeedleIndex: Sendable {
             try environment.write { transaction throws(LMDBError) in
                 var digest = try self.digest(transaction.reading)
                 let last = try transaction.reading.lastKey(in: entries) ?? 0
-                // never appended: behind a last key that damage has lowered, entries would be out of order
+                // Append mode is not used: if the last key were corrupt, it would misorder entries.
                 for (key, entry) in changes {
                     let words = entry.words(for: key)
                     if key <= last, let old = try transaction.value16(for: key, in: entries) {
@@ -248,7 +254,7 @@ final class NeedleIndex: Sendable {
 
     /// Closes the file; look-ups fail from here on.
     func close() {
-        // a reader shares the file, which closes with its last user
+        // Readers share the file, which is closed when its last user is gone.
         guard !isReader else { return }
         environment.close()
         renewStamp()

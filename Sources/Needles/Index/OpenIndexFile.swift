@@ -1,10 +1,10 @@
 internal import LMDB
 internal import Synchronization
 
-/// One use of an index file that this process has open.
+/// A counted reference to an index file that is open in this process.
 ///
-/// LMDB allows one environment per file and process, so readers share the one that is open. A store
-/// that opens the file to write it takes it away from them.
+/// LMDB allows one environment per file and process, so readers share an open one. Opening the file
+/// for writing closes the readers' environment.
 final class OpenIndexFile: Sendable {
     private struct Registration {
         let environment: Environment

@@ -1,27 +1,27 @@
 internal import Model
 
-/// Entries that are not in the index yet, in the order in which their keys first came.
+/// An insertion-ordered hash map of the entries that are not in the index yet.
 ///
-/// Beside a dictionary: a new key touches one cold line of the processor's cache and not three, and a
-/// checkpoint finds the entries nearly sorted.
+/// Compared with `Dictionary`, an insert touches one cold cache line instead of three, and the
+/// entries are nearly sorted for the next checkpoint.
 struct RecentMap: Sendable {
-    /// One for each key.
+    /// One entry per key, in insertion order.
     private(set) var entries: [(key: NeedleKey, entry: IndexEntry)] = []
-    /// Open addressing: places in `entries` counted from 1, 0 for none; a power of two, at most three quarters
-    /// in use.
+    /// An open-addressing table of 1-based indexes into `entries`, with 0 for a free slot.
     ///
-    /// The bits that no place needs hold a tag from the key's hash, so that other keys' entries stay untouched.
+    /// Its size is a power of two and its load at most 3/4. The unused high bits of a slot hold a
+    /// tag from the key's hash, so that probing rarely reads the entries of other keys.
     private var slots: [UInt32] = []
     private var expected = 0
-    /// Clients choose keys, and must not be able to choose slots.
+    /// Randomizes the hash, because clients choose keys and could otherwise force collisions.
     private static let salt = UInt64.random(in: .min ... .max)
 
     var count: Int { entries.count }
 
-    /// The entries in the order of an index.
+    /// The entries sorted by key.
     var ascending: [(key: NeedleKey, entry: IndexEntry)] { entries.sorted { $0.key < $1.key } }
 
-    /// An empty map that takes room for as many entries at once, when the first comes.
+    /// An empty map that reserves capacity for this map's count on its first insert.
     var successor: RecentMap {
         var map = RecentMap()
         map.expected = count
@@ -44,7 +44,7 @@ struct RecentMap: Sendable {
         }
     }
 
-    /// The slot that has the key, or the free one that would get it.
+    /// Returns the slot that holds `key`, or the free slot where it would be inserted.
     private func find(_ key: NeedleKey) -> (slot: Int, tag: UInt32, place: Int?) {
         var hash = key ^ RecentMap.salt
         for _ in 0..<2 {
