@@ -2,16 +2,16 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// A compaction under way: the copy, its index, and how far the data file has been copied.
+/// The state of a running compaction.
 final class CompactionProgress: @unchecked Sendable {
-    // `@unchecked`: touched by the one compaction a volume can have, or on the commit thread while
-    // it waits.
+    // `@unchecked`: accessed only by the volume's single compaction, or by the commit thread while
+    // the compaction waits for it.
     let source: Volume.Generation
     let target: Volume.Generation
     var copier: CompactionCopier
     /// Records below this offset of the source have been copied.
     var copied: UInt64
-    /// The copy has taken the place of the data file.
+    /// Whether the compacted file has replaced the data file.
     var isSwitched = false
 
     init(
@@ -27,11 +27,11 @@ final class CompactionProgress: @unchecked Sendable {
 
 /// Copies records from one data file to another and indexes them.
 ///
-/// One thread at a time.
+/// Not thread-safe.
 struct CompactionCopier {
-    /// Bytes gathered before they are written.
+    /// The size of the write buffer.
     static let piece = 1 << 20
-    /// Bytes after which write-back is started, so that the final sync is short.
+    /// The number of bytes after which writeback is started, to keep the final sync short.
     static let writeback: UInt64 = 8 << 20
 
     let source: DataFile
@@ -41,7 +41,9 @@ struct CompactionCopier {
     private var buffer = ByteBuffer()
     private var bufferStart: UInt64
     private var writebackStart: UInt64
-    /// Needles whose bytes did not verify; they are copied as they are.
+    /// The number of needles that failed verification.
+    ///
+    /// Their bytes are preserved.
     private(set) var damagedNeedles = 0
     /// The first ``Volume/listedDamagedFiles`` of them, at their new offsets.
     private var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:]
@@ -49,11 +51,12 @@ struct CompactionCopier {
     private var endsDamaged = false
     private var pacer: Pacer
     private let isOver: @Sendable () -> Bool
-    /// The current summary of a key in the source, which outlives damage to the record.
+    /// Returns a key's current summary in the source, which is valid even if the record is damaged.
     ///
-    /// If it is that of a newer record than the one being copied, catching up copies that record too.
+    /// The summary may belong to a newer record than the one being copied. A catch-up round then
+    /// copies the newer record too.
     private let summaries: @Sendable (NeedleKey) -> RecordSummary?
-    /// Whether a needle of the source is what the index knows of its entry.
+    /// Returns whether a source needle matches the summary stored for its index entry.
     var matchesIndex: @Sendable (StoredNeedle, IndexEntry) -> Bool = { _, _ in true }
 
     init(
@@ -72,7 +75,7 @@ struct CompactionCopier {
         self.summaries = summaries
     }
 
-    /// Copies the newest record of a live needle, unless its time to live is over.
+    /// Copies the newest record of a live needle, unless it has expired.
     mutating func copyLive(
         _ key: NeedleKey, _ entry: IndexEntry, now: UInt64
     ) throws(NeedleError) {
@@ -81,7 +84,7 @@ struct CompactionCopier {
         var isDamaged = false
         do throws(NeedleError) {
             let needle = try source.read(key, entry)
-            // a damaged time would make it expire, or push later append times into the future
+            // A corrupt append time could expire the needle, or push later times into the future.
             guard needle.isSealed || matchesIndex(needle, entry) else {
                 throw .damaged(
                     source.volume, offset: entry.offset, expected: "needle \(hex(key))",
@@ -91,7 +94,7 @@ struct CompactionCopier {
             time = needle.appendedAtNanoseconds
             if needle.hasZeroedCookie { try noteDamage(key, entry, SealFault.text) }
         } catch {
-            // damaged bytes are kept as they are: dropping them would make the damage final
+            // Keep damaged bytes, because dropping them would rule out any recovery.
             guard case .damaged(_, _, let expected, let found) = error else { throw error }
             try noteDamage(key, entry, "\(found) instead of \(expected)")
             damagedNeedles += 1
@@ -126,12 +129,12 @@ struct CompactionCopier {
         try builder.current(damagedFiles)
     }
 
-    /// Completes the copy's fingerprints if the source got its own only after the copy began.
+    /// Fills in the target's summaries if the source gained them after the compaction began.
     mutating func catchUpSummaries() throws(NeedleError) {
         if builder.digest == nil { try builder.summarizeAll(from: summaries) }
     }
 
-    /// Copies the record at an offset if it marks a file as lost, which fails every check on purpose.
+    /// Copies the record at `offset` if it is a lost-file marker, which never passes verification.
     /// - Returns: `false` if it is another kind of record.
     mutating func copyLost(_ frame: RecordFrame, at offset: UInt64) throws(NeedleError) -> Bool {
         guard try source.lostFingerprint(in: frame) != nil else { return false }
@@ -152,10 +155,10 @@ struct CompactionCopier {
 
     /// Copies a record that was appended while the compaction ran.
     ///
-    /// Without pauses: slower than clients write, it would leave ever more for the time in which they wait.
+    /// This is not rate-limited. Falling behind the clients would lengthen the final write pause.
     mutating func copyLater(_ record: ScannedRecord) throws(NeedleError) {
         let isDelete = record.header.size == 0 && !record.isMarkedEmpty
-        // a delete of something that was not copied has nothing to delete
+        // Skip the delete of a needle that was not copied.
         if isDelete, try builder.entry(record.header.id) == nil { return }
         try append(
             record.header.id, record.header.size, from: record.offset, length: record.length,
@@ -170,7 +173,7 @@ struct CompactionCopier {
         if length > UInt64(CompactionCopier.piece) {
             try flush()
             try disk { () throws(DiskError) in
-                // of a damaged needle, what is there; the rest stays zeros
+                // If the record is truncated, its missing part stays zero.
                 let there = try source.file.length()
                 let whole = min(length, there - min(offset, there))
                 try target.file.copy(from: source.file, at: offset, to: place, length: whole)
@@ -179,7 +182,7 @@ struct CompactionCopier {
         } else {
             let before = buffer.readableBytes
             try readAppending(&buffer, source.file, at: offset, count: Int(length))
-            // the last record of a file may lack padding
+            // The last record of a data file may lack its padding.
             let missing = Int(length) - (buffer.readableBytes - before)
             if missing > 0 { buffer.writeRepeatingByte(0, count: missing) }
             if size == 0, !isDelete { markEmpty(recordAt: before) }
@@ -194,7 +197,7 @@ struct CompactionCopier {
         if buffer.readableBytes >= CompactionCopier.piece { try flush() }
     }
 
-    /// Writes our seal into the padding of an empty file that the original wrote.
+    /// Seals an empty file written by SeaweedFS, to distinguish it from a delete.
     private mutating func markEmpty(recordAt index: Int) {
         let start = buffer.readerIndex + index
         let length = RecordHeader.length + Record.footerLength(target.version)
@@ -203,7 +206,7 @@ struct CompactionCopier {
         buffer.setInteger(Record.seal(crc: crc, isDelete: false, room: 4), at: start + length)
     }
 
-    /// Writes what is gathered.
+    /// Writes the buffered records.
     mutating func flush() throws(NeedleError) {
         guard buffer.readableBytes > 0 else { return }
         let start = bufferStart
@@ -220,7 +223,7 @@ struct CompactionCopier {
 }
 
 extension RecordHeader {
-    /// A header of which only key and size matter.
+    /// Creates a header with cookie 0, for callers that need only key and size.
     init(buffer key: NeedleKey, size: UInt32) {
         cookie = 0
         id = key

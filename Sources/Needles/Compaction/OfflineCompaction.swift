@@ -4,19 +4,19 @@ internal import Platform
 
 /// Compacts one volume of a directory that no server uses.
 public enum OfflineCompaction {
-    /// What a compaction did.
+    /// The result of a compaction.
     public struct Report: Sendable, Equatable {
-        /// Bytes of the data file before and after.
+        /// The size of the data file before and after.
         public let bytesBefore, bytesAfter: UInt64
-        /// Needles, replaced and deleted ones included, before and after.
+        /// The number of needles before and after, including replaced and deleted ones.
         public let needlesBefore, needlesAfter: UInt64
         /// Compaction revision afterwards.
         public let revision: UInt16
-        /// What opening the volume found.
+        /// The messages from the volume's recovery.
         public let notes: [String]
     }
 
-    /// Locks the directory, compacts, unlocks.
+    /// Compacts a volume while holding the lock of its directory.
     ///
     /// Blocks. Crash-safe at every step. The volume's files keep their owner and mode.
     /// - Parameter bytesPerSecond: pace of the copy; 0 is no limit.
@@ -54,7 +54,7 @@ public enum OfflineCompaction {
         let (volume, found) = try Volume.open(
             paths: paths, environment: environment, diskID: 0, diskType: "")
         defer { volume.close() }
-        // opening may have built an index, and the command may be killed during the copy
+        // Restore ownership now: opening may have built an index, and the copy may be interrupted.
         owners.restore()
         let before = volume.info
         try volume.compact()
@@ -78,8 +78,10 @@ public enum OfflineCompaction {
         }
     }
 
-    /// Refuses to compact without an index if a server has used the directory and only its index can tell
-    /// whether a record is a delete or an empty file, or which file a damaged record belongs to.
+    /// Throws if a server's index is missing from the directory and compaction would need it.
+    ///
+    /// Only the index can distinguish an unsealed empty file from a delete, or identify a damaged
+    /// record.
     private static func checkIndexIsNotElsewhere(_ paths: VolumePaths) throws(NeedleError) {
         let real = PosixDisk()
         guard paths.indexGenerations().isEmpty, !real.exists(paths.legacyIndex),
@@ -109,7 +111,7 @@ public enum OfflineCompaction {
 }
 
 extension DirectoryLock {
-    /// The engine's lock on a directory of volumes.
+    /// Takes the engine's lock on a directory of volumes.
     static func engine(_ directory: String) throws(NeedleError) -> DirectoryLock {
         do throws(Failure) {
             return try DirectoryLock(path: directory + "/volume.lock")

@@ -1,40 +1,43 @@
 internal import Glibc
 internal import Synchronization
 
-/// What all maintenance of a server together may read or copy in a second: compaction, volumes that come and go,
-/// checks for damage.
+/// The I/O rate limit shared by a server's maintenance: compaction, volume transfers and
+/// verification.
 ///
-/// It gives way to clients: while they are served it gets a part of that only, and without a limit half of the time.
+/// Maintenance yields to clients. While requests arrive, it gets a quarter of the rate, or runs
+/// about half of the time if there is no limit.
 public final class MaintenanceBudget: Sendable {
-    /// By how much slower it is while clients are served.
+    /// The factor by which the rate is reduced while clients are active.
     static let courtesy = 4
-    /// Time between two looks whether clients are served.
+    /// The interval at which client activity is sampled.
     static let look = Duration.milliseconds(50)
-    /// The longest pause after a piece when there is no limit.
+    /// The maximum pause for clients when there is no rate limit.
     static let longestBreak = Duration.milliseconds(50)
 
     private struct State {
-        /// When everything that was done is paid for.
+        /// The time at which all charged work is back within the rate limit.
         var settled: ContinuousClock.Instant?
         var requests: UInt64 = 0
         var looked: ContinuousClock.Instant?
         var isBusy = false
     }
 
-    /// Bytes a second; 0 is no limit.
+    /// The rate limit, or 0 for none.
     public let bytesPerSecond: Int
     private let state = Mutex(State())
     private let requests = Mutex<(@Sendable () -> UInt64)?>(nil)
 
-    /// A budget of so many bytes a second; 0 is no limit.
+    /// Creates a budget.
+    ///
+    /// A rate of 0 means no limit.
     public init(bytesPerSecond: Int = 0) { self.bytesPerSecond = bytesPerSecond }
 
-    /// Says how many requests of clients there were so far.
+    /// Sets the source of the total client request count, which is used to detect activity.
     public func giveWay(to requests: @escaping @Sendable () -> UInt64) {
         self.requests.withLock { $0 = requests }
     }
 
-    /// Accounts for some bytes, which took so long; until when whoever worked on them has to pause.
+    /// Charges `bytes` of work that took `time`, and returns when the caller may continue.
     func settle(
         _ bytes: Int, took time: Duration, now: ContinuousClock.Instant
     ) -> ContinuousClock.Instant {
@@ -57,29 +60,29 @@ public final class MaintenanceBudget: Sendable {
     }
 }
 
-/// Slows one piece of maintenance down to what it may take.
+/// Rate-limits one maintenance task.
 ///
-/// Nothing is forgotten: after a large record the pause is as long as that takes.
+/// Pauses are not capped, so a large record is followed by a proportionally long pause.
 public struct Pacer: Sendable {
-    /// Bytes that are accounted for together.
+    /// The number of bytes that accumulate before they are charged.
     static let step = 256 << 10
-    /// The longest single sleep: a server that stops is not to wait for more.
+    /// The maximum sleep between cancellation checks, which bounds the delay of a shutdown.
     static let longestSleep = Duration.milliseconds(100)
 
     private let bytesPerSecond: Int
     private let budget: MaintenanceBudget?
-    /// When everything is paid for by the limit of its own.
+    /// The time at which all charged work is back within this pacer's own limit.
     private var settled: ContinuousClock.Instant?
     private var owed = 0
     private var began = ContinuousClock.now
 
-    /// A pacer with a part in a budget, and a limit of its own, of which 0 is none.
+    /// Creates a pacer that obeys both the shared `budget` and its own rate (0 for no limit).
     public init(_ budget: MaintenanceBudget?, bytesPerSecond: Int = 0) {
         self.budget = budget
         self.bytesPerSecond = bytesPerSecond
     }
 
-    /// Accounts for bytes that were worked on; how long to pause before the next.
+    /// Charges `bytes` of work and returns how long to pause.
     public mutating func pause(
         after bytes: Int, now: ContinuousClock.Instant = .now
     ) -> Duration {
@@ -99,7 +102,7 @@ public struct Pacer: Sendable {
         return end - now
     }
 
-    /// Accounts for bytes, and sleeps as long as that asks for, or until `isOver` holds.
+    /// Charges `bytes` and sleeps for the resulting pause, or until `isOver` returns true.
     mutating func pay(_ bytes: Int, unless isOver: () -> Bool = { false }) {
         var left = pause(after: bytes)
         while left > .zero, !isOver() {
@@ -111,14 +114,14 @@ public struct Pacer: Sendable {
 }
 
 extension Volume {
-    /// A pacer for one piece of maintenance on this volume.
+    /// Returns a pacer for one maintenance task on this volume.
     func makePacer() -> Pacer {
         Pacer(environment.maintenance, bytesPerSecond: environment.compactionBytesPerSecond)
     }
 
-    /// Pauses as long as some bytes ask for.
+    /// Charges `bytes` to `pacer` and sleeps.
     ///
-    /// Throws when the volume closes: a server that stops does not wait.
+    /// Throws if the volume closes, so as not to delay shutdown.
     func pace(_ pacer: inout Pacer, _ bytes: UInt64) throws(NeedleError) {
         let isClosed = { self.queue.withLock { $0.isClosed } }
         pacer.pay(Int(clamping: bytes), unless: isClosed)
