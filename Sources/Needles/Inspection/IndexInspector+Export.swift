@@ -3,7 +3,7 @@ internal import Model
 internal import Platform
 
 extension IndexInspector {
-    /// Which build of SeaweedFS the volumes of the directory are for; `nil` when none says.
+    /// The SeaweedFS offset width that the directory's volumes use, or `nil` if unknown.
     public var offsetWidth: OffsetWidth? {
         if length > OffsetWidth.fourByteLimit { return .five }
         let known = KnownOffsets()
@@ -61,7 +61,7 @@ extension IndexInspector {
             switch try scanner.next() {
             case .damage(let damage):
                 guard !damage.isTorn else { continue }
-                // without a row for that record, an older version or a deleted file would come back
+                // Omitting the record's row would resurrect an older version or a deleted file.
                 throw .damaged(
                     data.volume, offset: damage.offset, expected: "a needle",
                     found: "\(damage.reason); nothing was exported; stop the server and export "

@@ -4,7 +4,6 @@ package import Model
 extension IndexInspector {
     /// One line of a listing.
     package struct Row: Sendable, Equatable {
-        /// What became of a file.
         package enum State: String, Sendable, CaseIterable {
             case live, deleted
             /// The entry has a wrong checksum, or the record it points to has another header.
@@ -20,7 +19,7 @@ extension IndexInspector {
         package let isAboveWatermark: Bool
     }
 
-    /// Headers at most this far apart are read in one call, up to a span.
+    /// Headers up to `readGap` apart are fetched with one read, which covers up to `readSpan`.
     private static let readGap: UInt64 = 16 << 10, readSpan: UInt64 = 256 << 10
 
     /// Passes the files of a key range to `body`, in batches and ascending, until it returns false.

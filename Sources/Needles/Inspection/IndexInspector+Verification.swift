@@ -1,10 +1,10 @@
 internal import Model
 
 extension IndexInspector {
-    /// Compares index and data file both ways: every entry must name a record that verifies, every
-    /// record must be named by its entry or be older than it.
+    /// Checks the index and the data file against each other.
     ///
-    /// Reads the whole data file, up to the length it had when the inspector was made.
+    /// Every entry must point to a valid record, and every record must be indexed or superseded.
+    /// Reads the data file up to the length it had when the inspector was created.
     public func verify() throws(NeedleError) -> Verification {
         var entries = 0
         var result = try list(keys: 0...NeedleKey.max) { rows in
@@ -22,7 +22,7 @@ extension IndexInspector {
                 result.records += 1
                 if record.offset < mark.watermark { compare(record, &result) }
             case .damage(let damage):
-                // the listing has reported damage above the watermark
+                // The listing has already reported damage above the watermark.
                 if !result.problems.contains(damage.text) { result.add(damage.text) }
             }
         }

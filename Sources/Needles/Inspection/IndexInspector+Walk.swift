@@ -14,7 +14,7 @@ extension IndexInspector {
         var isAboveWatermark = false
     }
 
-    /// What a walk found beside the items.
+    /// The statistics and problems collected during a walk.
     struct Walk {
         var unindexedRecords = 0
         var findings = Verification()
@@ -22,9 +22,9 @@ extension IndexInspector {
         var lastDamage: LiveScanner.Damage?
     }
 
-    /// What the records above the watermark did to one key.
+    /// The net effect on one key of the records above the watermark.
     private struct Change {
-        /// For a delete without a preceding write there, the offset is that of the delete.
+        /// The newest write above the watermark, or the delete record if `isDeleteOnly` is true.
         var entry: IndexEntry
         var isDeleteOnly = false
 
@@ -48,7 +48,7 @@ extension IndexInspector {
         let keys: ClosedRange<NeedleKey>
     }
 
-    /// Items of one batch, and entries of one transaction.
+    /// The number of index entries read in one transaction.
     static let batchSize = 4096
 
     /// Passes the items of a key range to `body` in batches, until it returns false.
@@ -84,7 +84,7 @@ extension IndexInspector {
                 tail = try readTail(keys: next...keys.upperBound, &repeated)
             }
         }
-        // LMDB's pages carry no checksums: a damaged branch could hide entries from the walk
+        // LMDB pages have no checksums, so a corrupt branch page could silently hide entries.
         if keys == 0...NeedleKey.max, seen < expected {
             walk.findings.add("\(index.path) counts \(expected) entries, \(seen) were found")
         }
@@ -116,7 +116,9 @@ extension IndexInspector {
         return batch
     }
 
-    /// Scans the records above the watermark; with too many keys the result covers only the lower ones.
+    /// Scans the records above the watermark.
+    ///
+    /// If more than `tailLimit` keys have changed, the result covers only a prefix of `keys`.
     private func readTail(
         keys: ClosedRange<NeedleKey>, _ walk: inout Walk
     ) throws(NeedleError) -> Tail {
@@ -156,11 +158,11 @@ extension IndexInspector {
     }
 }
 
-/// Tells SeaweedFS's empty files from its deletes, which only its `.idx` can; reads that on demand.
+/// Distinguishes SeaweedFS's empty files from its deletes, using a lazily loaded `.idx`.
 struct LegacyEmptyFiles {
     let paths: VolumePaths
     let data: DataFile
-    /// Records below this offset are not asked about.
+    /// The lowest record offset that will be queried.
     let from: UInt64
     var offsets: Set<UInt64>?
 

@@ -3,20 +3,20 @@ internal import Glibc
 public import Model
 internal import Platform
 
-/// Looks into the index of a volume without changing anything; also while a server uses it.
+/// Read-only access to a volume's index, which is safe while a server uses the volume.
 ///
 /// Results include the records above the last checkpoint. A file that is written or deleted after the
 /// inspector was made appears in its earlier or its later state.
 public struct IndexInspector {
-    /// What an index holds.
+    /// The counts and sizes of an index.
     public struct Statistics: Sendable, Equatable {
         /// The index file.
         public let path: String
-        /// Entries, and how many of them are of deleted needles.
+        /// The number of entries, in total and for deleted needles.
         public let entries, deleted: Int
         /// Depth of the tree, and bytes of the file in use.
         public let depth, usedBytes: Int
-        /// Bytes of data of live needles, as records.
+        /// The total length of the records of live needles.
         public let liveBytes: UInt64
         /// Every record below this offset is in the index.
         public let watermark: UInt64
@@ -30,15 +30,15 @@ public struct IndexInspector {
         package let files: Int
         /// Records above the watermark.
         package let unindexedRecords: Int
-        /// Why the numbers may be wrong.
+        /// The problems found, which may make the numbers inaccurate.
         package let problems: [String]
     }
 
-    /// Where a needle lies.
+    /// The location of a needle in the data file.
     public struct Location: Sendable, Equatable {
         /// Byte offset of its record.
         public let offset: UInt64
-        /// Size field S of the record.
+        /// The size field of the record header.
         public let size: UInt32
         /// Whether it was deleted.
         public let isDeleted: Bool
@@ -48,13 +48,13 @@ public struct IndexInspector {
         public let cookie: UInt32
     }
 
-    /// What a verification found.
+    /// The result of a verification.
     public struct Verification: Sendable, Equatable {
         /// Records read, and entries compared.
         public var records = 0, entries = 0
-        /// Problems in all.
+        /// The total number of problems.
         public var problemCount = 0
-        /// The first problems, as sentences.
+        /// The messages of the first 100 problems.
         public var problems: [String] = []
 
         mutating func add(_ problem: String) {
@@ -63,7 +63,7 @@ public struct IndexInspector {
         }
     }
 
-    /// How long a volume that is being created or compacted may take to show a matching index.
+    /// How long to wait for a matching index while a volume is being created or compacted.
     private static let openTimeout = Duration.seconds(2)
 
     let paths: VolumePaths
@@ -73,7 +73,9 @@ public struct IndexInspector {
     let length: UInt64
     /// Why a server would rebuild this index instead of using it.
     let mismatch: String?
-    /// Keys above the watermark that are held in memory; more take further passes over those records.
+    /// The maximum number of unindexed keys held in memory.
+    ///
+    /// More keys require additional scans.
     var tailLimit = 1 << 18
 
     /// Opens data file and newest index of a volume for reading.
@@ -118,7 +120,7 @@ public struct IndexInspector {
         self.paths = paths
         data = try DataFile(volume: id, opening: file)
         (index, mark) = try IndexInspector.newestIndex(of: data, paths, generations)
-        // after the checkpoint, which a server may have advanced meanwhile
+        // Read the length after the checkpoint, which a running server may advance at any time.
         length = try disk { () throws(DiskError) in try file.length() }
         let fingerprint = try Volume.fingerprint(data, record: mark.lastRecord)
         mismatch =
@@ -126,7 +128,7 @@ public struct IndexInspector {
             ? nil : "the last record that \(index.path) covers is not the one in \(paths.data)"
     }
 
-    /// The newest index of this revision; one that a compaction or repair is building has no checkpoint.
+    /// Opens the newest index of the data file's revision, skipping any that is still being built.
     private static func newestIndex(
         of data: DataFile, _ paths: VolumePaths, _ generations: [UInt64]
     ) throws(NeedleError) -> (NeedleIndex, Checkpoint) {
@@ -149,7 +151,7 @@ public struct IndexInspector {
                     + "when it opens the volume")
     }
 
-    /// Counts and sizes; walks the whole index and the records above the watermark.
+    /// Computes statistics from the whole index and the records above the watermark.
     public func statistics() throws(NeedleError) -> Statistics {
         let tree = try index.statistics()
         var (entries, deleted, files) = (0, 0, 0)
@@ -175,9 +177,9 @@ public struct IndexInspector {
             unindexedRecords: walk.unindexedRecords, problems: walk.findings.problems)
     }
 
-    /// Where a needle lies; `nil` when it is unknown.
+    /// Returns the location of a needle, or `nil` if it is unknown.
     ///
-    /// Scans what lies above the watermark, and throws if damage there may hide a newer record.
+    /// Scans the records above the watermark, and throws if damage there may hide a newer record.
     public func location(of key: NeedleKey) throws(NeedleError) -> Location? {
         var found: Item?
         let walk = try walk(keys: key...key) { batch throws(NeedleError) in
@@ -204,8 +206,9 @@ public struct IndexInspector {
         "the entry of needle \(hex(key)) has a wrong checksum"
     }
 
-    /// Reads from the index; without access to its lock file, a read that checkpoints overtook fails
-    /// and is repeated.
+    /// Reads from the index and retries once on failure.
+    ///
+    /// Without access to the lock file, concurrent checkpoints can invalidate a read.
     func readIndex<R>(_ read: () throws(NeedleError) -> R) throws(NeedleError) -> R {
         do {
             return try read()

@@ -1,10 +1,10 @@
 internal import Glibc
 internal import Platform
 
-/// Lets directories on a read-only file system be served.
+/// Allows serving directories on a read-only file system.
 ///
-/// Each gets a temporary index directory with links to its own index files. An index that is usable is
-/// read where it is; one that has to be rebuilt is written to the temporary directory.
+/// Each directory gets a temporary index directory with symlinks to its index files. A usable index
+/// is read in place, and a rebuilt index is written to the temporary directory.
 final class ReadOnlyOverlay: Sendable {
     /// The configuration with the temporary index directories.
     let configuration: StoreConfiguration
@@ -21,7 +21,7 @@ final class ReadOnlyOverlay: Sendable {
             if original.disk.isReadOnly(at: directory.path) { directories.insert(number) }
             guard original.disk.isReadOnly(at: indexes) else { continue }
             directories.insert(number)
-            // without one, volumes with a usable index serve all the same
+            // Even without a temporary directory, volumes with a usable index can be served.
             guard let made = ReadOnlyOverlay.link(indexes) else { continue }
             temporary.append(made)
             configuration.directories[number].indexPath = made
@@ -38,7 +38,7 @@ final class ReadOnlyOverlay: Sendable {
         for path in temporary { try? PosixDisk().remove(path) }
     }
 
-    /// A new temporary directory with links to the index files in `directory`.
+    /// Creates a temporary directory with symlinks to the index files in `directory`.
     private static func link(_ directory: String) -> String? {
         guard let path = try? ScratchDirectory.make() else { return nil }
         let source = absolutePath(directory)
@@ -55,7 +55,9 @@ final class ReadOnlyOverlay: Sendable {
     }
 }
 
-/// A path from the root, without empty and `.` components; links are not followed.
+/// Returns the absolute path without empty and `.` components.
+///
+/// Symlinks are not resolved.
 func absolutePath(_ path: String) -> String {
     var parts = PathText.components(path)
     if path.utf8.first != UInt8(ascii: "/"), let current = unsafe getcwd(nil, 0) {
@@ -65,10 +67,10 @@ func absolutePath(_ path: String) -> String {
     return "/" + parts.filter { $0 != "." }.joined(separator: "/")
 }
 
-/// The disk as the volumes of a read-only directory see it.
+/// A `Disk` wrapper that rejects all writes, for the volumes of a read-only directory.
 struct ReadOnlyDisk: Disk {
     let base: any Disk
-    /// Files that appear under these paths without being there.
+    /// Open files to present under these paths, which need not exist on disk.
     var openFiles: [String: any DiskFile] = [:]
 
     private func refusal(_ call: String, _ path: String) -> DiskError {
@@ -97,9 +99,9 @@ struct ReadOnlyDisk: Disk {
 
     func list(_ path: String) throws(DiskError) -> [String] { try base.list(path) }
 
-    /// What an interrupted compaction left cannot be removed, so it is hidden.
+    /// Hides the files of an interrupted compaction, which recovery would fail to remove.
     ///
-    /// The commit marker of SeaweedFS is not: such a volume needs a writable disk to be opened.
+    /// SeaweedFS's commit marker stays visible, so a volume with one opens only on a writable disk.
     func exists(_ path: String) -> Bool {
         !path.hasSuffix(".cpd") && !path.hasSuffix(".cpx")
             && (openFiles[path] != nil || base.exists(path))

@@ -3,37 +3,42 @@ internal import Log
 package import Model
 package import Platform
 
-/// The files of a volume on disk as a server would find them, for tools that must change nothing.
+/// A read-only view of a volume on disk, with the contents that a server would recover.
 ///
 /// Recovery runs on a private copy of the index, so the directory may be read-only, in use by a server, or
 /// SeaweedFS's. Changes after opening are not seen.
 package struct ReadOnlyVolume {
-    /// What a scan finds.
+    /// One result of a scan.
     package enum Item {
         /// The current version of a file, and where its record lies.
         case file(StoredNeedle, Range<UInt64>)
-        /// A record of a file that was deleted or overwritten or has expired, or of a delete.
+        /// A tombstone, or the record of a deleted, overwritten or expired file.
         case obsolete(StoredNeedle, Range<UInt64>, isTombstone: Bool)
         /// A file whose current version cannot be read; the cookie may be lost with it.
         case unreadable(NeedleKey, cookie: UInt32?, reason: String)
-        /// Damage of the data file, as a sentence.
+        /// A message that describes damage in the data file.
         case damage(String)
     }
 
-    /// Times an index is copied before a copy that a checkpoint may have torn is left to verification.
+    /// The maximum attempts to copy an index without a concurrent change.
+    ///
+    /// If all fail, the last copy is used, subject to verification.
     private static let copyAttempts = 5
 
     package let id: VolumeID
-    /// Bytes of the data file.
+    /// The length of the data file.
     package let length: UInt64
     private let state: Volume.State
     private var data: DataFile { state.generation.data }
 
-    /// Blocks; without a usable index, for as long as reading the data file takes.
+    /// Opens a volume.
+    ///
+    /// Blocks, and reads the whole data file if there is no usable index.
     package init(directory: String, indexDirectory: String?, name: VolumeName) throws(NeedleError) {
         let source = VolumePaths(
             directory: directory, indexDirectory: indexDirectory ?? directory, name: name)
-        // removed on return: what is open stays readable, and a killed process leaves nothing
+        // The directory is removed on return, so a later kill leaks nothing. Open files stay
+        // readable.
         let scratch = try ScratchDirectory()
         defer { withExtendedLifetime(scratch) {} }
         let paths = VolumePaths(directory: directory, indexDirectory: scratch.path, name: name)
@@ -46,7 +51,7 @@ package struct ReadOnlyVolume {
         try self.init(paths, on: ReadOnlyDisk(base: PosixDisk()))
     }
 
-    /// Opens a data file and an `.idx` that need not have names.
+    /// Opens a volume from a data file and an `.idx` that are already open, and may be unlinked.
     package init(_ name: VolumeName, data: any DiskFile, rows: any DiskFile) throws(NeedleError) {
         let scratch = try ScratchDirectory()
         defer { withExtendedLifetime(scratch) {} }
@@ -61,7 +66,7 @@ package struct ReadOnlyVolume {
         var state = try recovery.open()
         let file = state.generation.data.file
         let length = try disk { () throws(DiskError) in try file.length() }
-        // only an index shows that an incomplete last record was never acknowledged
+        // Only an index could prove that an incomplete last record was never acknowledged.
         if !hasIndex { state.counts.damagedBytes += length - min(state.end, length) }
         self.length = length
         self.state = state
@@ -90,25 +95,25 @@ package struct ReadOnlyVolume {
         }
     }
 
-    /// A file; `nil` if it is unknown, deleted or expired, or has another cookie.
+    /// Reads a file, or returns `nil` if it is unknown, deleted or expired, or the cookie differs.
     package func read(_ key: NeedleKey, cookie: UInt32) throws(NeedleError) -> StoredNeedle? {
         try read(key).flatMap { $0.cookie == cookie ? $0 : nil }
     }
 
-    /// A file whatever its cookie; `nil` if it is unknown, deleted or expired.
+    /// Reads a file without checking the cookie; `nil` if it is unknown, deleted or expired.
     package func read(_ key: NeedleKey) throws(NeedleError) -> StoredNeedle? {
         guard let entry = try liveEntry(key) else { return nil }
         let needle = try data.read(key, entry)
         return needle.isExpired(at: WallClock.seconds) ? nil : needle
     }
 
-    /// Whether damage may have taken records that no index names.
+    /// Whether damage may have destroyed records that are in no index.
     package var hasUnknownLoss: Bool { state.counts.damagedBytes > 0 }
 
-    /// Passes the records to `body` in file order until it returns false, then the files that lie within
-    /// damage.
+    /// Passes the records to `body` in file order, followed by the files in damaged ranges.
     ///
-    /// Every live file comes exactly once, as `file` or `unreadable`.
+    /// Stops if `body` returns false. Each live file is reported exactly once, as `file` or
+    /// `unreadable`.
     package func scan(includingObsolete: Bool, _ body: (Item) throws -> Bool) throws {
         var cursor = RecordCursor(data, to: min(state.end, length))
         var skipped: [Range<UInt64>] = []
@@ -118,7 +123,7 @@ package struct ReadOnlyVolume {
             do throws(NeedleError) {
                 step = try cursor.next()
             } catch {
-                // the index leads past a sector that the disk cannot read
+                // After a read error, the remaining files are found through the index below.
                 guard try body(.damage(error.description)) else { return }
                 break
             }
@@ -147,7 +152,7 @@ package struct ReadOnlyVolume {
         guard live != visited else { return }
         skipped.append(cursor.position..<UInt64.max)
         try forEachLiveEntry { key, entry in
-            // without a seal, a record whose key is damaged passes for that of another file
+            // An unsealed record with a corrupt key was scanned as a different file.
             let wasVisited =
                 !skipped.containsOffset(entry.offset)
                 && (try? data.header(at: entry.offset))?.id == key
@@ -199,7 +204,7 @@ package struct ReadOnlyVolume {
         return state.counts.damagedBytes > 0 ? "\(text); \(ReadOnlyVolume.unknownContent)" : text
     }
 
-    /// Bytes behind the last record that no interrupted write explains.
+    /// Describes any trailing bytes that an interrupted write does not explain.
     private func damagedTail() throws(NeedleError) -> String? {
         guard state.counts.damagedBytes > 0, try !data.isZero(from: state.end, to: length) else {
             return nil

@@ -1,12 +1,14 @@
 internal import Glibc
 package import Platform
 
-/// A private directory for temporary files that need names, which is removed with the object.
+/// A private temporary directory that is removed when this object is released.
 ///
 /// It is locked while it is in use, so the next process can remove one that a killed process has left.
 package final class ScratchDirectory: Sendable {
     private static let prefix = "weed-scratch-"
-    /// Runs once in a process.
+    /// Removes the directories that killed processes left behind.
+    ///
+    /// Runs once per process.
     private static let sweep: Void = {
         for base in bases {
             for name in (try? PosixDisk().list(base, prefix: prefix)) ?? [] {
@@ -51,13 +53,17 @@ package final class ScratchDirectory: Sendable {
         return try PosixDisk().openNameless(in: scratch.path)
     }
 
-    /// `TMPDIR`, then the usual places; `/var/tmp` comes before `/tmp`, which is often memory.
+    /// The candidate parent directories in order.
+    ///
+    /// `/var/tmp` precedes `/tmp`, which is often in memory.
     private static var bases: [String] {
         let chosen = unsafe getenv("TMPDIR").map { unsafe String(cString: $0) }
         return [chosen, "/var/tmp", "/tmp", "/dev/shm"].compactMap(\.self).filter { !$0.isEmpty }
     }
 
-    /// Creates a directory in the first usual place that is writable; the caller removes it.
+    /// Creates a directory in the first writable candidate of `bases`.
+    ///
+    /// The caller must remove it.
     static func make(prefix: String = "weed-index-") throws(NeedleError) -> String {
         for base in bases {
             let path = "\(base)/\(prefix)\(hex(UInt64.random(in: .min ... .max)))"

@@ -12,12 +12,12 @@ package struct VolumeOnDisk {
 
     package var dataPath: String { "\(directory)/\(name).dat" }
 
-    /// Opens its index and data file for reading.
+    /// Opens the index and the data file for inspection.
     package func inspector() throws(NeedleError) -> IndexInspector {
         try IndexInspector(directory: directory, indexDirectory: indexDirectory, name: name)
     }
 
-    /// Opens its files as a server would find them.
+    /// Opens a read-only view with the contents that a server would recover.
     package func openReadOnly() throws(NeedleError) -> ReadOnlyVolume {
         try ReadOnlyVolume(directory: directory, indexDirectory: indexDirectory, name: name)
     }
