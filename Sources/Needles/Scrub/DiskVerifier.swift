@@ -4,17 +4,17 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// Verifies parts of a data file as the disk has them, and repairs those that need no other replica.
+/// Verifies records on disk, bypassing the page cache, and makes the repairs that need no replica.
 struct DiskVerifier {
     private let volume: Volume
     let data: DataFile
-    /// The same file past the page cache.
+    /// A view of `data` that bypasses the page cache.
     let view: DataFile
     private let file: UncachedFile
     private let pacer: Pacer
     let isOver: @Sendable () -> Bool
 
-    /// Sees the file up to `end`.
+    /// Creates a verifier for the first `end` bytes of `data`.
     init(
         _ volume: Volume, _ data: DataFile, end: UInt64, pacer: Pacer,
         isStopped: @escaping @Sendable () -> Bool
@@ -29,7 +29,7 @@ struct DiskVerifier {
         volume.state.withLock { $0.restrictions.againstReconciling == nil }
     }
 
-    /// Verifies the rest of a file whose data a scan has found intact; returns whether it is intact.
+    /// Returns whether a file is intact, given that a scan has already verified its data.
     func verify(_ record: ScannedRecord, _ entry: IndexEntry) throws(NeedleError) -> Bool {
         let key = record.header.id
         guard try isConfirmed(record, entry) else { return try verify(key, entry) }
@@ -39,7 +39,7 @@ struct DiskVerifier {
         return true
     }
 
-    /// Whether a full seal, or else the fingerprint, vouches for header and fields.
+    /// Returns whether a full seal or the indexed fingerprint confirms the header and fields.
     private func isConfirmed(_ record: ScannedRecord, _ entry: IndexEntry) throws(NeedleError)
         -> Bool
     {
@@ -52,7 +52,9 @@ struct DiskVerifier {
         return volume.matchesIndex(record.header.id, entry, in: data, summary)
     }
 
-    /// Reads a file and lists it if it is damaged; returns whether it is intact, repaired or expired.
+    /// Reads a file and records any damage.
+    ///
+    /// Returns whether the file is intact, repaired or expired.
     func verify(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Bool {
         guard var damage = try findDamage(key, entry), try !hasExpired(key, entry) else {
             volume.noteIntact(key, at: entry.offset, isFromDisk: true)
@@ -74,12 +76,14 @@ struct DiskVerifier {
         _ key: NeedleKey, _ entry: IndexEntry
     ) throws(NeedleError) -> Recovery.DamagedFile? {
         let verdict = try volume.verdict(key, entry, in: data, through: view)
-        // a read that was stopped says nothing about the file
+        // A cancelled read must not be reported as damage.
         if isOver() { throw .closed(volume.id) }
         return if case .damaged(let file) = verdict { file } else { nil }
     }
 
-    /// No replica would send an expired file, and nobody can read it.
+    /// Returns whether a file has expired.
+    ///
+    /// Its damage then does not matter and cannot be repaired.
     private func hasExpired(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Bool {
         let now = volume.wallSeconds
         if let frame = try view.sealedFrame(of: key, entry),
@@ -90,7 +94,7 @@ struct DiskVerifier {
         return volume.isPastVolumeTTL(stamp: entry.summary?.stamp ?? 0, at: now)
     }
 
-    /// Writes a record back in place that the page cache still has intact; returns whether the disk has it now.
+    /// Rewrites a record in place from the page cache, and returns whether it now verifies on disk.
     private func rewrite(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Bool {
         guard isWritable else { return false }
         let end = entry.offset + data.length(size: entry.size)
@@ -122,7 +126,7 @@ struct DiskVerifier {
         report("its superblock was damaged, and was restored from memory")
     }
 
-    /// Appends a tombstone for each deleted file that has none behind this offset of its record.
+    /// Appends a tombstone for each key in `deleted` that has no intact one after the given offset.
     ///
     /// A rebuilt index would otherwise bring the file back.
     func repairTombstones(of deleted: [NeedleKey: UInt64]) throws(NeedleError) {

@@ -3,26 +3,28 @@ internal import Synchronization
 
 /// Reads one data file from the disk, in order, and updates ``Volume/damagedKeys``.
 ///
-/// Bytes that are not an intact record which the index accounts for are *suspect*. The index then names the files
-/// that lie there, and each of them is verified by itself. Records that are appended meanwhile are left out.
+/// A range is *suspect* unless it is an intact record that is consistent with the index. A walk
+/// over the index finds the files in suspect ranges, and each is verified individually. Records
+/// appended during the pass are not scanned.
 struct ScrubPass {
     /// Where a pass can be resumed.
     struct Progress: Equatable {
         /// The compaction revision of the data file.
         var revision: UInt16
-        /// Everything below is done.
+        /// The offset below which all records have been checked.
         var position: UInt64
-        /// Where the last damage ends that may hide a tombstone; 0 without any.
+        /// The end offset of the last damage that may hide a tombstone, or 0 if there is none.
         var gapEnd: UInt64 = 0
         /// When the pass began, in unix seconds.
         var began: UInt64
     }
 
-    /// Suspect ranges that wait for a pass over the index, and entries in one page of it.
+    /// The maximum number of pending suspect ranges, and the page size of an index walk.
     private static let batchSize = 4096
-    /// Bytes that are read between two such passes, for each entry of the index.
+    /// The bytes to scan per index entry before suspects trigger an index walk, to amortize its
+    /// cost.
     private static let bytesPerEntry: UInt64 = 256
-    /// Deleted files whose tombstones are looked for in one scan.
+    /// The number of deleted files whose tombstones are searched for in one scan.
     private static let searchedTombstones = 1 << 20
 
     let volume: Volume
@@ -30,13 +32,15 @@ struct ScrubPass {
     private let end: UInt64
     private var cursor: RecordCursor
     private var suspects: [Range<UInt64>] = []
-    /// The live files that were verified; `nil` for a pass that was resumed.
+    /// The number of live files verified, or `nil` in a resumed pass.
     private var verifiedFiles: Int?
     private(set) var progress: Progress
-    /// The damaged files that it has found, listed or not.
+    /// The number of damaged files found, even if the volume's damage list is full.
     private(set) var damagedFiles = 0
 
-    /// Resumes at `saved` if that belongs to this data file; reading fails once the volume closes or `isStopped` holds.
+    /// Starts a pass, or resumes at `saved` if that matches the data file.
+    ///
+    /// Reads fail once the volume closes or `isStopped` returns true.
     init(
         _ volume: Volume, from saved: Progress? = nil, pacer: Pacer,
         isStopped: @escaping @Sendable () -> Bool = { false }
@@ -57,10 +61,10 @@ struct ScrubPass {
         cursor = RecordCursor(verifier.view, from: progress.position, to: end, of: volume)
     }
 
-    /// Whether a compaction has replaced the file, so that what was read says nothing about the volume.
+    /// Whether a compaction has replaced the data file, which invalidates this pass.
     var isOutdated: Bool { volume.state.withLock { $0.generation.data !== verifier.data } }
 
-    /// Reads about so many bytes; returns whether that completed the pass.
+    /// Scans about `bytes` more bytes, and returns whether the pass is complete.
     ///
     /// Blocks.
     mutating func advance(bytes: UInt64) throws(NeedleError) -> Bool {
@@ -70,7 +74,7 @@ struct ScrubPass {
             try finish()
         } catch {
             if verifier.isOver() { throw .closed(volume.id) }
-            // its index was closed
+            // A compaction closes the old index, so errors are expected after one.
             if isOutdated { return false }
             throw error
         }
@@ -114,7 +118,8 @@ struct ScrubPass {
         }
     }
 
-    /// Whether the index knows an intact record as a file, an earlier version or a tombstone; verifies a file.
+    /// Returns whether an intact record is consistent with the index, and verifies it if it is
+    /// live.
     private mutating func accountsFor(_ record: ScannedRecord) throws(NeedleError) -> Bool {
         let (header, isSealed) = (record.header, record.seal == .own)
         guard let (generation, entry) = try volume.locateRepairing(header.id) else {
@@ -125,7 +130,7 @@ struct ScrubPass {
             guard entry.offset > record.offset, !isSealed else {
                 return entry.offset > record.offset
             }
-            // without a seal this may be another file, whose key is damaged
+            // Without a seal, this could be a different file whose key is corrupt.
             return try generation.data.cookie(header.id, entry) == header.cookie
         }
         guard entry.size == header.size else { return false }
@@ -150,7 +155,7 @@ struct ScrubPass {
         suspects = []
     }
 
-    /// Looks for what no scan can come across: files that the index has and the data file lacks, and lost tombstones.
+    /// Checks what the scan cannot see: the superblock, missing records and lost tombstones.
     private mutating func finish() throws(NeedleError) {
         try verifier.repairSuperBlock()
         var (files, deleted) = (0, [NeedleKey: UInt64]())
@@ -175,7 +180,9 @@ struct ScrubPass {
         try verifySuspects()
     }
 
-    /// Hands the newest entries to `body`, unless a compaction intervenes.
+    /// Passes the current index entries to `body` in pages.
+    ///
+    /// Stops if a compaction replaces the file.
     private mutating func forEachPage(
         _ body: (inout ScrubPass, [KeyedEntry]) throws(NeedleError) -> Void
     ) throws(NeedleError) {
@@ -195,7 +202,7 @@ struct ScrubPass {
 }
 
 extension [Range<UInt64>] {
-    /// Whether one of these ranges, which are ascending and disjoint, overlaps another one.
+    /// Returns whether any of these ascending, disjoint ranges overlaps `other`.
     fileprivate func overlaps(_ other: Range<UInt64>) -> Bool {
         var (low, high) = (0, count)
         while low < high {

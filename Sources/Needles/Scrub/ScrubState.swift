@@ -1,17 +1,19 @@
 internal import Model
 internal import Synchronization
 
-/// When a volume was scrubbed, and how far the next pass has come; times are unix seconds.
+/// A volume's scrub history and current progress, with times in Unix seconds.
 struct ScrubState: Equatable {
     /// When the ``Scrubber`` first saw the volume; `nil` until it has.
     var firstSeen: UInt64?
     /// When the last complete pass began: every record has been read or written since.
     var completed: UInt64?
     var progress: ScrubPass.Progress?
-    /// The scrub period, which is not stored; 0 without one.
+    /// The scrub period in seconds, or 0 if there is none.
+    ///
+    /// It is not persisted.
     var period: UInt64 = 0
 
-    /// Since when some record may not have been read.
+    /// The time from which the scrub age is measured.
     var uncheckedSince: UInt64? { completed ?? firstSeen }
 }
 
@@ -27,7 +29,9 @@ extension ScrubState {
         return fields.map { "\($0)" }.joined(separator: " ") + "\n"
     }
 
-    /// Skips lines that it does not understand: their volumes are scrubbed anew.
+    /// Parses the file.
+    ///
+    /// Invalid lines are skipped, so their volumes are scrubbed again.
     static func parse(_ bytes: [UInt8]) -> [VolumeID: ScrubState] {
         var states: [VolumeID: ScrubState] = [:]
         for line in String(decoding: bytes, as: UTF8.self).split(separator: "\n") {
@@ -48,20 +52,19 @@ extension ScrubState {
     }
 }
 
-/// What status and metrics say of a volume's scrub.
+/// A volume's scrub state as reported in status and metrics.
 package struct ScrubStatus: Sendable, Equatable {
     /// When the last complete scrub began, in unix seconds; `nil` before the first.
     package var scrubbedAt: UInt64?
-    /// Seconds since then or, before the first, since the volume came to its directory.
+    /// The seconds since `scrubbedAt` or, before the first scrub, since the volume was first seen.
     package var age: UInt64
-    /// Whether that is longer than the scrub period.
+    /// Whether `age` exceeds the scrub period.
     package var isOverdue: Bool
-    /// Bytes that the pass under way has read; `nil` without one.
+    /// The offset that the current pass has reached, or `nil` if none is in progress.
     package var position: UInt64?
 }
 
 extension Volume {
-    /// When it was last scrubbed.
     package var scrubStatus: ScrubStatus {
         let (state, now) = (scrubState.withLock { $0 }, wallSeconds)
         let age = now - min(state.uncheckedSince ?? now, now)
@@ -71,6 +74,6 @@ extension Volume {
             position: state.progress?.position)
     }
 
-    /// Unix seconds.
+    /// The current time in Unix seconds.
     var wallSeconds: UInt64 { environment.now() / 1_000_000_000 }
 }

@@ -3,22 +3,23 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// Scrubs the volumes of one directory in turn, each within a period, and keeps its progress in a file there.
+/// Schedules scrubs so that every volume of one directory is verified within each period.
 ///
-/// It has no thread: its owner calls ``step(_:)`` again and again, from one thread at a time.
+/// Progress is saved in that directory. The scrubber has no thread: its owner calls ``step(_:)`` in
+/// a loop, from one thread at a time.
 package final class Scrubber: Sendable {
     static let fileName = "scrub.progress"
-    /// Bytes of one step.
+    /// The number of bytes scanned in one step.
     private static let stepBytes: UInt64 = 1 << 20
-    /// Bytes a second below which it never slows down.
+    /// The minimum scrub rate in bytes per second.
     private static let leastRate: UInt64 = 4 << 20
     /// Seconds after which a volume that was never scrubbed is due.
     private static let firstDelay: UInt64 = 600
-    /// Seconds for which saved progress waits for its volume to open.
+    /// How many seconds saved progress is kept for a volume that has not opened.
     private static let openingTime: UInt64 = 3600
 
     private struct State {
-        /// What the file says of volumes that have not opened yet; `nil` until it was read.
+        /// The saved states of volumes that have not opened yet, or `nil` before the file is read.
         var unopened: [VolumeID: ScrubState]?
         var startedAt: UInt64 = 0
         var pass: ScrubPass?
@@ -39,7 +40,9 @@ package final class Scrubber: Sendable {
     private let isStopped = Atomic(false)
     private let counted = Atomic<UInt64>(0)
 
-    /// `periodSeconds` is above 0.
+    /// Creates a scrubber.
+    ///
+    /// `periodSeconds` must be positive.
     package init(periodSeconds: UInt64) { period = periodSeconds }
 
     /// Does a bounded piece of work, and returns how long to wait before the next call.
@@ -63,10 +66,10 @@ package final class Scrubber: Sendable {
         }
     }
 
-    /// Bytes of data files that it has scrubbed.
+    /// The total number of bytes scrubbed.
     package var bytesRead: UInt64 { counted.load(ordering: .relaxed) }
 
-    /// Has the step under way end soon, and later ones do nothing.
+    /// Cancels the current step and prevents further passes.
     package func interrupt() { isStopped.store(true, ordering: .relaxed) }
 
     /// Saves the progress after the last step.
@@ -148,7 +151,7 @@ package final class Scrubber: Sendable {
         "\(volume.paths.directory)/\(fileName)"
     }
 
-    /// Gives volumes that have just opened what the file says of them.
+    /// Restores the saved state of newly opened volumes.
     private func adopt(_ volumes: [Volume], _ state: inout State) {
         guard let first = volumes.first else { return }
         let now = first.wallSeconds
@@ -165,7 +168,7 @@ package final class Scrubber: Sendable {
                     scrub.completed = scrub.completed ?? saved?.completed
                     (scrub.progress, scrub.period) = (saved?.progress, period)
                 }
-                // a clock that was ahead must not put the next pass off
+                // Times saved while the clock was ahead must not postpone the next pass.
                 scrub.firstSeen = min(scrub.firstSeen ?? saved?.firstSeen ?? now, now)
                 if scrub.completed ?? 0 > now + period / 10 { scrub.completed = nil }
             }
@@ -203,7 +206,7 @@ package final class Scrubber: Sendable {
 }
 
 extension VolumeStore {
-    /// The open volumes of one of its directories.
+    /// Returns the open volumes of a directory, sorted by id.
     package func volumes(inDirectory number: Int) -> [Volume] {
         table.volumes(in: number).sorted { $0.id < $1.id }
     }

@@ -2,16 +2,18 @@ internal import Glibc
 internal import Platform
 internal import Synchronization
 
-/// A read-only view of a file that gets its bytes from the disk, and leaves the page cache as it is.
+/// A read-only view of a file that bypasses the page cache, if `O_DIRECT` is supported.
 ///
-/// It has a fixed length: what was cut off reads as zeros, and a sector that the disk cannot read as filler, so both
-/// fail verification like any other damage. Without `O_DIRECT` it reads through the cache.
+/// Its length is fixed. A truncated part reads as zeros and an unreadable sector as filler bytes,
+/// so both fail verification like any other damage.
 final class UncachedFile: DiskFile {
-    /// Bytes of one request to the disk.
+    /// The size of one disk read.
     private static let blockBytes: UInt64 = 256 << 10
-    /// Blocks that are kept, because a scan reads the footer of a record before its data.
+    /// The number of cached blocks.
+    ///
+    /// A scan reads a record's footer before its data.
     private static let keptBlocks = 32
-    /// What `O_DIRECT` needs offsets, lengths and addresses to be multiples of.
+    /// The alignment that `O_DIRECT` requires of offsets, lengths and addresses.
     private static let alignment = 4096
     private static let filler: UInt8 = 0xa5
 
@@ -24,16 +26,16 @@ final class UncachedFile: DiskFile {
     private let source: any DiskFile
     private let end: UInt64
     private let isOver: @Sendable () -> Bool
-    /// Opened with `O_DIRECT`; negative without.
+    /// The `O_DIRECT` descriptor, or -1 if it could not be opened.
     private let descriptor: CInt
     private let state: Mutex<State>
 
-    /// Reads pause as `pacer` says, and fail once `isOver` holds.
+    /// Creates a view whose reads are limited by `pacer`, and fail once `isOver` returns true.
     init(_ source: any DiskFile, end: UInt64, pacer: Pacer, isOver: @escaping @Sendable () -> Bool)
     {
         (self.source, self.end, self.isOver) = (source, end, isOver)
         state = Mutex(State(pacer: pacer))
-        // not by its name, which compaction gives to another file
+        // Reopen by descriptor, because a compaction may have replaced the file at the path.
         let path = source.systemDescriptor.map { "/proc/self/fd/\($0)" }
         descriptor = path.map { unsafe open($0, O_RDONLY | O_CLOEXEC | __O_DIRECT) } ?? -1
     }
@@ -44,7 +46,7 @@ final class UncachedFile: DiskFile {
 
     func length() -> UInt64 { end }
 
-    /// Has the next read go to the disk again.
+    /// Drops the cached blocks, so that the next read goes to the disk.
     func forget() { state.withLock { $0.blocks = [] } }
 
     func read(
@@ -86,7 +88,7 @@ final class UncachedFile: DiskFile {
         return bytes
     }
 
-    /// Exactly `count` bytes; `nil` if the disk cannot read one of them.
+    /// Reads exactly `count` bytes, or returns `nil` on a media error.
     private func fetch(at offset: UInt64, count: Int) throws(DiskError) -> [UInt8]? {
         let unit = UncachedFile.alignment
         let rounded = (count + unit - 1) / unit * unit
@@ -107,7 +109,7 @@ final class UncachedFile: DiskFile {
                 bytes = unsafe Array(UnsafeRawBufferPointer(rebasing: part[..<min(read, count)]))
             }
         } catch {
-            // file systems with checksums of their own have other codes for a bad block
+            // File systems with their own checksums report a bad block with codes other than EIO.
             guard [EIO, EBADMSG, ENODATA, EILSEQ, EUCLEAN].contains(error.code) else { throw error }
             return nil
         }
@@ -125,7 +127,7 @@ final class UncachedFile: DiskFile {
             if count >= 0 { return count }
             if errno == EINTR { continue }
             guard errno == EINVAL else { throw DiskError(call: "pread", path: path, code: errno) }
-            // a disk with larger blocks
+            // The device needs a larger alignment, so fall back to a buffered read.
             break
         }
         return try unsafe source.read(into: buffer, at: offset)
