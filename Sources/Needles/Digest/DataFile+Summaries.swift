@@ -2,7 +2,7 @@ internal import Bytes
 internal import Model
 
 extension DataFile {
-    /// What reading a record for its fingerprint found.
+    /// The result of reading a record to compute its summary.
     struct Reading {
         let summary: RecordSummary
         /// Why the record does not verify.
@@ -20,8 +20,9 @@ extension DataFile {
 
     /// Computes the summary of a live entry from its record.
     ///
-    /// A seal vouches for header, fields and stored checksum, so a sealed record has its true fingerprint even if
-    /// its data is damaged. Without one the data is read: the stored checksum may have the legacy form.
+    /// A seal covers the header, fields and stored checksum, so a sealed record yields the correct
+    /// fingerprint even if its data is damaged. An unsealed record is read in full, because its
+    /// stored checksum may be in the legacy form.
     func summarize(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Reading {
         if entry.size > UInt32(Volume.largeBodyBytes),
             Record.padding(size: entry.size, version: version) >= 4,
@@ -42,7 +43,9 @@ extension DataFile {
         }
     }
 
-    /// The summary that a frame gives, which is right if the frame is intact.
+    /// Computes a summary without reading the data.
+    ///
+    /// The result is correct only if `frame` is intact.
     func summary(of frame: RecordFrame) throws(NeedleError) -> RecordSummary? {
         if frame.isEnvelope || version == 1, let lost = try lostFingerprint(in: frame) {
             return RecordSummary(fingerprint: lost, stamp: frame.appendedAt)
@@ -59,7 +62,7 @@ extension DataFile {
     private func fingerprint(
         _ key: NeedleKey, _ cookie: UInt32, length: UInt64, checksum: UInt32, _ fields: RecordFields
     ) -> UInt64 {
-        // as a copy of the record would be stored
+        // Inherit the volume's TTL, as a copy of the record on another replica would.
         let ttl = fields.ttl.isNone && version >= 2 ? superBlock.ttl : fields.ttl
         return FingerprintInput(
             key: key, cookie: cookie, length: length, checksum: checksum, flags: fields.flags,
@@ -67,7 +70,7 @@ extension DataFile {
         ).fingerprint(text: fields)
     }
 
-    /// Whether a record is what was written.
+    /// The result of verifying a record.
     enum Verdict {
         case intact(StoredNeedle)
         case damaged(Recovery.DamagedFile)
@@ -88,7 +91,7 @@ extension DataFile {
                 cookie: try originalCookie(key, entry), offset: entry.offset, found: reason))
     }
 
-    /// The cookie of a damaged record, with a changed byte of its header corrected by the seal.
+    /// Returns the cookie of a damaged record, using the seal to correct a single corrupt byte.
     private func originalCookie(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError)
         -> UInt32?
     {

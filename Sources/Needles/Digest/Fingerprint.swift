@@ -18,7 +18,7 @@ struct Mixer {
 
     /// Adds the length, then each group of up to eight bytes as a big-endian number.
     ///
-    /// Absent is the same as empty.
+    /// `nil` hashes like an empty collection.
     mutating func add(text bytes: (some Collection<UInt8>)?) {
         add(UInt64(bytes?.count ?? 0))
         guard let bytes else { return }
@@ -33,7 +33,9 @@ struct Mixer {
     }
 }
 
-/// The parts of a file that its fingerprint covers, except the text fields.
+/// The inputs of a file's fingerprint, except for the text fields.
+///
+/// A fingerprint is a 64-bit hash of content and metadata by which replicas compare a file.
 struct FingerprintInput {
     var key: NeedleKey
     var cookie: UInt32
@@ -41,14 +43,17 @@ struct FingerprintInput {
     var checksum: UInt32
     var flags = Record.Flags()
     var ttl = TimeToLive.none
-    /// Counts only with a TTL: storing the same bytes again renews that, which a replica must not miss.
+    /// Hashed only if there is a TTL.
+    ///
+    /// Storing the same bytes again renews the TTL, and a replica that missed the renewal must
+    /// differ.
     var lastModified: UInt64?
 
     /// The fingerprint of a file without name, content type and pairs.
     var bareFingerprint: UInt64 { fingerprint(name: [UInt8]?.none, mime: nil, pairs: nil) }
 
     func fingerprint<Text: Collection<UInt8>>(name: Text?, mime: Text?, pairs: Text?) -> UInt64 {
-        // an empty file is stored without fields
+        // An empty file is stored without fields.
         let isEmpty = length == 0
         let kind = flags.intersection([.compressed, .chunkManifest]).rawValue
         var mixer = Mixer()
@@ -56,7 +61,7 @@ struct FingerprintInput {
         mixer.add(UInt64(cookie) << 32 | UInt64(isEmpty ? 0 : checksum))
         mixer.add(length << 8 | UInt64(isEmpty ? 0 : kind))
         mixer.add(isEmpty ? 0 : ttl.seconds)
-        // a record has five bytes for it
+        // A record stores only five bytes of the last-modified time.
         mixer.add(isEmpty || ttl.isNone ? 0 : (lastModified ?? 0) & (1 << 40 - 1))
         mixer.add(text: isEmpty ? nil : name)
         mixer.add(text: isEmpty ? nil : mime)
@@ -66,10 +71,11 @@ struct FingerprintInput {
 }
 
 extension Volume {
-    /// The fingerprint that a file has once it is stored; `checksum` is the CRC-32C of its body.
+    /// Returns the fingerprint that `content` will have once stored.
     ///
-    /// A file without a TTL takes `volumeTTL`, and format version 1 keeps nothing but the body. Of a file with a
-    /// TTL the last-modified time counts; one that has none takes `second`, the time of storing.
+    /// `checksum` is the CRC-32C of the body. The TTL defaults to `volumeTTL`, and the
+    /// last-modified time to `second`, the time of the write. Format version 1 stores no fields, so
+    /// they are ignored.
     package static func fingerprint(
         key: NeedleKey, cookie: UInt32, content: NeedleContent, checksum: UInt32,
         volumeTTL: TimeToLive = .none, version: UInt8 = 3, second: UInt64 = 0

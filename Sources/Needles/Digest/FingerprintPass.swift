@@ -6,11 +6,12 @@ internal import Synchronization
 extension Volume {
     /// Gives every entry a fingerprint, so that ``digest`` is ready; from then on every change maintains it.
     ///
-    /// Blocks, at the pace of maintenance, while everything else goes on. An interrupted pass resumes without reading
-    /// records again. If the index cannot be written, the fingerprints last until the volume is closed.
+    /// Blocks and is limited to the maintenance rate, while the volume stays in service. An
+    /// interrupted pass resumes without rereading records. If the index cannot be written, the
+    /// fingerprints are kept in memory until the volume is closed.
     package func prepareFingerprints() throws(NeedleError) {
         guard digest == nil else { return }
-        // between batches, so that every later record comes with its fingerprint
+        // Start between two commit batches, so that every later record gets a fingerprint.
         try exclusively { () throws(NeedleError) in
             self.state.withLock { $0.tally = $0.tally ?? DigestTally() }
         }
@@ -31,14 +32,14 @@ extension Volume {
 
 /// Computes the missing summaries of a volume page by page, and adds each page to its ``DigestTally``.
 private struct FingerprintPass {
-    /// Entries that are stored in one transaction, and summed up while writes wait.
+    /// The number of entries stored in one transaction and added to the digest in one write pause.
     private static let pageSize = 4096
-    /// Rounds without progress after which the index is taken to be damaged.
+    /// The number of rounds without progress after which the index is considered corrupt.
     private static let maximumStalls = 16
 
     private let volume: Volume
     private var pacer: Pacer
-    /// The generation whose tombstones were looked for.
+    /// The generation whose data file has already been scanned for tombstones.
     private var searched: Volume.Generation?
 
     init(_ volume: Volume) {
@@ -72,7 +73,9 @@ private struct FingerprintPass {
         }
     }
 
-    /// On the commit thread.
+    /// Adds the next page of entries to the tally.
+    ///
+    /// Runs on the commit thread.
     private static func countPage(of volume: Volume) throws(NeedleError) {
         guard let before = volume.state.withLock({ $0.tally }), let first = before.next else {
             return
@@ -92,7 +95,7 @@ private struct FingerprintPass {
         var entry = entry
         let data = generation.data
         guard !entry.isDeleted else {
-            // its tombstone was not found: all that is known is that it came after the file
+            // The tombstone was not found, so date the delete just after the write.
             let written = try data.frame(at: entry.offset)?.appendedAt ?? 0
             entry.summary = .tombstone(
                 at: (1..<Counts.latestTime).contains(written) ? written + 1 : 0)
@@ -105,7 +108,7 @@ private struct FingerprintPass {
         return entry
     }
 
-    /// Walks the record headers for the times of deletes: the index names the deleted record, not its tombstone.
+    /// Scans the record headers for delete times, because the index does not point to tombstones.
     private mutating func stampTombstones(in generation: Volume.Generation) throws(NeedleError) {
         let data = generation.data
         guard data.version == 3,
@@ -135,7 +138,7 @@ private struct FingerprintPass {
         _ summarized: [KeyedEntry], in generation: Volume.Generation
     ) throws(NeedleError) {
         guard !summarized.isEmpty else { return }
-        // no checkpoint may move entries from memory into the index meanwhile
+        // The lock keeps a checkpoint from moving entries from memory into the index.
         let result = volume.maintenance.withLock { _ in
             Result { () throws(NeedleError) in try storeLocked(summarized, in: generation) }
         }
@@ -161,7 +164,7 @@ private struct FingerprintPass {
         }
         guard !indexed.isEmpty else { return }
         let index = generation.index
-        // the last bytes of a full disk are for deletes and compaction
+        // On a nearly full disk, leave the remaining space for deletes and compaction.
         if !index.hasUnsavedSummaries, volume.environment.space.reason == nil {
             do throws(NeedleError) {
                 return try index.storeSummaries(indexed)
@@ -195,7 +198,8 @@ extension RecordScanner {
         return nil
     }
 
-    /// Whether the fields at an offset end where the size field says: a damaged size would skip records.
+    /// Returns whether the fields end where the size field says, as a corrupt size would skip
+    /// records.
     private mutating func fieldsFit(
         _ fields: UInt64, _ header: RecordHeader
     ) throws(NeedleError) -> Bool {

@@ -1,11 +1,10 @@
 package import Model
 
-/// What a volume holds under one key, in a form that replicas can compare.
+/// The state of one key in a volume, in a form that replicas can compare.
 package struct KeyState: Sendable, Hashable {
-    /// The fingerprint of a live key whose record was too damaged to tell when it was first fingerprinted.
+    /// The sentinel for a live record that was too damaged to be fingerprinted.
     package static let unknownFingerprint = UInt64.max
 
-    /// The key.
     package var key: NeedleKey
     /// The fingerprint of the file; 0 for a deleted key.
     package var fingerprint: UInt64
@@ -14,7 +13,6 @@ package struct KeyState: Sendable, Hashable {
     /// Whether the newest record is a tombstone.
     package var isDeleted: Bool
 
-    /// A state with these values.
     package init(key: NeedleKey, fingerprint: UInt64, stamp: UInt64, isDeleted: Bool) {
         self.key = key
         self.fingerprint = fingerprint
@@ -22,7 +20,7 @@ package struct KeyState: Sendable, Hashable {
         self.isDeleted = isDeleted
     }
 
-    /// What the key adds to the digest of its volume.
+    /// The key's contribution to the volume's digest.
     package var digestTerm: UInt64 {
         guard !isDeleted else { return 0 }
         guard fingerprint == KeyState.unknownFingerprint else { return fingerprint }
@@ -52,12 +50,12 @@ struct RecordSummary: Equatable {
     }
 }
 
-/// The wrapping sum of the fingerprints of some live files, and their number.
+/// The wrapping sum of the fingerprints of live files, and their count.
 struct Digest: Equatable {
     var sum: UInt64 = 0
     var files: UInt64 = 0
 
-    /// The digest after an entry was added or replaced; `nil` if one of them has no summary.
+    /// Returns the digest with `old` replaced by `new`, or `nil` if a required summary is missing.
     func replacing(_ key: NeedleKey, _ old: IndexEntry?, with new: IndexEntry) -> Digest? {
         guard let added = KeyState(key, new) else { return nil }
         var next = Digest(sum: sum &+ added.digestTerm, files: files &+ (new.isDeleted ? 0 : 1))
@@ -69,7 +67,7 @@ struct Digest: Equatable {
     }
 }
 
-/// The digest of a volume as far as it has been summed up, in key order.
+/// A volume's digest while it is accumulated in key order.
 ///
 /// Only the commit thread advances or updates it. Any thread may reset it.
 struct DigestTally: Equatable {
@@ -96,7 +94,7 @@ struct DigestTally: Equatable {
 
     /// Accounts for a change.
     ///
-    /// Starts over if the old fingerprint is unreadable: no digest is better than a wrong one.
+    /// Resets the tally if a fingerprint is missing, because the digest must be correct or absent.
     mutating func replace(_ key: NeedleKey, _ old: IndexEntry?, with new: IndexEntry) {
         guard includes(key) else { return }
         if let next = digest.replacing(key, old, with: new) {
@@ -106,7 +104,7 @@ struct DigestTally: Equatable {
         }
     }
 
-    /// Includes the entries that follow, up to the first without a summary.
+    /// Adds the next entries in key order, and stops at the first without a summary.
     mutating func advance(over entries: [KeyedEntry], areLast: Bool) {
         for (key, entry) in entries {
             guard let next = digest.replacing(key, nil, with: entry) else { return }
