@@ -1,14 +1,14 @@
 public import Bytes
 internal import Platform
 
-/// A range of an open data file; keeps the file open, also after compaction replaced it.
+/// The data of a large needle, as a range of an open data file.
 ///
-/// What is read through it is verified.
+/// It keeps the file open, even after a compaction has replaced it. All reads are verified.
 public struct FileBody: Sendable {
     private let body: VerifiedBody
     /// Where the body begins in the file.
     public let offset: UInt64
-    /// Bytes in the body.
+    /// The length of the body in bytes.
     public let length: UInt64
 
     init(_ body: VerifiedBody) {
@@ -17,21 +17,20 @@ public struct FileBody: Sendable {
         length = UInt64(body.range.count)
     }
 
-    /// The open file as the system knows it, and who keeps it open, for sending parts of it without a
-    /// copy; `nil` when there is none.
+    /// The file descriptor for zero-copy sends and the object that keeps it open, if available.
     ///
-    /// Bytes that are taken from it directly are not verified.
+    /// Bytes read directly from the descriptor are not verified.
     public var source: (descriptor: CInt, owner: AnyObject)? {
         body.file.systemDescriptor.map { ($0, body.file) }
     }
 
-    /// Whether memory holds part of the body; `false` also when nobody knows.
+    /// Returns whether a part of the body is known to be in the page cache.
     public func isCached(at start: UInt64, count: Int) -> Bool {
         body.file.isCached(at: offset + start, length: UInt64(count))
     }
 
-    /// Whether part of the body may be sent from ``source`` now: it was verified a moment ago and has stayed
-    /// in memory.
+    /// Returns whether a part may be sent from ``source``: it was just verified and is still
+    /// cached.
     package func isVerified(at start: UInt64, count: Int) -> Bool {
         count == 0 || body.isFresh(part(start, count))
     }
@@ -43,9 +42,9 @@ public struct FileBody: Sendable {
         try body.verify(part(start, count))
     }
 
-    /// Reads part of the body; `start` counts from its begin.
+    /// Reads up to `count` bytes at offset `start` within the body.
     ///
-    /// Fewer bytes at its end. Blocks.
+    /// Blocks.
     public func read(at start: UInt64, count: Int) throws(NeedleError) -> ByteBuffer {
         var buffer = ByteBuffer()
         guard start < length, count > 0 else { return buffer }
@@ -53,9 +52,9 @@ public struct FileBody: Sendable {
         return buffer
     }
 
-    /// Reads `count` bytes behind what `buffer` has, if memory holds all of them.
+    /// Appends `count` bytes to `buffer` if all of them are in the page cache.
     ///
-    /// `false`, and nothing read, when that would wait for the disk or runs past the end.
+    /// Returns `false` and appends nothing if the read would block or pass the end of the body.
     public func readCached(
         into buffer: inout ByteBuffer, at start: UInt64, count: Int
     ) throws(NeedleError) -> Bool {

@@ -1,13 +1,13 @@
 package import Bytes
 internal import CGzip
 
-/// Why gzip data cannot be unpacked.
+/// An error while decompressing gzip data.
 package enum InflateError: Error, Equatable, CustomStringConvertible {
-    /// zlib refused the bytes; its code, and where in the stored data it stood.
+    /// The data is corrupt; includes zlib's error code and the offset in the compressed data.
     case broken(code: CInt, at: UInt64)
     /// The data ends inside a gzip member.
     case truncated(at: UInt64)
-    /// It unpacks to more than a server should work through for one request.
+    /// The decompressed size exceeds the limit for one request.
     case tooLarge(limit: UInt64)
     /// zlib could not allocate its state.
     case noMemory
@@ -29,7 +29,6 @@ package enum InflateError: Error, Equatable, CustomStringConvertible {
 }
 
 extension StoredNeedle.Body {
-    /// Bytes in the body.
     package var length: UInt64 {
         switch self {
         case .bytes(let buffer): UInt64(buffer.readableBytes)
@@ -37,7 +36,7 @@ extension StoredNeedle.Body {
         }
     }
 
-    /// Part of the body, cut at its end.
+    /// Reads up to `count` bytes at `offset`.
     ///
     /// Blocks when the body is in the file.
     package func read(at offset: UInt64, count: Int) throws(NeedleError) -> ByteBuffer {
@@ -52,25 +51,25 @@ extension StoredNeedle.Body {
     }
 }
 
-/// Unpacks gzip data piece by piece: memory does not grow with the data.
+/// A streaming gzip decompressor that uses constant memory.
 ///
 /// Used by one thread at a time.
 @safe package final class Inflater {
-    /// Stored bytes read at a time.
+    /// The number of compressed bytes read at a time.
     package static let inputBytes = 64 << 10
 
-    /// `nil`: the data is handed in with `feed`.
+    /// The compressed data, or `nil` if the caller supplies it with `feed`.
     private let source: StoredNeedle.Body?
     private let stream: OpaquePointer
     private var input = ByteBuffer()
-    /// How much of the source was taken as input.
+    /// The number of compressed bytes loaded so far.
     private var taken: UInt64 = 0
     private var isBetweenMembers = false
     private var isAtEnd = false
-    /// Bytes unpacked so far.
+    /// The number of bytes decompressed so far.
     package private(set) var position: UInt64 = 0
 
-    /// Starts at the front of stored bytes, or of those that `feed` will bring.
+    /// Starts to decompress `source` or, if it is `nil`, the data passed to `feed`.
     package init(_ source: StoredNeedle.Body?) throws(InflateError) {
         self.source = source
         guard let stream = unsafe weed_gzip_make(1) else { throw .noMemory }
@@ -79,14 +78,14 @@ extension StoredNeedle.Body {
 
     deinit { unsafe weed_gzip_free(stream) }
 
-    /// Whether data looks like gzip.
-    ///
-    /// Flagged data that does not was never compressed.
+    /// Returns whether `bytes` start with the gzip magic number.
     package static func isGzip(_ bytes: Span<UInt8>) -> Bool {
         bytes.count >= 2 && bytes[0] == 0x1f && bytes[1] == 0x8b
     }
 
-    /// Hands in the next piece of data, once the one before it is used up.
+    /// Supplies more input.
+    ///
+    /// The previous piece must have been consumed.
     package func feed(_ piece: ByteBuffer) {
         input = piece
         taken += UInt64(piece.readableBytes)
@@ -95,14 +94,12 @@ extension StoredNeedle.Body {
     /// Whether the data so far ends exactly where a gzip member ends.
     package var isComplete: Bool { isBetweenMembers && input.readableBytes == 0 }
 
-    /// Whether what follows a member is no gzip.
+    /// Whether input remains unconsumed, as happens if a member is followed by non-gzip data.
     package var isStuck: Bool { input.readableBytes > 0 }
 
-    /// The next bytes, at most `limit`; fewer only at the end, none behind it.
+    /// Returns up to `limit` decompressed bytes.
     ///
-    /// Of data that is handed in, what there is so far.
-    ///
-    /// May block.
+    /// Returns fewer only at the end of the data, or of the input fed so far. May block.
     package func next(limit: Int) throws -> ByteBuffer {
         var output = ByteBuffer(capacity: min(limit, 64 << 10))
         while output.readableBytes < limit, !isAtEnd {
@@ -125,9 +122,9 @@ extension StoredNeedle.Body {
         taken += UInt64(input.readableBytes)
     }
 
-    /// Gzip files may be joined end to end.
+    /// Starts the next member of a concatenated gzip stream.
     ///
-    /// Whatever else follows a member is no data and ignored.
+    /// Returns `false` if other trailing bytes follow, which are ignored.
     private func startMember() throws(InflateError) -> Bool {
         guard input.getInteger(at: input.readerIndex, as: UInt8.self) == 0x1f else { return false }
         let code = unsafe weed_gzip_reset(stream)
@@ -136,7 +133,7 @@ extension StoredNeedle.Body {
         return true
     }
 
-    /// Where in the stored data zlib stands.
+    /// The current offset in the compressed data.
     private var offset: UInt64 { taken - UInt64(input.readableBytes) }
 
     private func step(into output: inout ByteBuffer, limit: Int) throws(InflateError) {
@@ -157,7 +154,7 @@ extension StoredNeedle.Body {
         switch code {
         case CInt(WEED_GZIP_OK): return
         case CInt(WEED_GZIP_END): isBetweenMembers = true
-        // No progress for want of input is no fault: the next round brings more.
+        // Running out of input is not an error: the next iteration supplies more.
         case CInt(WEED_GZIP_STALLED) where input.readableBytes == 0 && available > 0: return
         default: throw .broken(code: code, at: offset)
         }
@@ -176,21 +173,21 @@ extension StoredNeedle {
 }
 
 extension Inflater {
-    /// What unpacking stored bytes yields.
+    /// The result of decompressing a whole body.
     package enum Whole {
-        /// Everything, in memory.
+        /// The decompressed bytes.
         case bytes(ByteBuffer)
-        /// More than fits; how much.
+        /// Only the decompressed length, because it exceeds the limit.
         case length(UInt64)
     }
 
-    /// Bytes that are unpacked for one request, so that a few stored ones cannot keep a thread for
+    /// The maximum decompressed size per request, so that a gzip bomb cannot occupy a thread for
     /// hours.
     package static let maxBytes: UInt64 = 8 << 30
 
-    /// Unpacks everything once: what is at most `limit` is kept, beyond that only counted.
+    /// Decompresses the whole body, and returns its bytes if they fit `limit`, or else its length.
     ///
-    /// So the length is known, and the data known to be sound, before an answer begins. Blocks.
+    /// This validates the data and finds its length before a response begins. Blocks.
     package static func measure(_ source: StoredNeedle.Body, keep limit: Int) throws -> Whole {
         let inflater = try Inflater(source)
         let front = try inflater.next(limit: limit + 1)

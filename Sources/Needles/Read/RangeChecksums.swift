@@ -1,20 +1,19 @@
 internal import Bytes
 internal import Platform
 
-/// CRC-32C of any range of a file, at the cost of reading a few kilobytes, however long the range.
+/// Computes the CRC-32C of any range of a file from cached checksums of its prefixes.
 ///
-/// Behind damage every multiple of 8 may begin a record, and content can be made that looks like
-/// one of megabytes at each of them: reading all of those would take days. The checksum of a range
-/// follows from those of two prefixes, as in zlib's `crc32_combine`: a checksum is the remainder of
-/// a polynomial, and a prefix is the shorter one shifted by the length of the range, plus the
-/// range.
+/// After damage, a scan must test every multiple of 8 as a record start. Crafted content can look
+/// like a huge record at each of them, and reading them all would take days. CRCs are linear, so a
+/// range's checksum can be derived from two prefix checksums, as in zlib's `crc32_combine`. Each
+/// query then reads only a few kilobytes.
 struct RangeChecksums {
-    /// Bytes between prefixes that are remembered; four bytes each.
+    /// The distance in bytes between cached prefix checksums.
     static let block = 4096
     private static let polynomial: UInt32 = 0x82f6_3b78
-    /// x to the power of 8, 16, 32, …: shifts by 1, 2, 4, … bytes.
+    /// The polynomials x^8, x^16, x^32, …, which shift a remainder by 1, 2, 4, … bytes.
     private static let shifts: [UInt32] = {
-        // bit 31 is x to the power of 0, so this is 1, then x
+        // Bit 31 represents x^0, so this is x^1. Squaring three times gives x^8.
         var power: UInt32 = 1 << 30
         for _ in 0..<3 { power = multiply(power, power) }
         var shifts: [UInt32] = []
@@ -27,7 +26,7 @@ struct RangeChecksums {
 
     private let file: any DiskFile
     private let base: UInt64
-    /// Remainders of the bytes from `base` to the begin of every block.
+    /// The CRC remainders of the bytes from `base` to the start of each block.
     private var prefixes: [UInt32] = [0]
 
     /// Checksums of ranges that begin at `base` or later.
@@ -41,7 +40,7 @@ struct RangeChecksums {
         guard start >= base, let before = try prefix(to: start),
             let after = try prefix(to: start + length)
         else { return nil }
-        // a checksum begins with all bits set and ends inverted
+        // CRC-32C starts with all bits set and inverts the result.
         return ~(after ^ RangeChecksums.shift(before ^ .max, by: length))
     }
 
@@ -66,7 +65,7 @@ struct RangeChecksums {
         return bytes.readableBytes == rest ? RangeChecksums.extend(prefixes[wanted], bytes) : nil
     }
 
-    /// The remainder after more bytes.
+    /// Returns the remainder after appending `bytes`.
     private static func extend(_ remainder: UInt32, _ bytes: ByteBuffer) -> UInt32 {
         ~CRC32C.checksum(bytes.readableBytesSpan, continuing: ~remainder)
     }

@@ -3,12 +3,12 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// The data of a large needle, with checksums by which any part of it is verified without reading the rest.
+/// The block checksums of a large needle, for verifying a part without reading all the data.
 ///
-/// The record's checksum covers all of the data; those of the blocks are taken while that one is computed.
-/// Ranges count from the begin of the data.
+/// They are computed while the record's checksum is first verified. Parts are given as ranges
+/// relative to the start of the data.
 final class VerifiedBody: Sendable {
-    /// Bytes of a block.
+    /// The block size in bytes.
     static let block: UInt64 = 32 << 10
 
     let file: any DiskFile
@@ -18,17 +18,18 @@ final class VerifiedBody: Sendable {
     private let volume: VolumeID
     private let id: NeedleKey
     private let record: UInt64
-    /// CRC-32C of the data up to the begin of each block, and to its end.
+    /// The running CRC-32C at the start of each block and at the end of the data.
     private let prefixes: [UInt32]
-    /// When each block was last read and found right, by ``WriteWatch/beginVerifying()``; 0 for not at all.
+    /// Each block's last verification time from ``WriteWatch/beginVerifying()``, or 0 if
+    /// invalidated.
     private let times: Mutex<[UInt64]>
     private let hasFailed = Atomic(false)
-    /// Told what was found when a part does not verify.
+    /// Called with a description when a part fails verification.
     private let onDamage: @Sendable (String) -> Void
 
-    /// Reads all of the data.
+    /// Reads all the data and computes its checksums.
     ///
-    /// Nothing is known about it before ``compare(_:)`` has succeeded.
+    /// They must not be trusted until ``compare(_:)`` has succeeded.
     init(
         reading range: Range<UInt64>, of data: DataFile, id: NeedleKey, record: UInt64,
         onDamage: @escaping @Sendable (String) -> Void
@@ -71,7 +72,9 @@ final class VerifiedBody: Sendable {
     /// CRC-32C of all of the data.
     var checksum: UInt32 { prefixes[blocks] }
 
-    /// Whether a part of it did not verify; the next read of the needle starts anew.
+    /// Whether any part has failed verification.
+    ///
+    /// The next read then verifies the whole needle.
     var isDamaged: Bool { hasFailed.load(ordering: .relaxed) }
 
     func distrust() { hasFailed.store(true, ordering: .relaxed) }
@@ -93,7 +96,7 @@ final class VerifiedBody: Sendable {
         if file.isCached(at: range.lowerBound + part.lowerBound, length: UInt64(part.count)) {
             return true
         }
-        // whoever reads these pages next brings them back unverified
+        // The pages were evicted, and any other read may reload them unverified.
         note(0, blocks)
         return false
     }
@@ -109,8 +112,9 @@ final class VerifiedBody: Sendable {
         }
     }
 
-    /// Replaces what `buffer` holds with a part, verified; `false` when that would wait for the disk and
-    /// may not.
+    /// Reads and verifies a part, replacing the contents of `buffer`.
+    ///
+    /// Returns `false` if `mayBlock` is false and the part is not cached.
     func read(
         _ part: Range<UInt64>, into buffer: inout ByteBuffer, mayBlock: Bool
     ) throws(NeedleError) -> Bool {
