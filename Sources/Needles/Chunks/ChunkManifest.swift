@@ -1,58 +1,54 @@
 package import Bytes
 package import Model
 
-/// A large file stored as chunks: which files they are and where each begins.
+/// The list of chunks that make up a large file, each stored as a file of its own.
 ///
 /// `{"name":"big.bin","mime":"x/y","size":20,"chunks":[{"fid":"42,70…","offset":0,"size":11}]}`
 package struct ChunkManifest: Sendable, Equatable {
-    /// One chunk.
+    /// A file that holds `size` bytes of the large file, starting at `offset`.
     package struct Chunk: Sendable, Equatable {
-        /// Which file it is.
         package let fileID: FileID
-        /// Where it begins.
         package let offset: UInt64
-        /// Its bytes.
         package let size: UInt64
-        /// Where it ends.
         package var end: UInt64 { offset + size }
     }
 
-    /// The name of the whole; may be empty.
+    /// The name of the assembled file; may be empty.
     package let name: String
-    /// The type of the whole; may be empty.
+    /// The content type of the assembled file; may be empty.
     package let mime: String
-    /// Non-empty chunks by offset; none overlaps the next.
+    /// The non-empty chunks, sorted by offset and without overlaps.
     ///
-    /// What lies between two reads as zeros.
+    /// Holes read as zeros.
     package let chunks: [Chunk]
-    /// Bytes of the whole: where the last chunk ends.
+    /// The length of the assembled file, which is the end of the last chunk.
     package let length: UInt64
 
-    /// Chunks in one manifest.
+    /// The maximum number of chunks.
     static let maxChunks = 1_000_000
-    /// Bytes of one manifest, unpacked.
+    /// The maximum size of a decompressed manifest.
     static let maxBytes = 64 << 20
-    /// Bytes of a whole file: 64 TiB.
+    /// The maximum length of an assembled file: 64 TiB.
     static let maxLength: UInt64 = 1 << 46
 
-    /// The manifest that a file holds; `nil` if its bytes are none.
+    /// Reads the manifest stored in `needle`, or returns `nil` if the data is not a manifest.
     ///
     /// Blocks.
     package static func read(_ needle: StoredNeedle, id: FileID) throws -> ChunkManifest? {
         try ManifestJSON.withBytes(of: needle) { try parse($0, of: id) }
     }
 
-    /// Reads a manifest.
+    /// Parses and validates a manifest.
     ///
-    /// - Returns: `nil` if the bytes are no manifest at all; they are then served as they are.
-    /// - Throws: `ChunkManifestError` if they are one that cannot be followed.
+    /// - Returns: `nil` if the bytes are not a manifest. They are then served as an ordinary file.
+    /// - Throws: `ChunkManifestError` if the manifest is invalid.
     package static func parse(_ json: ByteBuffer, of id: FileID) throws(ChunkManifestError)
         -> ChunkManifest?
     {
         guard json.readableBytes <= maxBytes else { throw .tooLarge(bytes: json.readableBytes) }
         var chunks: [Chunk] = []
         var count = 0
-        // kept until the end: bytes that turn out to be no manifest are no error
+        // Defer the error, because the bytes may yet turn out not to be a manifest at all.
         var problem: ChunkManifestError?
         let fields: ManifestJSON
         do {
@@ -94,7 +90,8 @@ package struct ChunkManifest: Sendable, Equatable {
         return Chunk(fileID: id, offset: offset, size: size)
     }
 
-    /// The index of the first chunk that ends behind an offset; the number of chunks if none does.
+    /// Returns the index of the first chunk that ends after `offset`, or `chunks.count` if none
+    /// does.
     package func index(endingBehind offset: UInt64) -> Int {
         var low = 0
         var high = chunks.count
@@ -106,7 +103,7 @@ package struct ChunkManifest: Sendable, Equatable {
     }
 }
 
-/// Why a manifest cannot be followed.
+/// The reason why a manifest is invalid.
 package enum ChunkManifestError: Error, Equatable, CustomStringConvertible {
     case tooLarge(bytes: Int)
     case tooMany
@@ -115,7 +112,7 @@ package enum ChunkManifestError: Error, Equatable, CustomStringConvertible {
     case overlap(FileID, FileID)
     case cycle(FileID)
 
-    /// What is wrong with the manifest; part of the answer.
+    /// The message for the error response.
     package var description: String {
         switch self {
         case .tooLarge(let bytes):

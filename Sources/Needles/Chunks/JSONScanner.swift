@@ -3,15 +3,15 @@ internal import FoundationEssentials
 
 /// Reads JSON value by value, in constant memory.
 ///
-/// `JSONDecoder` indexes a whole document before its caller can apply a limit, which takes many times
-/// the size of the document. Here it only decodes single strings and numbers that are not plain.
+/// `JSONDecoder` indexes a whole document before its caller can apply a limit, which takes many
+/// times the document's size. It is used here only for escaped strings and unusual number formats.
 struct JSONScanner {
     /// The bytes are not JSON, or a value has another type than the caller expects.
     struct Invalid: Error {}
 
-    /// Arrays and objects within each other.
+    /// The maximum nesting depth of arrays and objects.
     static let depthLimit = 512
-    /// Bytes of a number that is decoded.
+    /// The maximum length of a decoded number in bytes.
     private static let numberLimit = 100
 
     private let bytes: ByteBuffer
@@ -23,7 +23,9 @@ struct JSONScanner {
         if bytes.readableBytesView.starts(with: [0xEF, 0xBB, 0xBF]) { position += 3 }
     }
 
-    /// Calls `member`, which reads or skips the value, with each name of an object or of `null`.
+    /// Calls `member` with each name of an object; it must consume the value.
+    ///
+    /// `null` counts as empty.
     mutating func object(_ member: (String, inout JSONScanner) throws -> Void) throws {
         if take(word: "null") { return }
         try expect("{")
@@ -36,7 +38,9 @@ struct JSONScanner {
         try expect("}")
     }
 
-    /// Calls `element`, which reads or skips it, for each element of an array or of `null`.
+    /// Calls `element` to consume each element of an array.
+    ///
+    /// `null` counts as empty.
     mutating func array(_ element: (inout JSONScanner) throws -> Void) throws {
         if take(word: "null") { return }
         try expect("[")
@@ -45,10 +49,10 @@ struct JSONScanner {
         try expect("]")
     }
 
-    /// A string; `null` is empty.
+    /// Reads a string, or `null` as an empty string.
     mutating func string() throws -> String { take(word: "null") ? "" : try decode(stringRange()) }
 
-    /// A whole number; `null` is 0.
+    /// Reads an integer, or `null` as 0.
     mutating func integer() throws -> Int64 {
         if take(word: "null") { return 0 }
         let range = try numberRange()
@@ -58,7 +62,7 @@ struct JSONScanner {
 
     /// Skips a value of any type.
     mutating func skip() throws {
-        // no recursion: the depth is the input's choice
+        // Avoid recursion, because untrusted input controls the depth.
         var closers: [Unicode.Scalar] = []
         repeat {
             if closers.last == "}" {
@@ -94,7 +98,7 @@ struct JSONScanner {
         } ?? []
     }
 
-    /// The next byte that is no white space, without taking it.
+    /// Skips white space and returns the next byte without consuming it.
     private mutating func next() -> UInt8? {
         while let byte = byte(at: position) {
             guard byte == 0x20 || byte == 0x0a || byte == 0x0d || byte == 0x09 else { return byte }
@@ -121,7 +125,7 @@ struct JSONScanner {
         guard take(sign) else { throw Invalid() }
     }
 
-    /// Takes a string; the range includes its quotes.
+    /// Consumes a string and returns its range, including the quotes.
     private mutating func stringRange() throws -> Range<Int> {
         try expect("\"")
         let start = position - 1

@@ -12,17 +12,18 @@ struct ManifestJSON {
 
     private(set) var name = ""
     private(set) var mime = ""
-    /// 0 unless it is a whole number.
+    /// The declared size, or 0 if it is not an integer.
     private(set) var size: Int64 = 0
 
-    /// Bytes of a manifest that any number of threads may hold at once.
+    /// The maximum size of a manifest that is loaded without taking the lock.
     private static let smallBytes = 4 << 20
-    /// Larger manifests take turns: a few kilobytes of gzip expand to the largest.
+    /// Serializes larger manifests to bound memory, as a small gzip upload can expand to the
+    /// maximum.
     private static let turn = Mutex(())
 
     /// Reads a manifest and passes each chunk to `visit`, which may stop the reading by throwing.
     ///
-    /// - Throws: ``JSONScanner/Invalid`` if the bytes are no manifest.
+    /// - Throws: ``JSONScanner/Invalid`` if the bytes are not a manifest.
     init(_ json: ByteBuffer, visit: (Chunk) throws -> Void) throws {
         var scanner = JSONScanner(json)
         try scanner.object { field, scanner in

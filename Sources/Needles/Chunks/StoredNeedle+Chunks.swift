@@ -2,22 +2,23 @@ internal import Bytes
 package import Model
 
 extension StoredNeedle {
-    /// The chunks that go when this file is deleted; none unless it is a chunk manifest.
+    /// Returns the chunks to delete with this file, or an empty array if it is not a manifest.
     ///
     /// Blocks.
     package func chunks() throws -> [FileID] {
         isChunkManifest ? try listedChunks()?.chunks ?? [] : []
     }
 
-    /// Reads this file as a manifest; `nil` for bytes that no reader can follow as one.
+    /// Returns the size and chunks that this manifest lists, or `nil` if it cannot be parsed.
     ///
-    /// Any upload can carry `cm=true`, and must stay deletable. Blocks.
+    /// Invalid data is not an error, because any upload can set `cm=true` and must stay deletable.
+    /// Blocks.
     package func listedChunks() throws -> (size: UInt64, chunks: [FileID])? {
         do {
             return try ManifestJSON.withBytes(of: self) { json in
                 var ids: [FileID] = []
                 let fields = try ManifestJSON(json) { chunk in
-                    // Text that is no file id names nothing that could be deleted.
+                    // Skip invalid file ids, for which there is nothing to delete.
                     if let id = try? FileID(chunk.fid) { ids.append(id) }
                 }
                 return (UInt64(clamping: fields.size), ids)
