@@ -2,15 +2,15 @@ internal import Glibc
 public import Model
 internal import Platform
 
-/// Faults of the storage engine.
+/// An error of the storage engine.
 ///
-/// The description names volume, place, expected, found, and what to do.
+/// The description states where it occurred, what was expected and found, and what to do.
 public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// The volume takes no writes.
+    /// The volume does not accept writes.
     case readOnly(VolumeID, reason: String)
     /// The key exists with another cookie.
     case cookieMismatch(VolumeID, NeedleKey, UInt32)
-    /// The needle is not as a ``NeedleCondition`` wants it.
+    /// A ``NeedleCondition`` rejected the change.
     case conditionFailed(VolumeID, NeedleKey)
     /// No such needle.
     case notFound(VolumeID, NeedleKey)
@@ -18,7 +18,9 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
     case diskFull(String)
     /// The volume has reached the size its format can address.
     case volumeFull(VolumeID, size: UInt64)
-    /// Too many writes wait: try again.
+    /// The write queue is full.
+    ///
+    /// The caller may retry.
     case overloaded(VolumeID)
     /// Bytes on disk are not what was written.
     case damaged(VolumeID, offset: UInt64, expected: String, found: String)
@@ -26,19 +28,19 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
     case io(String)
     /// The index of a volume failed; the text says how.
     case index(VolumeID, String)
-    /// The volume was closed or deleted meanwhile.
+    /// The volume has been closed or deleted.
     case closed(VolumeID)
-    /// The volume is about to go on elsewhere.
+    /// The volume is being moved to another server.
     case moving(VolumeID)
-    /// There is such a volume already.
+    /// The volume already exists.
     case exists(VolumeID)
-    /// There is no such volume here.
+    /// The volume is not in this store.
     case noVolume(VolumeID)
-    /// The volume holds files, and was to be deleted only without.
+    /// The volume contains files, and the caller asked to delete it only if empty.
     case notEmpty(VolumeID, files: UInt64)
     /// Another process uses the directory.
     case inUse(directory: String, pid: Int?)
-    /// What was asked cannot be done; the text says why.
+    /// The operation is not possible; the text gives the reason.
     case invalid(String)
 
     /// The message, as clients and logs show it.

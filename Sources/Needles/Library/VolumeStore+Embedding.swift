@@ -18,9 +18,9 @@ extension VolumeStore {
         try self.init(configuration, logger: logger)
     }
 
-    /// The volume with this id, which is created in `collection` if there is none.
+    /// Returns the volume with this id, creating it in `collection` if necessary.
     ///
-    /// Blocks, also while another thread is opening or creating it.
+    /// Blocks, and waits if another thread is opening or creating the volume.
     public func openOrCreate(
         _ id: VolumeID, collection: String = ""
     ) throws(NeedleError) -> Volume {
@@ -36,7 +36,7 @@ extension VolumeStore {
                     return try create(
                         id, collection: collection, replication: .single, ttl: .none, diskType: "")
                 } catch {
-                    // unless another thread was faster
+                    // Retry if another thread created the volume first.
                     if case .absent = lookup(id) { throw error }
                 }
             }

@@ -9,7 +9,9 @@ final class WriteAdmission: Sendable {
         var bytes = 0
         var waiting: ArraySlice<(bytes: Int, continuation: CheckedContinuation<Void, Never>)> = []
 
-        /// Takes room for a write if there is some; a write alone always fits.
+        /// Reserves capacity for a write if it fits.
+        ///
+        /// A write of any size fits an empty queue.
         mutating func admit(_ size: Int) -> Bool {
             let fits =
                 count < OperationQueue.maximumCount && bytes + size <= OperationQueue.maximumBytes
@@ -22,7 +24,9 @@ final class WriteAdmission: Sendable {
 
     private let state = Mutex(State())
 
-    /// Waits for room; the caller owes a ``leave(_:)`` of the same size.
+    /// Waits for capacity.
+    ///
+    /// The caller must later call ``leave(_:)`` with the same size.
     func enter(_ bytes: Int) async {
         await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
             let isAdmitted = state.withLock { state in
