@@ -4,7 +4,7 @@ import Glibc
 /// A position in a table, moving in key order; valid inside the closure that received it.
 @safe public struct Cursor: ~Copyable {
     private let raw: OpaquePointer
-    /// Unretained: the call that lends the cursor holds it.
+    /// Unretained, because the enclosing transaction call keeps the environment alive.
     private let owner: Unmanaged<Environment>
     private var environment: Environment { unsafe owner.takeUnretainedValue() }
 
@@ -67,12 +67,11 @@ import Glibc
     }
 }
 
-/// A record a cursor stands on.
-///
-/// Use it before the cursor moves or the transaction writes.
+/// The key and value at a cursor's position, valid until the cursor moves or the transaction
+/// writes.
 @safe public struct Record: ~Copyable {
     private let name, content: MDB_val
-    /// Unretained: the call that lends the cursor holds it.
+    /// Unretained, because the enclosing transaction call keeps the environment alive.
     private let owner: Unmanaged<Environment>
     private var environment: Environment { unsafe owner.takeUnretainedValue() }
 
@@ -95,7 +94,7 @@ import Glibc
     /// A copy of the value.
     public var value: [UInt8] { unsafe [UInt8](UnsafeRawBufferPointer(content)) }
 
-    /// Lends key and value.
+    /// Calls `body` with the key and the value, without copying them.
     public borrowing func withBytes<R>(
         _ body: (RawSpan, RawSpan) throws(LMDBError) -> R
     ) throws(LMDBError) -> R {

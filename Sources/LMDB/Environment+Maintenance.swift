@@ -3,7 +3,7 @@ import Glibc
 import Synchronization
 
 extension Environment {
-    /// Sizes of the environment.
+    /// Returns the sizes and reader counts of the environment.
     public func statistics() throws(LMDBError) -> EnvironmentStatistics {
         var info = unsafe MDB_envinfo()
         var pages = MDB_stat()
@@ -18,16 +18,15 @@ extension Environment {
             readers: Int(info.me_numreaders), maxReaders: Int(info.me_maxreaders))
     }
 
-    /// Counts of a table.
+    /// Returns the entry and page counts of a table.
     public func statistics(of table: Table) throws(LMDBError) -> TableStatistics {
         try read { txn throws(LMDBError) in try txn.statistics(of: table) }
     }
 
-    /// Writes a consistent copy to a new file, by default without its free pages; durable when it
-    /// returns.
+    /// Writes a consistent, durable copy to a new file, by default without free pages.
     ///
-    /// Writers go on meanwhile. Throws `.io` with `EEXIST` if the file exists; a copy that failed
-    /// is removed.
+    /// Writes may continue during the copy. Throws `.io` with `EEXIST` if the file exists. A failed
+    /// copy is removed.
     public func copy(to destination: String, compacting: Bool = true) throws(LMDBError) {
         let flags = O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC
         let descriptor = unsafe open(destination, flags, 0o644)

@@ -3,7 +3,8 @@ import Synchronization
 
 /// Look-ups for threads that must not wait for the disk, in environments with named tables.
 extension Environment {
-    /// Like ``value16(for:in:)``, but `.none` in place of waiting for a page or for a change of the map.
+    /// Like ``value16(for:in:)``, but returns `.none` instead of waiting for the disk or a map
+    /// resize.
     package func residentValue16(
         for key: UInt64, in table: Table
     ) throws(LMDBError) -> (UInt64, UInt64)?? {
@@ -21,7 +22,8 @@ extension Environment {
         return .some(try value16(for: key, in: table))
     }
 
-    /// Whether the pages on the way to a key, behind a byte `prefix` if given, are in memory.
+    /// Returns whether the pages needed to look up `key`, with an optional prefix byte, are in
+    /// memory.
     package func isResident(_ key: UInt64, prefix: UInt8? = nil, in table: Table) -> Bool {
         guard gate.enterAtOnce() else { return false }
         let (entered, trees) = opening.withLock { ($0.enter(), $0.trees) }
@@ -40,7 +42,7 @@ extension Environment {
         }
     }
 
-    /// Leaves without having begun a transaction.
+    /// Unregisters a reader that did not begin a transaction, and leaves the gate.
     private func leave(_ number: UInt32, returning idle: ReaderHandle?) {
         defer { gate.leave() }
         if let idle {

@@ -2,17 +2,18 @@ import CLMDB
 import Glibc
 import Synchronization
 
-/// An environment that rests between writes is opened twice for a moment at each change: LMDB's locks
-/// are on the lock file, which only the opening for writing has. Readers go from one to the other
-/// without waiting. Nothing is written before the last has left the opening that rests, because
-/// LMDB does not see its readers.
+/// Switches an environment between writable and *resting*: open read-only, without the lock file.
+///
+/// During a switch the file is briefly open twice, so readers never wait. That is safe because only
+/// the writable handle uses LMDB's locks. A write waits for all readers of the resting handle to
+/// finish, because LMDB cannot see them.
 extension Environment {
-    /// Bytes of the map beyond twice the file's size, while it is open for writing.
+    /// The headroom of a writable map, in addition to twice the file size.
     private static let roomToWrite = 4 << 20
 
-    /// Gives back what only writing needs, if the options say so; the next write takes it again.
+    /// Reopens the file read-only until the next write, if `restsBetweenWrites` is set.
     ///
-    /// Does nothing while something is written. Blocks for as long as opening a file takes.
+    /// Does nothing during a write. Blocks while the file is opened.
     public func rest() {
         guard options.restsBetweenWrites else { return }
         writers.withLock { count in
@@ -24,7 +25,7 @@ extension Environment {
                     try OpenedEnvironment(path: path, options: options, isResting: true)
                 }
             } catch {
-                // it stays as it is, and rests after the next write
+                // The file stays writable, and the next call tries again.
             }
         }
     }
@@ -51,7 +52,7 @@ extension Environment {
             guard !opening.withLock({ $0.isWritable }) else { return nil }
             var options = options
             var status = stat()
-            // room to write, or the first transaction would find the map full
+            // Leave headroom, or the first transaction would find the map full.
             if unsafe stat(path, &status) == 0 {
                 options.mapSize = min(
                     max(options.mapSize, 2 * Int(status.st_size) + Self.roomToWrite),
@@ -61,7 +62,8 @@ extension Environment {
         }
     }
 
-    /// Goes on with what `open` opened, and returns when nobody uses what was open before.
+    /// Switches to the handle that `open` returns, and closes the old one once its readers are
+    /// done.
     func reopen(
         _ open: () throws(LMDBError) -> OpenedEnvironment?
     ) throws(LMDBError) {
@@ -79,7 +81,7 @@ extension Environment {
         try closeFormer()
     }
 
-    /// Waits for those who read through the opening before this one, and closes it.
+    /// Waits for the readers of the previous handle, and closes it.
     private func closeFormer() throws(LMDBError) {
         let pause = 50
         for _ in 0..<(Self.timeoutMilliseconds * 1000 / pause) {
@@ -88,7 +90,7 @@ extension Environment {
                 former?.close()
                 return
             }
-            // most reads take a microsecond
+            // Polling is enough, because most reads take about a microsecond.
             usleep(UInt32(pause))
         }
         throw .busy(.init(call: "waiting for a long-running reader", path: path))

@@ -11,7 +11,9 @@ extension Environment {
     package enum Role: Sendable {
         /// Follows LMDB's rules: waits for writers and preserves every reader's snapshot.
         case peer
-        /// The only legitimate writer, under a lock of its own; detaches from processes in its way.
+        /// The only legitimate writer, ensured by an external lock.
+        ///
+        /// Detaches from processes that block it.
         case owner
         /// A reader that creates no file, and reads without locks if it cannot use the lock file.
         case guest
@@ -22,11 +24,13 @@ extension Environment {
         let snapshot: Int
         let usedBytes: Int
 
-        /// Bytes the file may grow by meanwhile; proportional, so that copies stay rare.
+        /// How far the file may grow before the owner detaches.
+        ///
+        /// It is proportional to the file size, so that copies stay rare.
         var allowance: Int { max(512 << 10, usedBytes / 4) }
     }
 
-    /// Detaches of one write before it fails with `.busy`.
+    /// The maximum number of retries with a detach before a write fails with `.busy`.
     private static let detachLimit = 3
 
     /// Runs `attempt` as the only writer of this process, detaching first where necessary.
@@ -40,7 +44,7 @@ extension Environment {
                     if isWriteLockBlocked {
                         try detach()
                     } else if try isHeldBackByReaders(&pinned) {
-                        // without room for a copy the write may still succeed
+                        // The write may still succeed if there is no space for a copy.
                         try? detach()
                     }
                     guard let result = try attempt() else { continue }
@@ -54,7 +58,7 @@ extension Environment {
         return try outcome.get()
     }
 
-    /// Whether a thread was abandoned waiting for the write lock of the current opening.
+    /// Whether an attempt to take the write lock of the current handle has failed.
     var isWriteLockBlocked: Bool {
         guard (try? enterGate()) != nil else { return false }
         defer { gate.leave() }
@@ -90,7 +94,8 @@ extension Environment {
                 try OpenedEnvironment.detached(path, options, isRenamed: &isRenamed)
             }
         } catch {
-            // later writes would go to a file without a name, or without a durable one
+            // Refuse later writes: they would go to an unlinked file, or one whose rename is not
+            // durable.
             if isRenamed { writeFault.withLock { $0 = $0 ?? error.description } }
             throw error
         }

@@ -3,10 +3,10 @@ import Glibc
 import Synchronization
 
 extension Environment {
-    /// Runs `body` on a snapshot: what was committed when it started, unchanged while it runs.
+    /// Runs `body` on a consistent snapshot of the committed data.
     ///
-    /// Any thread, any number at a time up to `maxReaders`; may be nested. Keep it short: pages
-    /// freed meanwhile cannot be reused, so the file grows.
+    /// Reads may run on any thread and may be nested, up to `maxReaders` at a time. Keep them
+    /// short: pages freed during a read cannot be reused, so the file grows.
     public func read<R>(
         _ body: (borrowing ReadTransaction) throws(LMDBError) -> R
     ) throws(LMDBError) -> R {
@@ -31,13 +31,11 @@ extension Environment {
         return value
     }
 
-    /// Runs `body` in a write transaction, commits it durably when `body` returns and gives it up
-    /// when it throws.
+    /// Runs `body` in a write transaction, which commits durably on return and aborts on a throw.
     ///
-    /// Write transactions run one after the other. When the map is full, the transaction is given
-    /// up, the map grows and **`body` runs again from the start**: it must not change anything but
-    /// the transaction before it returns. A write inside a write of the same environment on one
-    /// thread would wait for itself: it traps.
+    /// Writes are serialized. If the map is full, the transaction is aborted, the map grows and
+    /// **`body` runs again from the start**, so it must have no side effects outside the
+    /// transaction. A nested write to the same environment would deadlock, and traps instead.
     public func write<R>(
         _ body: (borrowing WriteTransaction) throws(LMDBError) -> R
     ) throws(LMDBError) -> R {
@@ -59,7 +57,7 @@ extension Environment {
         _ body: (borrowing WriteTransaction) throws(LMDBError) -> R
     ) throws(LMDBError) -> R? {
         while true {
-            // Ends: every round doubles the map, up to its limit, or throws.
+            // The loop terminates, because each retry grows the map, which has a size limit.
             var mapSize = 0
             do throws(LMDBError) {
                 return try writeOnce(body, mapSize: &mapSize)
@@ -94,7 +92,7 @@ extension Environment {
         guard begun.code == 0, let txn = unsafe begun.raw else {
             throw LMDBError(code: begun.code, call: "mdb_txn_begin", path: path)
         }
-        // With LMDB's lock held: the failed commit of the writer before is seen.
+        // Check under LMDB's write lock, to see a failed commit of the previous writer.
         if let fault = writeFault.withLock({ $0 }) {
             unsafe mdb_txn_abort(txn)
             throw .poisoned(path: path, reason: fault)
@@ -119,8 +117,8 @@ extension Environment {
         let error = failure(code, "mdb_txn_commit")
         let isFault =
             switch error {
-            // after a write that failed nothing refers to the new pages; after a sync nobody knows
-            // what the disk holds
+            // A failed write is harmless, because nothing refers to the new pages. After a failed
+            // sync, the state of the disk is unknown.
             case .io: hasFailedSync
             case .panic, .corrupted, .pageNotFound: true
             default: false
@@ -129,7 +127,9 @@ extension Environment {
         throw error
     }
 
-    /// Enters the gate; whoever did must leave it.
+    /// Enters the gate.
+    ///
+    /// On success, the caller must call `gate.leave()`.
     func enterGate() throws(LMDBError) {
         do throws(Gate.Refusal) { try gate.enter() } catch { throw refusal(error) }
     }
@@ -156,7 +156,7 @@ extension Environment {
             if code == 0, let raw = unsafe begun {
                 return unsafe ReaderHandle(raw: raw, opening: number)
             }
-            // slots of processes that were killed
+            // Reclaim the reader slots of killed processes.
             if code == MDB_READERS_FULL { _ = unsafe mdb_reader_check(handle.raw, nil) }
             opening.withLock { $0.leave(number) }
             gate.leave()
@@ -176,7 +176,7 @@ extension Environment {
         gate.leave()
     }
 
-    /// Lends the `MDB_env`, which stays open meanwhile.
+    /// Calls `body` with the `MDB_env`, which stays open during the call.
     func withHandle<R>(
         _ body: (OpaquePointer) throws(LMDBError) -> R
     ) throws(LMDBError) -> R {
@@ -185,7 +185,7 @@ extension Environment {
         return try unsafe body(mdb_txn_env(reader.raw))
     }
 
-    /// Doubles the map unless another thread has done so since it had this size.
+    /// Doubles the map, unless another thread has already grown it beyond `seen`.
     func grow(beyond seen: Int) throws(LMDBError) {
         let full = LMDBError.mapFull(.init(call: "mdb_env_set_mapsize", path: path))
         guard seen < options.maxMapSize else { throw full }
@@ -195,7 +195,7 @@ extension Environment {
         }
     }
 
-    /// Takes over the size another process gave the map.
+    /// Adopts the map size that another process has set.
     private func adoptMapSize() throws(LMDBError) {
         let busy = LMDBError.busy(.init(call: "mdb_env_set_mapsize", path: path))
         try withMapAlone(orThrow: busy) { () throws(LMDBError) in try setMapSize(0) }
@@ -211,9 +211,10 @@ extension Environment {
         try body()
     }
 
-    /// Only while nobody else is inside.
+    /// Resizes the map.
     ///
-    /// After a failure LMDB has no map: the next call would crash.
+    /// The caller must hold the gate exclusively. A failure leaves LMDB without a map, so all later
+    /// transactions are refused.
     func setMapSize(_ bytes: Int) throws(LMDBError) {
         let handle = opening.withLock { $0.handle }
         var code = unsafe mdb_env_set_mapsize(handle.raw, bytes)

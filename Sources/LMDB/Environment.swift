@@ -2,81 +2,89 @@ import CLMDB
 import Glibc
 import Synchronization
 
-/// One LMDB data file, opened once per process; its lock file lies beside it (`<path>-lock`).
+/// An open LMDB data file and its lock file (`<path>-lock`).
 ///
-/// Rules, and what breaking them costs:
-/// - Every transaction is a synchronous closure. A write transaction must begin and end on one OS
-///   thread, or LMDB's lock stays taken for ever; a read transaction kept open makes the file grow.
-/// - A commit is durable when `write` returns: `MDB_NOSYNC` and its kin are never used.
-/// - LMDB keeps no checksums of its pages: store a checksum in every value that matters.
-/// - Values are aligned to 2 bytes only and die with the transaction: load unaligned, copy.
-/// - Only one process should write. Take a lock of your own before opening, and never open the data
-///   or the lock file by other means meanwhile: closing that descriptor drops LMDB's locks.
-/// - Never on a network file system, never across `fork`.
+/// A process can open each file only once. Rules for callers:
+///
+/// - Every transaction is a synchronous closure. A write must begin and end on one OS thread, or
+///   LMDB's lock is never released. A long read makes the file grow.
+/// - A commit is durable when `write` returns. `MDB_NOSYNC` and similar flags are never used.
+/// - LMDB has no page checksums, so store a checksum in every important value.
+/// - Values are only 2-byte aligned and are invalid after the transaction, so copy them out with
+///   unaligned loads.
+/// - Only one process should write, under an external lock. Do not open the data or lock file by
+///   other means: closing that descriptor drops LMDB's locks.
+/// - Do not use an environment on a network file system or across `fork`.
 public final class Environment: Sendable {
     /// How to open an environment.
     public struct Options: Sendable {
-        /// Bytes the map starts with; address space only, not memory or disk.
+        /// The initial map size in bytes.
+        ///
+        /// It uses only address space, not memory or disk.
         public var mapSize = 1 << 30
-        /// Bytes the map may grow to by doubling.
+        /// The size up to which the map may grow by doubling.
         public var maxMapSize = 1 << 42
         /// Names of the tables, at most 64.
         ///
-        /// Empty: the environment has the one table `main`.
+        /// If empty, the environment has only the table `main`.
         public var tables: [String] = []
-        /// Read transactions that may be open at the same time, over all processes.
+        /// The maximum number of concurrent read transactions across all processes.
         public var maxReaders = 254
         /// Open without writing; the file must exist.
         public var readOnly = false
-        /// Make the file when it is missing or empty.
+        /// Create the file if it is missing or empty.
         public var createIfMissing = true
         /// Tell the kernel not to read ahead: for maps larger than memory.
         public var randomAccess = false
-        /// Verify the structure of every page before the file is mapped: for small files whose damage must
-        /// not end the process.
+        /// Verify the structure of every page before mapping, so that corruption cannot crash the
+        /// process.
         public var verifiesPages = false
-        /// Hold the file open for reading only, with one descriptor in place of four, until
-        /// something is written and again after `rest`.
+        /// Keep the file read-only before the first write and after `rest`, using one descriptor,
+        /// not four.
         ///
-        /// For files that only this process writes to. A write inside a read of such a file would
-        /// wait for itself, a minute long.
+        /// Use this only if no other process writes to the file. A write nested in a read can then
+        /// deadlock until the one-minute timeout.
         public var restsBetweenWrites = false
         /// How other processes that open the file are treated.
         package var role = Role.peer
-        /// The usual choices, with these tables.
+        /// Creates the default options with the given tables.
         public init(tables: [String] = []) { self.tables = tables }
     }
 
-    /// The data file with links resolved.
+    /// The path of the data file, with symlinks resolved.
     public let path: String
     let options: Options
     let gate = Gate()
-    /// The file as it is open now; changes only while the one who does so is inside the gate.
+    /// The current LMDB handle and its readers.
+    ///
+    /// Only a thread inside the gate may replace it.
     let opening: Mutex<Opening>
-    /// Write transactions that want the file open for writing; see `rest`.
+    /// The number of pending writes, which keep the file writable; see `rest`.
     let writers = Mutex(0)
-    /// Held by the one write transaction of an owner; the value is what readers hold back.
+    /// Serializes an owner's writes.
+    ///
+    /// The value is the oldest snapshot that a reader has pinned.
     let ownerWrite = Mutex<PinnedSnapshot?>(nil)
-    /// Bytes of the map; changes only while nobody is inside the gate.
+    /// The current map size in bytes.
     let mapBytes: Atomic<Int>
     /// The thread inside a write closure, 0 for none.
     let writer = Atomic<UInt>(0)
     /// Why writes are refused after a failed commit.
     let writeFault = Mutex<String?>(nil)
     private let isFinished = Atomic<Bool>(false)
-    /// LMDB's handles of the tables, the same in every opening.
+    /// LMDB's table handles, which stay the same when the file is reopened.
     let dbis: [UInt32]
     private let tables: [String: Table]
     private let mainTable: Table
 
-    /// How long `close` waits for transactions, and growth for readers, in milliseconds.
+    /// How long closing, reopening or growing the map waits for open transactions.
     static let timeoutMilliseconds = 60_000
 
     /// Opens, or creates, the environment in the file `path` and opens its tables.
     ///
-    /// When it returns, a new file and its directory entry are durable. Throws `.alreadyOpen`,
-    /// `.truncated`, `.invalid`, `.notFound` (a table of a read-only environment) or what the
-    /// operating system says.
+    /// A new file and its directory entry are durable on return. Throws `.alreadyOpen`,
+    /// `.truncated`, `.invalid`, `.notFound` (for a missing table in a read-only environment) or a
+    /// system error.
     public init(path: String, options: Options = Options()) throws(LMDBError) {
         let realPath = try Registry.realPath(path)
         guard Registry.claim(realPath) else { throw .alreadyOpen(path: realPath) }
@@ -116,15 +124,16 @@ public final class Environment: Sendable {
         return table
     }
 
-    /// The one table of an environment opened without names, a level cheaper to reach.
+    /// LMDB's unnamed table, which is cheaper to access than a named one.
     ///
-    /// Where tables are named it holds their records: do not write to it then.
+    /// If there are named tables, it stores their metadata and must not be written to.
     public var main: Table { mainTable }
 
-    /// Closes: new transactions throw `.closed`, those under way are waited for.
+    /// Waits for open transactions and closes the environment.
     ///
-    /// Never call it inside a transaction. Should a transaction outlast a minute, the file closes
-    /// when the environment is released instead. Closing twice is harmless.
+    /// New transactions throw `.closed`. Never call this inside a transaction. If the wait exceeds
+    /// a minute, the file is closed when the environment is released instead. Closing twice is
+    /// harmless.
     public func close() {
         precondition(
             !isWriting, "Environment.close() inside a write transaction would wait for itself")
@@ -134,7 +143,9 @@ public final class Environment: Sendable {
     /// Whether the calling thread is inside a write closure of this environment.
     var isWriting: Bool { writer.load(ordering: .relaxed) == UInt(pthread_self()) }
 
-    /// Called when no transaction can be open any more.
+    /// Closes the handles.
+    ///
+    /// No transaction may be open.
     private func finish() {
         guard !isFinished.exchange(true, ordering: .acquiringAndReleasing) else { return }
         let last = opening.withLock { $0 }

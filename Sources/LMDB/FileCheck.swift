@@ -1,7 +1,8 @@
 import Glibc
 
-/// Looks at a data file before LMDB maps it: LMDB itself opens a truncated file and the process
-/// dies of SIGBUS at the first missing page.
+/// Validates a data file before LMDB maps it.
+///
+/// LMDB would open a truncated file, and the process would get SIGBUS at the first missing page.
 ///
 /// Layout of 0.9.24 on 64-bit machines, native-endian: a page starts with its number (8 bytes), pad
 /// (2), flags (2), then lower and upper bound (2 + 2) or the count of overflow pages (4). Pages 0
@@ -15,11 +16,11 @@ struct FileCheck: ~Copyable {
     static let noPage = UInt64.max
     /// LMDB's limit on the depth of a tree (`CURSOR_STACK`).
     static let maxDepth = 32
-    /// Reads of the two meta pages, while another process writes, before they are called damaged.
+    /// The maximum attempts to read a consistent pair of meta pages while another process writes.
     private static let metaTries = 100
 
     private struct Meta: Equatable {
-        /// Records of the free and of the main tree.
+        /// The `MDB_db` records of the free-page tree and the main tree.
         var free, main: [UInt8]
         var pageSize: UInt64
         var freeRoot, mainRoot: UInt64
@@ -32,13 +33,14 @@ struct FileCheck: ~Copyable {
     private var fileSize: UInt64 = 0
     private(set) var pageSize: UInt64 = 4096
     private var pagesLeft: UInt64 = 0
-    /// For the check of all pages: the last there is, and those that were met.
+    /// The state of the full page check: the last page number and the pages visited.
     var lastPage: UInt64 = 0
     var taken: Set<UInt64> = []
 
-    /// Whether the file holds a database; false when it is missing or empty.
+    /// Validates the file, and returns `false` if it is missing or empty.
     ///
-    /// `allPages` looks at every page, not only at those that a short file may lack.
+    /// With `allPages`, checks the structure of every page in addition to the meta pages and the
+    /// length.
     static func verify(_ path: String, allPages: Bool = false) throws(LMDBError) -> Bool {
         let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
         if descriptor < 0, errno == ENOENT { return false }
@@ -58,7 +60,7 @@ struct FileCheck: ~Copyable {
         guard try length() > 0 else { return false }
         let metas = try metas()
         let newest = metas.newest
-        // After the metas: a process that is writing lengthens the file before it publishes a meta.
+        // Read the length last, because a writer extends the file before it publishes a meta page.
         fileSize = try length()
         let (needed, overflow) = (newest.lastPage &+ 1).multipliedReportingOverflow(by: pageSize)
         guard !overflow, newest.lastPage >= 1 else {
@@ -66,7 +68,7 @@ struct FileCheck: ~Copyable {
         }
         if fileSize < needed { try checkLength(newest, needed) }
         if allPages {
-            // a number that is wrong and fits is found by what its transaction freed
+            // The free list exposes a transaction number that is corrupt but still plausible.
             for meta in [newest, metas.other] {
                 try checkTransaction(meta.transaction, free: meta.free)
             }
@@ -75,10 +77,10 @@ struct FileCheck: ~Copyable {
         return true
     }
 
-    /// Looks at a file that ends before its last page.
+    /// Checks a file that ends before its last allocated page.
     private mutating func checkLength(_ newest: Meta, _ needed: UInt64) throws(LMDBError) {
-        // Pages that a transaction took and gave back before its commit are never written, so a
-        // file may end early and be whole: it is if everything the trees name lies inside it.
+        // Pages allocated and freed within one transaction are never written, so a short file is
+        // valid if it contains every page that the trees refer to.
         pagesLeft = newest.lastPage + 1
         var isWhole = try holdsTree(newest.freeRoot, depth: 0)
         if isWhole { isWhole = try holdsTree(newest.mainRoot, depth: 0) }
@@ -87,10 +89,11 @@ struct FileCheck: ~Copyable {
         }
     }
 
-    /// The meta page of the last transaction, and the one before.
+    /// Reads the meta pages of the last two transactions.
     ///
-    /// Page 0 holds even transactions, page 1 odd ones, in turn: a number that does not fit was damaged, and
-    /// the other page may be an older one. Both are 0 in a new file.
+    /// Page 0 holds even transactions and page 1 odd ones, and both are 0 in a new file. If the
+    /// numbers are not consecutive, one is corrupt and LMDB might choose the older page, so this
+    /// throws.
     private mutating func metas() throws(LMDBError) -> (newest: Meta, other: Meta) {
         var last: (first: Meta, second: Meta)?
         for _ in 0..<Self.metaTries {
@@ -102,7 +105,7 @@ struct FileCheck: ~Copyable {
             if even.isMultiple(of: 2), odd == even &+ 1 || odd &+ 1 == even {
                 return odd > even ? (second, first) : (first, second)
             }
-            // a process that writes may have gone on between the two reads
+            // Retry while the pages change, as a writer may have committed between the two reads.
             if let last, last == (first, second) { break }
             last = (first, second)
         }
@@ -169,7 +172,7 @@ struct FileCheck: ~Copyable {
         return true
     }
 
-    /// Whether what a leaf node refers to, overflow pages or a table's tree, lies inside the file.
+    /// Returns whether a leaf node's overflow pages or subtree lie inside the file.
     private mutating func holdsLeaf(
         _ page: [UInt8], _ node: Int, depth: Int
     ) throws(LMDBError) -> Bool {

@@ -1,13 +1,13 @@
 import Glibc
 import Synchronization
 
-/// Lets transactions in, together, and the one who changes the map in, alone.
+/// A readers-writer lock on the memory map: shared by transactions, exclusive for a resize.
 ///
-/// One word counts the transactions inside and carries the flags; entering and leaving cost one
-/// atomic operation each. LMDB moves its map only while no transaction is open in the process.
+/// LMDB may remap only while no transaction is open in the process. One word holds the transaction
+/// count and the flags, so entering and leaving each cost one atomic operation.
 @safe final class Gate: @unchecked Sendable {
-    // Unchecked: `state` is atomic, the two pointers never change, what they point to is a
-    // pthread mutex and condition, made to be shared.
+    // Unchecked: `state` is atomic, and the immutable pointers refer to a pthread mutex and
+    // condition variable, which are thread-safe.
     private let state = Atomic<UInt64>(0)
     private let mutex: UnsafeMutablePointer<pthread_mutex_t>
     private let changed: UnsafeMutablePointer<pthread_cond_t>
@@ -18,10 +18,9 @@ import Synchronization
     private static let closed: UInt64 = 1 << 42
     private static let dead: UInt64 = 1 << 43
 
-    /// How long a newcomer yields to a waiting map change.
+    /// How long a new transaction yields to a pending resize.
     ///
-    /// Bounded, because it may be inside a transaction of its own thread for which that change
-    /// waits.
+    /// The limit prevents a deadlock if it is nested in a transaction that the resize waits for.
     static let courtesyMilliseconds = 100
 
     /// Why a transaction may not start.
@@ -47,10 +46,10 @@ import Synchronization
 
     var isClosed: Bool { state.load(ordering: .acquiring) & Self.closed != 0 }
     var isDead: Bool { state.load(ordering: .acquiring) & Self.dead != 0 }
-    /// Transactions inside.
+    /// The number of open transactions.
     var count: UInt64 { state.load(ordering: .acquiring) & Self.countMask }
 
-    /// Enters; blocks while the map changes.
+    /// Acquires shared access, blocking during a resize.
     @inline(__always)
     func enter() throws(Refusal) {
         let old = state.add(1, ordering: .acquiringAndReleasing).oldValue
@@ -58,7 +57,7 @@ import Synchronization
         try enterSlowly(old)
     }
 
-    /// Enters unless that would wait or be refused.
+    /// Tries to acquire shared access without blocking.
     func enterAtOnce() -> Bool {
         if state.add(1, ordering: .acquiringAndReleasing).oldValue <= Self.countMask { return true }
         leave()
@@ -92,16 +91,16 @@ import Synchronization
         }
     }
 
-    /// Leaves; wakes who waits for the last one.
+    /// Releases shared access.
+    ///
+    /// The last transaction to leave wakes any waiters.
     @inline(__always)
     func leave() {
         let new = state.subtract(1, ordering: .acquiringAndReleasing).newValue
         if new > Self.countMask, new & Self.countMask == 0 { wake() }
     }
 
-    /// Waits until nobody is inside, then keeps everybody out.
-    ///
-    /// False when time ran out.
+    /// Acquires exclusive access, or returns `false` on timeout.
     func lock(milliseconds: Int) -> Bool {
         state.bitwiseOr(Self.pending, ordering: .acquiringAndReleasing)
         let entered = wait(for: milliseconds) { word in
@@ -115,16 +114,18 @@ import Synchronization
         return entered
     }
 
-    /// Ends `lock`.
+    /// Releases exclusive access.
     func unlock() { clear(Self.exclusive | Self.pending) }
 
-    /// Lets nobody in any more: the map is gone.
+    /// Refuses all future transactions, because a failed resize has lost the map.
     func kill() {
         state.bitwiseOr(Self.dead, ordering: .acquiringAndReleasing)
         wake()
     }
 
-    /// Lets nobody in any more and waits for those inside; false when time ran out.
+    /// Refuses all future transactions and waits for open ones.
+    ///
+    /// Returns `false` on timeout.
     func close(milliseconds: Int) -> Bool {
         state.bitwiseOr(Self.closed, ordering: .acquiringAndReleasing)
         return wait(for: milliseconds) { $0 & (Self.countMask | Self.exclusive) == 0 }
@@ -141,7 +142,7 @@ import Synchronization
         unsafe pthread_mutex_unlock(mutex)
     }
 
-    /// Blocks until `condition` holds for the word, at most so long; `nil` is without limit.
+    /// Blocks until `condition` holds for `state`, or returns `false` after the timeout, if any.
     private func wait(for milliseconds: Int?, until condition: (UInt64) -> Bool) -> Bool {
         var deadline = timespec()
         if let milliseconds {
@@ -153,7 +154,8 @@ import Synchronization
         unsafe pthread_mutex_lock(mutex)
         defer { unsafe pthread_mutex_unlock(mutex) }
         while true {
-            // A failed exchange inside `condition` means that the word moved: look again.
+            // If an exchange in `condition` fails, the state has changed and is rechecked after a
+            // wakeup.
             if condition(state.load(ordering: .acquiring)) { return true }
             guard milliseconds != nil else {
                 unsafe pthread_cond_wait(changed, mutex)

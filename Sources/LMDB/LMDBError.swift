@@ -1,11 +1,13 @@
 import CLMDB
 import Glibc
 
-/// What went wrong in an environment; cases keep the names of the C codes in `lmdb.h`.
+/// An LMDB error.
+///
+/// Cases are named after the C codes in `lmdb.h`.
 public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
     /// Which call failed, on which file.
     public struct Origin: Sendable, Equatable {
-        /// The C function, `mdb_put` for one.
+        /// The C function, such as `mdb_put`.
         public let call: String
         /// The environment's data file.
         public let path: String
@@ -21,9 +23,9 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
     case corrupted(Origin)
     /// `MDB_PANIC`: an earlier write of the meta page failed.
     case panic(Origin)
-    /// `MDB_VERSION_MISMATCH`: another format than 0.9's.
+    /// `MDB_VERSION_MISMATCH`: the file is not in the format of LMDB 0.9.
     case versionMismatch(Origin)
-    /// `MDB_INVALID`: not an LMDB file; `reason` says how it shows.
+    /// `MDB_INVALID`: not a valid LMDB file; `reason` gives the details.
     case invalid(Origin, reason: String)
     /// `MDB_MAP_FULL`: the map reached `maxMapSize`, or readers kept it from growing.
     case mapFull(Origin)
@@ -55,7 +57,7 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
     case closed(path: String)
     /// After an earlier failure the environment takes no more transactions.
     case poisoned(path: String, reason: String)
-    /// The closure refused to go on; nothing of its transaction was kept.
+    /// The closure aborted its transaction, and nothing was committed.
     case rejected(path: String, reason: String)
 
     init(code: CInt, call: String, path: String) {
@@ -82,7 +84,9 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// The file is damaged: rebuild what can be rebuilt, never go on writing.
+    /// Whether the file is corrupt.
+    ///
+    /// It must then be rebuilt or restored, not written to.
     public var isDamage: Bool {
         switch self {
         case .pageNotFound, .corrupted, .invalid, .truncated, .versionMismatch: true
@@ -90,7 +94,8 @@ public enum LMDBError: Error, Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// The process lacks memory, address space, descriptors or permission: that says nothing about the file.
+    /// Whether the cause is a lack of memory, address space, descriptors or permission, not the
+    /// file.
     package var isLackOfResources: Bool {
         switch self {
         case .io(_, let code):

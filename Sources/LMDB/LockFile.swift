@@ -3,13 +3,13 @@ import CPosix
 import Glibc
 import Synchronization
 
-/// LMDB's lock file, for a process that must not wait for the others that use it.
+/// Manages LMDB's lock file so that other processes cannot block this one indefinitely.
 ///
-/// Every process that has the environment open holds a shared record lock on the first byte; the
-/// first one holds it exclusively while it initializes the file. Closing any descriptor of the file
-/// drops all record locks of the process, so this object closes the environment before its own.
+/// Every process with the environment open holds a shared record lock on the first byte. The first
+/// process holds it exclusively while it initializes the file. Closing any descriptor of the file
+/// drops all of a process's record locks, so the environment is closed before `descriptor`.
 final class LockFile: Sendable {
-    /// How long another process may hold a lock that is needed here.
+    /// How long to wait for a lock that another process holds.
     static let timeout = Duration.milliseconds(250)
 
     private let descriptor: CInt
@@ -43,13 +43,13 @@ final class LockFile: Sendable {
         close(descriptor)
     }
 
-    /// Reserves disk space for what LMDB writes to its lock file.
+    /// Preallocates the lock file.
     ///
-    /// It writes through a map: on a full disk the process would die of SIGBUS.
+    /// LMDB writes to it through a memory map, which would raise SIGBUS on a full disk.
     static func reserve(_ descriptor: CInt, readers: Int, path: String) throws(LMDBError) {
-        // 64 bytes for each reader, and less than a page for the rest
+        // LMDB needs 64 bytes per reader and less than a page for the header.
         guard weed_reserve(descriptor, 0, off_t(max(readers, 1) * 64 + 4096)) != 0 else { return }
-        // not every file system can
+        // Ignore other errors, because not every file system supports preallocation.
         guard errno == ENOSPC || errno == EDQUOT else { return }
         throw LMDBError(code: errno, call: "fallocate", path: path)
     }
@@ -64,13 +64,13 @@ final class LockFile: Sendable {
         _ = fchmod(descriptor, status.st_mode & 0o666 | 0o600)
     }
 
-    /// Takes over an environment, which keeps this object until ``EnvironmentHandle/close()``.
+    /// Takes ownership of `handle`, which retains this object until ``EnvironmentHandle/close()``.
     func adopt(_ handle: EnvironmentHandle) {
         environment.withLock { $0 = handle }
         unsafe mdb_env_set_userctx(handle.raw, Unmanaged.passRetained(self).toOpaque())
     }
 
-    /// Whether LMDB's write lock could not be taken; stays so.
+    /// Whether an attempt to take LMDB's write lock has ever failed.
     var isBlocked: Bool { blocked.load(ordering: .relaxed) }
 
     private func lock(_ type: CInt) -> Bool {
@@ -88,13 +88,13 @@ final class LockFile: Sendable {
     func withWriteTransaction(in handle: EnvironmentHandle, _ body: (BegunWrite) -> Void) {
         var wasCalled = false
         func run(_ begun: BegunWrite) {
-            // the mutex itself is broken: some LMDB releases destroy it when a process closes
+            // These codes mean a broken mutex: some LMDB releases destroy it when a process closes.
             guard begun.code != EINVAL, begun.code != ENOTRECOVERABLE else { return }
             wasCalled = true
             body(begun)
         }
         if lock(F_WRLCK) {
-            // no other process has the environment open, and none can open it meanwhile
+            // The exclusive lock keeps all other processes out, so this cannot block.
             let begun = BegunWrite(handle)
             _ = lock(F_RDLCK)
             run(begun)
@@ -112,7 +112,7 @@ extension EnvironmentHandle {
         return unsafe Unmanaged<LockFile>.fromOpaque(context).takeUnretainedValue()
     }
 
-    /// Closes the environment: at once, or when a thread that waits for its write lock has ended.
+    /// Closes the environment, deferred until any thread that waits for its write lock has ended.
     func close() {
         guard let context = unsafe mdb_env_get_userctx(raw) else {
             return unsafe mdb_env_close(raw)

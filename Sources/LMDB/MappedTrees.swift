@@ -2,11 +2,11 @@ import CLMDB
 import Glibc
 import Synchronization
 
-/// The map of a data file, to predict whether a look-up would wait for the disk.
+/// Predicts whether a lookup in a memory-mapped data file would wait for the disk.
 ///
-/// LMDB reads through its map, so a page that is not in memory blocks the thread. This walks the same pages
-/// first (their layout is described at ``FileCheck``), and asks the kernel before it touches one. It reads
-/// without a transaction, so the answer may be wrong but is never used as data. Use it only inside the gate.
+/// It follows LMDB's path through the tree (see ``FileCheck`` for the layout), and calls `mincore`
+/// before it touches a page. It reads without a transaction, so the result is only a prediction.
+/// Use it only while inside the ``Gate``.
 struct MappedTrees: Sendable {
     private let address: UInt
 
@@ -16,7 +16,7 @@ struct MappedTrees: Sendable {
     private static let (magicAt, pageBytesAt, mainTreeAt, lastPageAt, transactionAt) =
         (16, 40, 88, 136, 144)
 
-    /// Finds the map by the record of a table, because LMDB does not tell its address.
+    /// Derives the map's address from a pointer to a table's record, as LMDB does not expose it.
     init?(_ handle: EnvironmentHandle, _ options: Environment.Options) {
         guard options.restsBetweenWrites, let table = options.tables.first else { return nil }
         var begun: OpaquePointer?
@@ -64,7 +64,7 @@ struct MappedTrees: Sendable {
         return unsafe leaf(of: record, key, last, now) != nil
     }
 
-    /// The leaf for a key in the tree that a record describes; 0 in an empty tree, `nil` if a page is missing.
+    /// Returns the address of the leaf for `key`, 0 if the tree is empty, or `nil` if not resident.
     private func leaf(of tree: UInt, _ key: UnsafeRawBufferPointer, _ last: UInt, _ now: UInt)
         -> UInt?
     {
@@ -82,7 +82,9 @@ struct MappedTrees: Sendable {
         return nil
     }
 
-    /// The last node of a page whose key is not above `key`, else the first; `nil` if the page makes no sense.
+    /// Returns the last node at or below `key`, or else the first.
+    ///
+    /// Returns `nil` for a malformed page.
     private static func node(in page: UInt, atOrBelow key: UnsafeRawBufferPointer) -> UInt? {
         func node(_ index: Int) -> UInt? {
             let start = UInt(load(page, FileCheck.headerBytes + 2 * index, UInt16.self))
@@ -119,10 +121,12 @@ struct MappedTrees: Sendable {
     }
 }
 
-/// Which mapped pages are in memory; the kernel's yes is believed for the rest of the second.
+/// Caches positive `mincore` results for the rest of the current second.
 private enum ResidentPages {
     private static let slotBits: UInt = 14
-    /// The address of the slots, each of which holds a page's address and the second in its low bits.
+    /// The address of the cache slots.
+    ///
+    /// Each packs a page's address with the second of its last check.
     private static let slots: UInt = {
         let memory = UnsafeMutablePointer<Atomic<UInt>>.allocate(capacity: 1 << slotBits)
         for index in 0..<1 << Int(slotBits) { unsafe (memory + index).initialize(to: Atomic(0)) }

@@ -4,7 +4,8 @@ import Glibc
 extension OpenedEnvironment {
     /// Opens a file with its locks.
     ///
-    /// If the lock file is unusable, an owner detaches and a guest does without.
+    /// If the lock file is unusable, an owner switches to a copy of the file (see `detached`), and
+    /// a guest opens the file without locks.
     static func shared(
         _ path: String, _ options: Environment.Options
     ) throws(LMDBError) -> OpenedEnvironment {
@@ -29,12 +30,12 @@ extension OpenedEnvironment {
 
     /// Throws `.busy` if the lock file has no room for this process or belongs to another data file.
     ///
-    /// LMDB takes the number of the last transaction from the lock file, and would continue from the
-    /// wrong meta page if a process that has an earlier data file open keeps that number alive.
+    /// LMDB takes the last transaction number from the lock file. If a process with an earlier data
+    /// file open keeps a stale number there, LMDB would continue from the wrong meta page.
     private func checkLockFile(of path: String, _ role: Environment.Role) throws(LMDBError) {
         let busy = LMDBError.busy(.init(call: "lock file", path: path))
         if role == .owner, ReaderTable(handle).isCrowded { throw busy }
-        // a guest may look between the two steps of a commit
+        // A guest retries, because a commit updates the meta page and the lock file separately.
         for round in 0..<(role == .guest ? 50 : 1) {
             if round > 0 { usleep(2000) }
             var begun: OpaquePointer?
@@ -50,11 +51,12 @@ extension OpenedEnvironment {
 
     private static func isCausedByOthers(_ error: LMDBError, _ path: String) -> Bool {
         switch error {
-        // the last two: the lock file of another LMDB build; a damaged data file cannot be copied
+        // The last two can be a lock file of another LMDB build. If the data file is corrupt
+        // instead, the copy fails.
         case .busy, .readersFull, .invalid, .versionMismatch: return true
         case .io(_, EINVAL), .io(_, ENOTRECOVERABLE), .io(_, EEXIST): return true
         case .io(_, EACCES):
-            // files that another user created, but not a data file that its owner made read-only
+            // Replace files created by another user, but not a data file that was made read-only.
             var status = stat()
             guard unsafe stat(path, &status) == 0 else { return false }
             return status.st_mode & S_IWUSR != 0
@@ -64,8 +66,8 @@ extension OpenedEnvironment {
 
     /// Replaces the data file by a compact copy with a new lock file, and opens that.
     ///
-    /// The copy is opened before it gets its name, so that no other process initializes its lock file.
-    /// A crash at any point leaves a whole data file with the same contents.
+    /// The copy is opened before the rename, so that no other process initializes its lock file. A
+    /// crash at any point leaves a complete data file with the same contents.
     static func detached(
         _ path: String, _ options: Environment.Options, isRenamed: inout Bool
     ) throws(LMDBError) -> OpenedEnvironment {
@@ -102,7 +104,7 @@ extension OpenedEnvironment {
         let before = handle.lastTransaction
         let code = unsafe mdb_env_copyfd2(handle.raw, descriptor, UInt32(MDB_CP_COMPACT))
         guard code == 0 else { throw LMDBError(code: code, call: "mdb_env_copyfd2", path: path) }
-        // it was read without locks
+        // The source was read without locks, so a concurrent commit invalidates the copy.
         guard handle.lastTransaction == before else {
             throw .busy(.init(call: "mdb_env_copyfd2", path: path))
         }

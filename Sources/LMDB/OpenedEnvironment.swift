@@ -1,7 +1,7 @@
 import CLMDB
 import Glibc
 
-/// An environment while it is being opened; closes it again if that fails.
+/// Owns an `MDB_env` during setup, and closes it unless ``release()`` is called.
 @safe final class OpenedEnvironment {
     private static let maxTables = 64
     private let raw: OpaquePointer
@@ -14,13 +14,13 @@ import Glibc
 
     var handle: EnvironmentHandle { unsafe EnvironmentHandle(raw: raw) }
 
-    /// Opens a file and its tables, for reading only if it rests and has them all.
+    /// Opens a file and its tables, read-only if `rests` is true and all tables exist.
     static func open(
         _ path: String, _ options: Environment.Options, rests: Bool
     ) throws(LMDBError) -> (OpenedEnvironment, [UInt32]) {
         if options.role == .owner {
             removeCopy(of: path)
-            // a process that was killed while it detached may have left a name that is not durable
+            // A process killed while replacing the file may not have synced its rename.
             if !options.restsBetweenWrites { try Registry.syncDirectory(of: path) }
         }
         if rests {
@@ -35,7 +35,9 @@ import Glibc
         return (opened, try opened.openTables())
     }
 
-    /// Opens a file; one that rests without LMDB's locks, as nobody writes to it meanwhile.
+    /// Opens a file.
+    ///
+    /// With `isResting`, it is opened read-only and without LMDB's locks.
     init(
         path: String, options: Environment.Options, isResting: Bool = false
     ) throws(LMDBError) {
@@ -77,7 +79,7 @@ import Glibc
 
     deinit { if !isReleased { unsafe mdb_env_close(raw) } }
 
-    /// Gives the environment away.
+    /// Transfers ownership of the handle to the caller.
     func release() -> Opening {
         isReleased = true
         lockFile?.adopt(handle)
@@ -101,7 +103,7 @@ import Glibc
         return unsafe info.me_mapsize
     }
 
-    /// LMDB syncs neither the first meta pages nor the directory.
+    /// Syncs a newly created file and its directory, which LMDB does not do.
     func makeBirthDurable() throws(LMDBError) {
         guard fsync(try descriptor()) == 0 else {
             throw LMDBError(code: errno, call: "fsync", path: path)
@@ -109,7 +111,7 @@ import Glibc
         try Registry.syncDirectory(of: path)
     }
 
-    /// Opens every table, creating what is missing in one durable transaction.
+    /// Opens all tables, and creates missing ones in one durable transaction.
     func openTables() throws(LMDBError) -> [UInt32] {
         do throws(LMDBError) {
             return try openTables(transaction: MDB_RDONLY, table: 0)
@@ -123,7 +125,7 @@ import Glibc
         var begun: OpaquePointer?
         var code = unsafe mdb_txn_begin(raw, nil, UInt32(transaction), &begun)
         if code == MDB_MAP_RESIZED {
-            // another process has written past this map since it was made
+            // Another process has grown the file beyond this map.
             try check(unsafe mdb_env_set_mapsize(raw, 0), "mdb_env_set_mapsize")
             code = unsafe mdb_txn_begin(raw, nil, UInt32(transaction), &begun)
         }
@@ -134,7 +136,7 @@ import Glibc
         var dbis: [UInt32] = []
         do throws(LMDBError) {
             if options.tables.isEmpty {
-                // Sets how the main table compares keys.
+                // Opening the main table initializes its key comparator.
                 var dbi: MDB_dbi = 0
                 try check(unsafe mdb_dbi_open(txn, nil, 0, &dbi), "mdb_dbi_open")
             }
@@ -147,8 +149,7 @@ import Glibc
             unsafe mdb_txn_abort(txn)
             throw error
         }
-        // A handle outlives the transaction that opened it only if that commits, also a reading
-        // one.
+        // Table handles stay valid only if the transaction commits, even a read-only one.
         try check(unsafe mdb_txn_commit(txn), "mdb_txn_commit")
         return dbis
     }

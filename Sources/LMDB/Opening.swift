@@ -1,20 +1,22 @@
 import Glibc
 import Synchronization
 
-/// The file as it is open now, and who reads through it.
+/// The current `MDB_env` of an ``Environment``, and its readers.
+///
+/// It is replaced whenever the file is reopened, and is protected by `Environment.opening`.
 struct Opening: Sendable {
     let handle: EnvironmentHandle
     let isWritable: Bool
-    /// Knows whether a sync failed; only where the file is open for writing.
+    /// Detects failed syncs; `nil` unless the file is open for writing.
     let witness: SyncWitness?
     /// `nil` where the map's address is not needed or not known.
     var trees: MappedTrees?
-    /// Tells readers of this opening from those of the one before.
+    /// A generation number that distinguishes current readers from those of the previous handle.
     private(set) var number: UInt32 = 0
-    /// Read transactions that are reset and wait for their next use.
+    /// The pool of reset read transactions.
     private(set) var idle: [ReaderHandle] = []
     private var busy = 0
-    /// What the file was open as before, until nobody reads through that any more.
+    /// The previous handle, which stays open until its last reader has finished.
     private(set) var former: EnvironmentHandle?
     private var late = 0
 
@@ -24,14 +26,16 @@ struct Opening: Sendable {
         self.witness = witness
     }
 
-    /// Lets a reader in, with a transaction if one waits.
+    /// Registers a reader, and takes a transaction from the pool if there is one.
     mutating func enter() -> (idle: ReaderHandle?, handle: EnvironmentHandle, number: UInt32) {
         busy += 1
         return (idle.popLast(), handle, number)
     }
 
-    /// Takes back the transaction of a reader that leaves; false if it must be ended first, as it
-    /// belongs to the opening before.
+    /// Unregisters a reader and returns its transaction to the pool.
+    ///
+    /// Returns `false` if it belongs to the previous handle. The caller must then abort it and call
+    /// `leave`.
     mutating func keep(_ reader: ReaderHandle) -> Bool {
         guard reader.opening == number else { return false }
         idle.append(reader)
@@ -39,12 +43,12 @@ struct Opening: Sendable {
         return true
     }
 
-    /// Lets a reader out whose transaction has ended.
+    /// Unregisters a reader whose transaction has ended.
     mutating func leave(_ opening: UInt32) {
         if opening == number { busy -= 1 } else { late -= 1 }
     }
 
-    /// Goes on with another opening; returns the transactions that wait, to be ended.
+    /// Switches to `next`, and returns the pooled transactions for the caller to abort.
     mutating func replace(with next: Opening) -> [ReaderHandle] {
         let old = self
         self = next
@@ -54,7 +58,7 @@ struct Opening: Sendable {
         return old.idle
     }
 
-    /// What the file was open as before, to be closed; `isLate` while somebody reads through it.
+    /// Takes the previous handle for closing, or reports `isLate` if it still has readers.
     mutating func takeFormer() -> (former: EnvironmentHandle?, isLate: Bool) {
         guard late == 0 else { return (nil, true) }
         defer { former = nil }
@@ -64,9 +68,8 @@ struct Opening: Sendable {
 
 /// The `MDB_env`.
 ///
-/// Unchecked: LMDB lets threads share it, but for `mdb_env_set_mapsize` and `mdb_env_close`. The one
-/// runs only while `Gate` keeps everybody out; the other when the owner is being released, or nobody
-/// uses this opening any more.
+/// Unchecked: LMDB is thread-safe except for `mdb_env_set_mapsize`, which runs with the `Gate` held
+/// exclusively, and `mdb_env_close`, which runs only after the handle's last use.
 @safe struct EnvironmentHandle: @unchecked Sendable {
     let raw: OpaquePointer
 }
@@ -76,15 +79,14 @@ struct Opening: Sendable {
 /// Unchecked: with `MDB_NOTLS` it may move between threads; `Opening` hands it to one at a time.
 @safe struct ReaderHandle: @unchecked Sendable {
     let raw: OpaquePointer
-    /// The opening it belongs to.
+    /// The `number` of the ``Opening`` in which the transaction was created.
     let opening: UInt32
 }
 
-/// Knows whether the system failed to bring pages of a file to the disk while this was open.
+/// Detects failed syncs of a file through a separate descriptor.
 ///
-/// LMDB gives the same code for a short write, after which nothing is lost, and for a failed sync. The
-/// system tells every open descriptor of a failed sync once, so one that nobody else syncs tells them
-/// apart.
+/// LMDB returns the same code for a harmless short write and for a failed sync. The kernel reports
+/// a writeback error once to every open descriptor, so syncing this one distinguishes the two.
 final class SyncWitness: Sendable {
     private let descriptor: CInt
     private let hasFailed = Atomic(false)
@@ -96,7 +98,7 @@ final class SyncWitness: Sendable {
 
     deinit { close(descriptor) }
 
-    /// Whether a sync failed; stays so.
+    /// Whether any sync has failed since the descriptor was opened.
     var sawFailure: Bool {
         if fdatasync(descriptor) != 0 { hasFailed.store(true, ordering: .relaxed) }
         return hasFailed.load(ordering: .relaxed)

@@ -1,21 +1,20 @@
-/// Looks at every page of a data file: LMDB believes what pages say of themselves, and the process dies of
-/// one flipped bit.
+/// Checks the structure of every page, because LMDB trusts pages and can crash on one flipped bit.
 ///
-/// Layout of a tree's record: pad (4), flags (2), depth (2), counts of branch, leaf and overflow pages and of
-/// entries (8 each), root (8). Of a node: bytes of data, or the child's number (4, with the next two 6), flags
-/// (2), bytes of the key (2), key, data. Nodes fill a page from its end without gaps, each of an even length.
+/// A tree record holds, in bytes: pad (4), flags (2), depth (2), the counts of branch, leaf and
+/// overflow pages and of entries (8 each), and the root (8). A node holds: data size (4), flags
+/// (2), key size (2), key and data. In a branch node, the first six bytes are the child's page
+/// number. Nodes have even lengths and fill a page from its end without gaps.
 extension FileCheck {
-    /// What a tree holds.
     private enum Kind {
-        /// Numbers of free pages by transaction.
+        /// The lists of free pages, keyed by transaction.
         case free
-        /// Records, and those of tables.
+        /// The unnamed table, which also holds the tree records of named tables.
         case main
-        /// Records alone.
+        /// A named table.
         case table
     }
 
-    /// The keys that may be below a page.
+    /// The range of keys allowed in a subtree.
     private struct Range {
         var from: [UInt8] = []
         var to: [UInt8]?
@@ -24,15 +23,15 @@ extension FileCheck {
     private struct Node {
         var flags: UInt16
         var key: [UInt8]
-        /// Where its data begins.
+        /// The offset of the data in the page.
         var start: Int
-        /// Bytes of data, also of those that lie elsewhere.
+        /// The size of the data, even if it is stored in overflow pages.
         var bytes: Int
         /// The child of a branch.
         var child: UInt64
     }
 
-    /// Checks the trees whose records begin at `free` and `main` in a meta page, and what they refer to.
+    /// Checks all pages reachable from the `free` and `main` tree records of a meta page.
     mutating func checkPages(
         free: [UInt8], main: [UInt8], lastPage: UInt64
     ) throws(LMDBError) {
@@ -42,8 +41,9 @@ extension FileCheck {
         try check(main, .main, on: 0)
     }
 
-    /// Checks the number of a transaction against the list of what it freed, the last one of the tree that
-    /// begins at `free`: every one but the first replaces pages.
+    /// Checks that a transaction number is the last key of the free-page tree.
+    ///
+    /// This holds because every transaction after the first frees pages.
     func checkTransaction(_ number: UInt64, free: [UInt8]) throws(LMDBError) {
         var page = free.load64(40)
         var depth = Int(free.load16(6))
@@ -71,7 +71,7 @@ extension FileCheck {
         let (flags, depth, entries, root) = (
             tree.load16(4), Int(tree.load16(6)), tree.load64(32), tree.load64(40)
         )
-        // integer keys for free pages; above are flags of the environment
+        // Only the free-page tree has integer keys (0x08). The high byte holds environment flags.
         guard flags & 0xFF == (kind == .free ? 0x08 : 0) else {
             throw damage(page, "a tree with flags \(flags)")
         }
@@ -85,7 +85,7 @@ extension FileCheck {
         }
     }
 
-    /// Checks a page and all below it; gives the number of entries.
+    /// Checks a subtree and returns its number of entries.
     private mutating func check(
         _ number: UInt64, _ depth: Int, _ range: Range, _ kind: Kind
     ) throws(LMDBError) -> UInt64 {
@@ -102,7 +102,7 @@ extension FileCheck {
         var entries: UInt64 = 0
         var last: [UInt8]?
         for (index, node) in nodes.enumerated() {
-            // the first key of a branch says nothing
+            // LMDB ignores the first key of a branch page.
             let isBound = isLeaf || index > 0
             if isBound {
                 guard last.map({ FileCheck.isBefore($0, node.key, kind) }) ?? true,
@@ -184,7 +184,9 @@ extension FileCheck {
         for index in 0..<Int(list.load64(0)) { try take(list.load64(8 + 8 * index), 1) }
     }
 
-    /// Notes that pages are used, or free; none is twice.
+    /// Marks pages as visited.
+    ///
+    /// Throws if a page is out of range or referenced twice.
     private mutating func take(_ first: UInt64, _ count: UInt64) throws(LMDBError) {
         guard first <= lastPage, count <= lastPage + 1 - first else {
             throw damage(first, "beyond the last page, \(lastPage)")

@@ -4,10 +4,10 @@ import Synchronization
 
 /// A snapshot of an environment, valid inside the closure that received it.
 ///
-/// Bytes lent by its methods lie in the map, are aligned to 2 bytes only, and die with it.
+/// Borrowed bytes point into the map. They are only 2-byte aligned, and are invalid afterwards.
 @safe public struct ReadTransaction: ~Copyable {
     let raw: OpaquePointer
-    /// Unretained: the call that lends the transaction holds it.
+    /// Unretained, because the enclosing transaction call keeps the environment alive.
     private let owner: Unmanaged<Environment>
     var environment: Environment { unsafe owner.takeUnretainedValue() }
 
@@ -16,7 +16,7 @@ import Synchronization
         unsafe owner = .passUnretained(environment)
     }
 
-    /// Lends the value of a key, `nil` if there is none.
+    /// Calls `body` with the value of a key, or with `nil` if there is none.
     public borrowing func withValue<R>(
         for key: RawSpan, in table: Table, _ body: (RawSpan?) throws(LMDBError) -> R
     ) throws(LMDBError) -> R {
@@ -26,7 +26,7 @@ import Synchronization
         return try body(unsafe UnsafeRawBufferPointer(value).bytes)
     }
 
-    /// Lends the value of an 8-byte big-endian key, `nil` if there is none.
+    /// Calls `body` with the value of an 8-byte big-endian key, or with `nil` if there is none.
     public borrowing func withValue<R>(
         for key: UInt64, in table: Table, _ body: (RawSpan?) throws(LMDBError) -> R
     ) throws(LMDBError) -> R {
@@ -61,7 +61,7 @@ import Synchronization
         try unsafe Self.value16(raw, key, table, environment)
     }
 
-    /// Counts of a table.
+    /// Returns the entry and page counts of a table.
     public borrowing func statistics(of table: Table) throws(LMDBError) -> TableStatistics {
         try environment.checkOwner(of: table)
         var found = MDB_stat()
@@ -95,7 +95,7 @@ import Synchronization
         try withCursor(in: table) { cursor throws(LMDBError) in try cursor.first()?.key }
     }
 
-    /// Visits a table of 8-byte keys in ascending order from `from` on, until `body` says `.stop`.
+    /// Visits 8-byte keys in ascending order, starting at `from`, until `body` returns `.stop`.
     public borrowing func forEach(
         in table: Table, from: UInt64 = 0,
         _ body: (UInt64, RawSpan) throws(LMDBError) -> ScanStep
@@ -154,7 +154,7 @@ import Synchronization
     }
 }
 
-/// Whether a scan goes on.
+/// Whether a scan continues.
 public enum ScanStep: Sendable { case next, stop }
 
 extension Environment {
@@ -172,7 +172,7 @@ extension Environment {
 
     @inline(never)
     func failure(_ code: CInt, _ call: String) -> LMDBError {
-        // LMDB reports a short write, which is how a full disk or quota answers, as EIO.
+        // LMDB reports the short write caused by a full disk or quota as EIO.
         let isFull = code == EIO && !hasFailedSync
         return LMDBError(code: isFull ? ENOSPC : code, call: call, path: path)
     }
@@ -182,7 +182,9 @@ extension Environment {
 }
 
 extension MDB_val {
-    /// Lends bytes to LMDB, which does not write through a key or a value it is given.
+    /// Wraps bytes without copying.
+    ///
+    /// LMDB does not modify the keys and values passed to it.
     init(_ bytes: UnsafeRawBufferPointer) {
         unsafe self.init(
             mv_size: bytes.count, mv_data: UnsafeMutableRawPointer(mutating: bytes.baseAddress))
@@ -196,7 +198,6 @@ extension UnsafeRawBufferPointer {
 }
 
 extension [UInt8] {
-    /// Copies a span.
     init(copying span: RawSpan) {
         self = unsafe span.withUnsafeBytes { unsafe [UInt8]($0) }
     }

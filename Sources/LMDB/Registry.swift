@@ -8,7 +8,7 @@ enum Registry {
     private static let open = Mutex<Set<String>>([])
     private static let serial = Atomic<UInt32>(0)
 
-    /// Takes the path for this process; false when it is taken.
+    /// Registers a path, or returns `false` if it is already open.
     static func claim(_ realPath: String) -> Bool {
         open.withLock { $0.insert(realPath).inserted }
     }
@@ -21,7 +21,9 @@ enum Registry {
         serial.add(1, ordering: .relaxed).newValue
     }
 
-    /// The path with links resolved; the file itself need not exist, its directory must.
+    /// Resolves symlinks in `path`.
+    ///
+    /// The directory must exist, but the file need not.
     static func realPath(_ path: String) throws(LMDBError) -> String {
         if let found = resolve(path) { return found }
         let split = splitPath(path)

@@ -6,19 +6,19 @@ public struct Table: Sendable, Hashable {
     let owner: UInt32
 }
 
-/// Counts of one table.
+/// The entry and page counts of a table.
 public struct TableStatistics: Sendable, Equatable {
-    /// Records.
+    /// The number of records.
     public let entries: Int
     /// Levels of the tree; 0 when empty.
     public let depth: Int
-    /// Pages of the tree: inner, leaf, overflow.
+    /// The number of pages of each kind.
     public let branchPages, leafPages, overflowPages: Int
 }
 
 /// Sizes of an environment.
 public struct EnvironmentStatistics: Sendable, Equatable {
-    /// Bytes of a page.
+    /// The page size in bytes.
     public let pageSize: Int
     /// Bytes that may be used before the map grows.
     public let mapSize: Int
@@ -26,6 +26,6 @@ public struct EnvironmentStatistics: Sendable, Equatable {
     public let usedBytes: Int
     /// Number of the last committed write transaction.
     public let lastTransaction: Int
-    /// Reader slots taken, and how many there are.
+    /// The number of reader slots in use, and their limit.
     public let readers, maxReaders: Int
 }

@@ -17,9 +17,9 @@ import Synchronization
 
 /// A write transaction with a timeout on LMDB's write lock.
 ///
-/// LMDB has no such timeout, and a transaction belongs to the thread that began it. So it runs on a
-/// thread of its own, which the caller abandons if the lock does not come. That thread ends when the
-/// other process ends its transaction or exits.
+/// LMDB has no such timeout, and a transaction belongs to the thread that began it. The transaction
+/// therefore runs on a dedicated thread, which the caller abandons on timeout. That thread ends
+/// when the process holding the lock ends its transaction or exits.
 final class TimedWrite {
     private enum Phase { case starting, waiting, running, abandoned }
 
@@ -27,7 +27,7 @@ final class TimedWrite {
     /// Keeps the environment open for an abandoned thread.
     private let lockFile: LockFile
     private let phase = Mutex(Phase.starting)
-    /// Read by the thread only in the phase `running`, which the caller waits out.
+    /// Read by the dedicated thread only in the `running` phase, while the caller waits to join it.
     private var body: ((BegunWrite) -> Void)?
 
     private init(_ handle: EnvironmentHandle, _ lockFile: LockFile) {
@@ -53,7 +53,7 @@ final class TimedWrite {
                     return nil
                 }, context.toOpaque())
             guard code == 0 else {
-                // without a thread, waiting is better than failing the write
+                // If no thread can be created, wait without a timeout rather than fail the write.
                 unsafe context.release()
                 return body(BegunWrite(handle))
             }

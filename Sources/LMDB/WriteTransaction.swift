@@ -1,11 +1,10 @@
 import CLMDB
 import Glibc
 
-/// Changes to an environment, all kept or none; valid inside the closure that received it and on
-/// that thread only.
+/// An atomic set of changes, valid only inside the closure that received it and on its thread.
 ///
-/// A failed call spoils the transaction: let its error leave the closure. Bytes read inside die at
-/// the next change.
+/// A failed call invalidates the transaction, so its error must propagate out of the closure.
+/// Borrowed bytes are valid only until the next change.
 @safe public struct WriteTransaction: ~Copyable {
     /// Reads see the transaction's own changes.
     public let reading: ReadTransaction
@@ -18,9 +17,9 @@ import Glibc
 
     /// Stores a value, replacing an older one.
     ///
-    /// `append` skips the search and needs `key` to be above every key of the table, else
-    /// `.keyExist`. Keys have 1 to 511 bytes. Throws `.mapFull` (let it out: the map grows and the
-    /// closure runs again), `.diskFull`, `.badValsize`.
+    /// Keys have 1 to 511 bytes. `append` skips the search, and throws `.keyExist` unless `key` is
+    /// greater than all existing keys. Also throws `.diskFull`, `.badValsize` and `.mapFull`. If
+    /// `.mapFull` propagates, the map grows and the closure runs again.
     public borrowing func put(
         _ value: RawSpan, for key: RawSpan, in table: Table, append: Bool = false
     ) throws(LMDBError) {
@@ -108,14 +107,14 @@ import Glibc
 }
 
 extension WriteTransaction {
-    /// Lends the value of a key, `nil` if there is none.
+    /// Calls `body` with the value of a key, or with `nil` if there is none.
     public borrowing func withValue<R>(
         for key: RawSpan, in table: Table, _ body: (RawSpan?) throws(LMDBError) -> R
     ) throws(LMDBError) -> R {
         try reading.withValue(for: key, in: table, body)
     }
 
-    /// Lends the value of an 8-byte big-endian key, `nil` if there is none.
+    /// Calls `body` with the value of an 8-byte big-endian key, or with `nil` if there is none.
     public borrowing func withValue<R>(
         for key: UInt64, in table: Table, _ body: (RawSpan?) throws(LMDBError) -> R
     ) throws(LMDBError) -> R {
