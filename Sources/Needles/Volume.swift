@@ -5,17 +5,17 @@ public import Model
 internal import Platform
 internal import Synchronization
 
-/// When an answered write is on disk.
+/// When a write becomes durable, relative to its acknowledgement.
 public enum SyncMode: Sendable, Equatable {
-    /// Before it is answered.
+    /// Each write is synced before it is acknowledged.
     case always
-    /// At most so many milliseconds later.
+    /// Writes are synced in the background at this interval.
     case interval(milliseconds: Int)
-    /// When the system likes.
+    /// The kernel decides when to write data back.
     case none
 }
 
-/// What the volumes of a store share.
+/// The settings, threads and services that a store provides to its volumes.
 struct VolumeEnvironment: Sendable {
     var disk: any Disk
     var sync: SyncMode
@@ -24,14 +24,14 @@ struct VolumeEnvironment: Sendable {
     /// Threads for checkpoints and repairs.
     var maintainers: WorkerPool
     var logger: Logger
-    /// Bytes a second that compaction may copy; 0 is no limit.
+    /// The rate limit of a compaction; 0 means no limit.
     var compactionBytesPerSecond: Int
-    /// What it and other maintenance may copy together.
+    /// The rate limit that compaction shares with other maintenance.
     var maintenance: MaintenanceBudget?
-    /// Which writes go past the page cache; `nil`: none.
+    /// Decides which writes bypass the page cache; if `nil`, none do.
     var bypass: CacheBypass?
     var runway = Runway.Policy()
-    /// Bytes of a body in memory from which on it is written from where it lies, and not copied first.
+    /// The body size from which a batch uses a vectored write instead of copying the body.
     var gatheredBytes: UInt64 = 8 << 10
     /// How long syncs took.
     var syncTimes = SharedDurations()
@@ -39,39 +39,39 @@ struct VolumeEnvironment: Sendable {
     var space = SpaceGate()
     /// Notices when the disk stalls; only in a server.
     var monitor: DiskMonitor?
-    /// Whether a write that no sync follows may run on its caller's thread, which the disk can then block.
+    /// Whether a write that needs no sync may be committed inline, on the caller's thread.
     var writesOnCaller = true
-    /// Which build of the original there is.
+    /// The width of the `.idx` offsets that SeaweedFS used in this store.
     var offsets = KnownOffsets()
-    /// Tells the store that something a master should know has changed.
+    /// Notifies the store of a change that must be reported to the master.
     var onChange: @Sendable () -> Void
-    /// Unix nanoseconds; a simulation has its own.
+    /// Returns the time in Unix nanoseconds; simulations substitute their own clock.
     var now: @Sendable () -> UInt64
 }
 
-/// One volume: a data file, its index, and the needles written since the index was last brought up
-/// to date.
+/// An append-only data file of needles, and its index.
 ///
-/// Reads run on any thread. Writes queue, and one commit thread at a time appends a batch, syncs
-/// it, makes it visible and answers (`docs/design/storage.md`, write path).
+/// The newest index entries are kept in memory until a checkpoint writes them to disk.
+///
+/// Reads run on any thread. Writes are queued, and one commit thread at a time appends a batch,
+/// syncs it, publishes it and acknowledges it (`docs/design/storage.md`, write path).
 public final class Volume: Sendable {
     /// Bodies above this many bytes are read as ``StoredNeedle/Body/file(_:)``.
     public static let largeBodyBytes = 64 << 10
-    /// Needles outside the index at which it is brought up to date.
+    /// The number of unindexed needles that triggers a checkpoint.
     static let checkpointEntries = 65_536
-    /// Bytes of records outside the index at which it is brought up to date: bounds the scan at
-    /// start.
+    /// The unindexed bytes that trigger a checkpoint, which bounds the recovery scan.
     static let checkpointBytes: UInt64 = 128 << 20
-    /// Needles outside the index at which writes are refused until it has caught up.
+    /// The number of unindexed needles above which writes are refused.
     static let maximumRecentEntries = 1 << 20
 
-    /// Bodies up to this size may be written on the caller's thread when no sync follows: it has just
-    /// received them, and copies them out of the processor's cache at half the price.
+    /// The largest body that is committed inline.
+    ///
+    /// The caller has just received the body, so copying it from the CPU cache costs half as much.
     static let lightBytes = 1 << 20
-    /// Such writes up to this size may wait for others; larger ones would leave that cache meanwhile.
+    /// The largest inline write that waits to be batched; larger ones would leave the CPU cache.
     static let gatheredLightBytes = 32 << 10
-    /// Groups that a caller's thread commits, its own and what others queue meanwhile, before a
-    /// commit thread takes over.
+    /// The maximum number of inline rounds before a commit thread takes over.
     static let lightRounds = 16
 
     /// A data file and the index that belongs to it.
@@ -93,14 +93,11 @@ public final class Volume: Sendable {
         var generation: Generation
         /// Needles written since the last checkpoint began.
         var recent = RecentMap()
-        /// Needles that a checkpoint is bringing into the index.
+        /// Needles that the running checkpoint is writing to the index.
         var sealed: RecentMap?
-        /// No needle above this key is in the index: those that come meanwhile, and most keys are
-        /// new and large, need no look-up there.
+        /// An upper bound of the keys in the index, which spares most new keys an index lookup.
         var largestIndexedKey: NeedleKey = .max
-        /// Where the next record goes.
-        ///
-        /// Everything below is visible.
+        /// The offset of the next record; all earlier records are visible to readers.
         var end: UInt64
         /// Where the last record begins; 0 when there is none.
         var lastRecord: UInt64 = 0
@@ -109,7 +106,7 @@ public final class Volume: Sendable {
         var counts: Counts
         var replication: ReplicaPlacement
         var restrictions = WriteRestrictions()
-        /// Something has to be done before the first change; see `prepareForChange`.
+        /// Work that must precede the first change; see `prepareForChange`.
         var preparation: Preparation?
         /// Bytes were written that no sync covers yet.
         var isDirty = false
@@ -118,18 +115,18 @@ public final class Volume: Sendable {
         /// Number of the next index file; see `VolumePaths.index(_:)`.
         var nextGeneration: UInt64
         var isCompacting = false
-        /// Damage was found when the whole file was read, and no compaction has left it behind since.
+        /// Whether a full scan found damage that has not been compacted away or accepted.
         var isDamaged = false
         /// See ``Volume/damagedLastFile``.
         var damagedLast: Recovery.DamagedLast?
         /// See ``Volume/damagedFiles``.
         var damagedFiles: [NeedleKey: Recovery.DamagedFile] = [:]
-        /// The offsets of ``damagedFiles`` as the last checkpoint had them.
+        /// The offsets of ``damagedFiles`` at the last checkpoint.
         var savedDamage: [NeedleKey: UInt64] = [:]
-        /// `nil` unless the volume keeps fingerprints.
+        /// The running digest; `nil` unless the volume keeps fingerprints.
         var tally: DigestTally?
 
-        /// Whether the index lacks something.
+        /// Whether the index on disk is out of date.
         var needsCheckpoint: Bool {
             end > watermark || damagedFiles.mapValues(\.offset) != savedDamage
         }
@@ -142,7 +139,7 @@ public final class Volume: Sendable {
         }
     }
 
-    /// The number of the volume.
+    /// The volume id.
     public let id: VolumeID
     /// The collection it belongs to; empty for the default one.
     public let collection: String
@@ -163,12 +160,11 @@ public final class Volume: Sendable {
     let scrubState = Mutex(ScrubState())
     /// Memory for the next batch; see ``CommitBatch``.
     let spare = Mutex(ByteBuffer())
-    /// Held while a checkpoint or a repair works: they exclude one another.
+    /// Serializes checkpoints, index repairs and updates of the `.vif` file.
     ///
-    /// Whoever holds it never waits for the commit thread. No request waits for it, except one that
-    /// needs a damaged index repaired.
+    /// A thread that holds this lock never waits for the commit thread. Requests wait for it only
+    /// if they need a damaged index repaired.
     let maintenance = Mutex(())
-    /// The compaction that waits to be committed.
     let compaction = Mutex(CompactionProgress?.none)
 
     init(
@@ -191,7 +187,7 @@ public final class Volume: Sendable {
     /// Whether its disk has less than the minimum of free space.
     package var isLowOnSpace: Bool { environment.space.reason != nil }
 
-    /// What the volume reports of itself.
+    /// A snapshot of the volume's settings and counters.
     public var info: VolumeInfo {
         state.withLock { state in
             let readOnly = refusesWrites(state)
@@ -208,7 +204,7 @@ public final class Volume: Sendable {
         }
     }
 
-    /// A number for a new index file.
+    /// Allocates the generation number of a new index file.
     func takeGenerationNumber() -> UInt64 {
         state.withLock { state in
             defer { state.nextGeneration += 1 }
@@ -216,10 +212,9 @@ public final class Volume: Sendable {
         }
     }
 
-    /// Turns the volume read-only after the disk failed and says why; the first fault stays, until
-    /// the volume is opened again.
+    /// Makes the volume refuse writes and deletes after a disk failure.
     ///
-    /// Deletes are refused too, also if the volume was read-only before.
+    /// The first reason is kept until the volume is reopened.
     func becomeReadOnly(_ reason: String) {
         let changed = state.withLock { state in
             guard !state.restrictions.isFaulted else { return false }
@@ -231,8 +226,9 @@ public final class Volume: Sendable {
         environment.onChange()
     }
 
-    /// Why writes are refused: a state of its own, or that its disk is nearly full; deletes make room,
-    /// so the latter takes them.
+    /// Returns the restriction that currently prevents writes, if any.
+    ///
+    /// A nearly full disk still allows deletes, because they are needed to free space.
     func refusesWrites(_ state: borrowing State) -> WriteRestrictions.Restriction? {
         if let restriction = state.restrictions.effective { return restriction }
         if let stall = environment.monitor?.stall { return .init(reason: stall) }

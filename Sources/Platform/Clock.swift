@@ -13,10 +13,9 @@ public enum WallClock {
     public static var seconds: UInt64 { nanoseconds / 1_000_000_000 }
 }
 
-/// Time that only tells moments apart that are some milliseconds from each other, for a fifth of the
-/// price of an exact one.
+/// A monotonic clock with a resolution of milliseconds, at a fifth of the cost of a precise one.
 public enum CoarseClock {
-    /// Nanoseconds since the machine started; the same for 1 to 10 ms, as the kernel was built.
+    /// Nanoseconds since boot, in steps of 1 to 10 ms depending on the kernel.
     public static var nanoseconds: UInt64 {
         var time = timespec()
         unsafe clock_gettime(CLOCK_MONOTONIC_COARSE, &time)

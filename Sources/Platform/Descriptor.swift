@@ -6,7 +6,7 @@ package enum Descriptor {
     /// `syncfs(2)`; sets `errno` if it fails.
     package static func syncFileSystem(of descriptor: CInt) -> Bool { weed_syncfs(descriptor) == 0 }
 
-    /// Writes all bytes, also to a descriptor that does not block; returns the error code if that fails.
+    /// Writes all bytes, even to a non-blocking descriptor; returns `errno` on failure.
     package static func writeAll(_ bytes: [UInt8], to descriptor: CInt) -> CInt? {
         var rest = bytes[...]
         while !rest.isEmpty {

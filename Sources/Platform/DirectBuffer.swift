@@ -1,14 +1,14 @@
 import Glibc
 
-/// Memory that a disk can write from without the page cache; for one write at a time.
+/// An aligned buffer for direct I/O, used by one write at a time.
 ///
-/// One huge page where the system has them, so that the disk gets one piece and not 512.
+/// It is a single huge page where possible, so that the disk gets one segment instead of 512.
 public final class DirectBuffer: Sendable {
     static let capacity = 2 << 20
-    /// Address of twice the capacity, in which an aligned part lies; the rest is never touched.
+    /// The address of a mapping of twice the capacity, of which only an aligned half is used.
     private let mapping: UInt
 
-    /// `nil` when the system has no memory for it.
+    /// Allocates the buffer, or returns `nil` if memory is exhausted.
     public init?() {
         let mapped = unsafe mmap(
             nil, 2 * DirectBuffer.capacity, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1,
@@ -29,7 +29,7 @@ public final class DirectBuffer: Sendable {
             count: DirectBuffer.capacity)
     }
 
-    /// Copies a range of the bytes that parts have together, and returns the copy.
+    /// Copies a range of the concatenated `parts` into the buffer, and returns the copy.
     func gather(_ range: Range<Int>, of parts: [UnsafeRawBufferPointer]) -> UnsafeRawBufferPointer {
         var start = 0
         for index in unsafe parts.indices {

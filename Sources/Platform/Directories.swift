@@ -8,9 +8,9 @@ extension PosixDisk {
         return path.isEmpty ? "/tmp" : path
     }
 
-    /// Makes a directory and those above it, and syncs the parent of each new one.
+    /// Creates a directory and its missing parents, and syncs the parent of each new one.
     ///
-    /// Without that a power failure could take a new directory away, with all that was synced inside it.
+    /// Without the sync, a power failure could lose a new directory and the synced files in it.
     package func makeDirectories(_ path: String) throws(DiskError) {
         try PosixDisk.makeDirectories(path, sync: syncDirectory)
     }

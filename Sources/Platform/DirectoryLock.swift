@@ -7,7 +7,7 @@ public final class DirectoryLock: Sendable {
 
     /// Why the lock was not obtained.
     public enum Failure: Error, Sendable, Equatable {
-        /// Another process holds it; its id, when it could be read.
+        /// Another process holds the lock; the value is its pid, if known.
         case held(by: Int?)
         /// The lock file could not be made or locked.
         case disk(DiskError)
@@ -27,7 +27,7 @@ public final class DirectoryLock: Sendable {
         descriptor = try DirectoryLock.take(path, O_RDONLY)
     }
 
-    /// Takes a lock that any number of processes may hold, and that excludes the other kinds.
+    /// Takes a shared lock, which conflicts only with exclusive locks.
     package init(sharing path: String) throws(Failure) {
         descriptor = try DirectoryLock.take(path, O_RDONLY, kind: LOCK_SH)
     }
@@ -50,8 +50,7 @@ public final class DirectoryLock: Sendable {
     }
 
     deinit {
-        // a process being spawned may hold a copy of the descriptor for a moment: closing alone
-        // would not unlock
+        // Unlock explicitly, because a child being spawned may briefly share the descriptor.
         flock(descriptor, LOCK_UN)
         close(descriptor)
     }

@@ -1,7 +1,6 @@
 /// An open data file, addressed by position.
 ///
-/// Calls block; safe to use from several threads, except that one writer at a time is the caller's
-/// rule.
+/// Calls block and are thread-safe, but the caller must ensure that there is one writer at a time.
 public protocol DiskFile: AnyObject, Sendable {
     /// Where the file was opened.
     var path: String { get }
@@ -11,28 +10,27 @@ public protocol DiskFile: AnyObject, Sendable {
     func read(
         into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
     ) throws(DiskError) -> Int
-    /// Like ``read(into:at:)``, but only what memory holds: `nil` when it would wait for the disk.
+    /// Reads from the page cache only; returns `nil` if the read would wait for the disk.
     func readCached(
         into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
     ) throws(DiskError) -> Int?
     /// Writes all bytes. On an error any part of them may have been written.
     func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError)
-    /// Writes parts one behind the other, the first at `offset`.
+    /// Writes `parts` consecutively, starting at `offset`.
     ///
     /// On an error any part of the bytes may have been written.
     func write(_ parts: [UnsafeRawBufferPointer], at offset: UInt64) throws(DiskError)
-    /// Writes parts past the page cache, as far as the file system can; they need a ``sync()`` like any other.
+    /// Writes `parts` with direct I/O where supported; durability still requires ``sync()``.
     func writeUncached(
         _ parts: [UnsafeRawBufferPointer], at offset: UInt64, through buffer: DirectBuffer
     ) throws(DiskError)
-    /// The number by which the system knows the open file, to send parts of it without a copy; `nil`
-    /// for one that it does not know.
+    /// The file descriptor, for zero-copy sends; `nil` if the file has none.
     var systemDescriptor: CInt? { get }
-    /// Whether memory holds all of a range; `false` also when nobody knows.
+    /// Returns whether the whole range is known to be in the page cache.
     func isCached(at offset: UInt64, length: UInt64) -> Bool
     /// Returns once everything written so far is on stable storage, the length included.
     func sync() throws(DiskError)
-    /// Cuts the file to a length.
+    /// Truncates the file.
     func truncate(to length: UInt64) throws(DiskError)
     /// Reserves space without changing the length; throws ``DiskError`` with `isNoSpace` when there
     /// is none.
@@ -58,29 +56,29 @@ extension DiskFile {
         }
     }
 
-    /// Writes them like any other.
+    /// Falls back to a buffered write.
     public func writeUncached(
         _ parts: [UnsafeRawBufferPointer], at offset: UInt64, through buffer: DirectBuffer
     ) throws(DiskError) {
         try unsafe write(parts, at: offset)
     }
 
-    /// None.
+    /// Defaults to `nil`.
     public var systemDescriptor: CInt? { nil }
 
-    /// Nobody knows.
+    /// Returns `false` by default.
     public func isCached(at offset: UInt64, length: UInt64) -> Bool { false }
 }
 
-/// The file system as the engine sees it; the one seam through which data files are reached.
+/// The file system interface through which the engine accesses all data files.
 public protocol Disk: Sendable {
     /// Opens a file.
     func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> any DiskFile
-    /// A file without a name in a directory, gone when closed.
+    /// Creates an unnamed file in a directory, which is deleted when closed.
     func openNameless(in directory: String) throws(DiskError) -> any DiskFile
-    /// Renames, replacing what is there.
+    /// Renames a file, replacing any file at `newPath`.
     func rename(_ path: String, to newPath: String) throws(DiskError)
-    /// Removes a file; one that is not there is no error.
+    /// Removes a file if it exists.
     func remove(_ path: String) throws(DiskError)
     /// Makes creations, renames and removals in a directory durable.
     func syncDirectory(_ path: String) throws(DiskError)
@@ -90,7 +88,7 @@ public protocol Disk: Sendable {
     func exists(_ path: String) -> Bool
     /// Total and available bytes of the file system that holds a path.
     func space(at path: String) throws(DiskError) -> (total: UInt64, available: UInt64)
-    /// What the file system that holds a path is called, if it is reached over a network.
+    /// Returns the type name of the path's file system if it is a network file system.
     func networkFileSystem(at path: String) -> String?
     /// A number that paths on the same file system share; `nil` when it is not known.
     func fileSystemID(at path: String) -> UInt64?
@@ -100,29 +98,27 @@ public protocol Disk: Sendable {
 
 /// How a file is opened.
 public enum OpenMode: Sendable, Equatable {
-    /// Must exist; no writes.
+    /// Opens an existing file read-only.
     case read
-    /// Must exist.
+    /// Opens an existing file for reading and writing.
     case readWrite
-    /// Must not exist.
+    /// Creates a file, and fails if it exists.
     case create
-    /// Emptied if it exists.
+    /// Creates a file, or truncates an existing one.
     case createOrTruncate
 }
 
 extension Disk {
-    /// None.
+    /// Returns `nil` by default.
     public func networkFileSystem(at path: String) -> String? { nil }
 
-    /// Not known.
+    /// Returns `nil` by default.
     public func fileSystemID(at path: String) -> UInt64? { nil }
 
-    /// It is not.
+    /// Returns `false` by default.
     public func isReadOnly(at path: String) -> Bool { false }
 
-    /// Reads a small file whole.
-    ///
-    /// Larger than `limit` bytes is an error.
+    /// Reads a whole file; throws if it is larger than `limit` bytes.
     public func readFile(_ path: String, limit: Int = 1 << 20) throws(DiskError) -> [UInt8] {
         let file = try open(path, .read)
         let length = try file.length()
@@ -138,10 +134,7 @@ extension Disk {
         return bytes
     }
 
-    /// Replaces a small file so that after a crash either the old or the new content is there:
-    /// written aside, synced, renamed, directory synced.
-    ///
-    /// Owner and mode stay.
+    /// Replaces a small file atomically and durably, preserving its owner and mode.
     public func replaceFile(
         _ path: String, in directory: String, with bytes: [UInt8]
     ) throws(DiskError) {

@@ -2,9 +2,9 @@ import Glibc
 
 /// A system call on a file failed.
 public struct DiskError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// The call, `pwrite`.
+    /// The name of the system call, such as `pwrite`.
     public let call: String
-    /// The file.
+    /// The path of the file.
     public let path: String
     /// The `errno` value.
     public let code: CInt
@@ -16,11 +16,11 @@ public struct DiskError: Error, Sendable, Equatable, CustomStringConvertible {
         self.code = code
     }
 
-    /// The code of a file that is larger than it may be.
+    /// The code for a file that is too large.
     public static var fileTooLarge: CInt { EFBIG }
-    /// The code of a device that failed.
+    /// The code for an I/O error.
     public static var deviceFailed: CInt { EIO }
-    /// The code of a file that is not open for this.
+    /// The code for a descriptor that is not open in the required mode.
     public static var badDescriptor: CInt { EBADF }
     /// The code of a full device.
     public static var deviceFull: CInt { ENOSPC }
@@ -31,10 +31,10 @@ public struct DiskError: Error, Sendable, Equatable, CustomStringConvertible {
     public var isNotFound: Bool { code == ENOENT }
     /// Whether there is such a file already.
     public var isExists: Bool { code == EEXIST }
-    /// Whether the process may not do this.
+    /// Whether permission was denied or the file system is read-only.
     public var isPermission: Bool { code == EACCES || code == EPERM || code == EROFS }
 
-    /// `pwrite /data/3.dat: No space left on device (ENOSPC 28)`.
+    /// A message such as `pwrite /data/3.dat: No space left on device (errno 28)`.
     public var description: String {
         let text = unsafe String(cString: strerror(code))
         return "\(call) \(path): \(text) (errno \(code))"

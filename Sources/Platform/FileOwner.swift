@@ -2,13 +2,13 @@ import Glibc
 
 /// Owner, group and permissions of a file.
 ///
-/// For commands that root runs in a service's directory: what they create must stay usable for the service.
+/// Keeps files usable by a service when root runs a command in the service's directory.
 package struct FileOwner: Sendable, Equatable {
     package let user: UInt32
     private let group: UInt32
     private let mode: UInt32
 
-    /// Those of the file at `path`; `nil` when there is none.
+    /// Reads the ownership of `path`; returns `nil` if the file does not exist.
     package init?(of path: String) {
         guard let status = FileOwner.status(path) else { return nil }
         user = status.st_uid
@@ -19,10 +19,10 @@ package struct FileOwner: Sendable, Equatable {
     /// Whether this process can create files with this owner.
     package var isAssignable: Bool { geteuid() == 0 || geteuid() == user }
 
-    /// Applies owner and mode to a file or directory that this process created, as far as it may.
+    /// Applies the owner and mode to a file or directory that this process owns, ignoring failures.
     ///
-    /// The owner can always read and write it. Links are left alone: the directory's owner could have
-    /// pointed them at any file.
+    /// The owner always gets read and write access. Links are skipped, because the directory's
+    /// owner could point them at any file.
     package func give(_ path: String) {
         let flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC
         let descriptor = unsafe open(PathText.path(path), flags)
@@ -74,12 +74,12 @@ package struct FileOwner: Sendable, Equatable {
 extension FileOwner {
     /// Gives the file at `path` the owner, group and mode of `original`; does nothing if either is missing.
     ///
-    /// A process that may not give files away keeps at least the group, if it is a member, and the mode. A file
-    /// system without owners or modes is no error.
+    /// An unprivileged process still applies the mode, and the group if it is a member. File
+    /// systems without owners or modes are tolerated.
     package static func copy(from original: String, to path: String) throws(DiskError) {
         var (wanted, found) = (stat(), stat())
         guard unsafe stat(original, &wanted) == 0 else { return }
-        // the directory may belong to another user, who could put a link there
+        // Do not follow links, because the directory may belong to another user.
         let descriptor = retrying { unsafe open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC) }
         guard descriptor >= 0 else {
             if errno == ENOENT { return }

@@ -1,11 +1,10 @@
 internal import CPosix
 
-/// Files that are read through memory: what their disk cannot deliver ends the process.
+/// Handles I/O errors on memory-mapped files, which terminate the process.
 public enum MappedFiles {
-    /// Has the end of the process say which file it was, and removes it if it is an index or has LMDB's
-    /// locks.
+    /// Installs a handler that names the failed file before the process exits.
     ///
-    /// The next start makes those anew; if they were still there, the same read would end the process
-    /// again. Other files are only named. Without `/proc` the process ends without a word.
+    /// An index or LMDB lock file is also removed, so that the next start rebuilds it instead of
+    /// crashing again. Without `/proc`, the process exits silently.
     public static func watch() { _ = weed_watch_mapped_files() }
 }

@@ -1,18 +1,18 @@
 internal import CPosix
 internal import Glibc
 
-/// Memory of the machine and of this process, as the system tells it; 0 for what it does not.
+/// Memory statistics from `/proc`; unavailable values are 0.
 public struct MemoryUse: Sendable {
-    /// Bytes of the machine.
+    /// The machine's total memory in bytes.
     public let all: UInt64
-    /// Bytes that programs can still have.
+    /// The machine's available memory in bytes.
     public let available: UInt64
-    /// Bytes in which this process has something.
+    /// The resident set size of this process in bytes.
     public let own: UInt64
-    /// Threads of this process.
+    /// The number of threads in this process.
     public let threads: Int
 
-    /// As it is now.
+    /// Reads the current values.
     public init() {
         let machine = MemoryUse.lines(of: "/proc/meminfo")
         let process = MemoryUse.lines(of: "/proc/self/status")
@@ -22,12 +22,12 @@ public struct MemoryUse: Sendable {
         threads = Int(clamping: process["Threads"] ?? 0)
     }
 
-    /// Returns the heap's free pages to the system, which by itself happens only at the heap's end.
+    /// Returns free heap pages to the kernel; `malloc` does so only for the top of the heap.
     ///
     /// Blocks, and meanwhile delays threads that allocate.
     package static func trimHeap() { _ = malloc_trim(0) }
 
-    /// The numbers behind the names of a file, `name: number unit` in each line.
+    /// Parses a file whose lines have the form `name: number unit`.
     private static func lines(of path: String) -> [Substring: UInt64] {
         guard let file = try? PosixDisk().open(path, .read) else { return [:] }
         var bytes = [UInt8](repeating: 0, count: 16 << 10)

@@ -1,18 +1,18 @@
 internal import CPosix
 
-/// File systems that are reached over a network or through another program.
+/// Detects network and FUSE file systems.
 public enum NetworkFileSystem {
-    /// What the file system that holds a path is called, if it is one of them.
+    /// Returns the type name of the path's file system, or `nil` if it is local.
     public static func name(at path: String) -> String? {
         name(type: unsafe weed_file_system_type(PathText.path(path)))
     }
 
-    /// What may happen to a server whose files are there; behind "… is on NFS: ".
+    /// The warning that follows "… is on NFS: " in the log.
     public static let danger =
         "if the file server fails this process may hang or crash, a full disk may stop writes until "
         + "a restart, and locking may not keep out a second server; use a local disk"
 
-    /// The names by the types that `statfs(2)` gives.
+    /// Returns the name for a `statfs(2)` type.
     static func name(type: Int64) -> String? {
         switch type {
         case 0x6969: "NFS"

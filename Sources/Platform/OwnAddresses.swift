@@ -1,8 +1,8 @@
 internal import Glibc
 
-/// The numeric addresses of this machine that others may reach.
+/// The IP addresses at which other machines may reach this one.
 public enum OwnAddresses {
-    /// One of them, and its interface.
+    /// An address and its interface.
     public struct Found: Sendable, Equatable {
         /// The interface's name.
         public var interface: String
@@ -11,10 +11,10 @@ public enum OwnAddresses {
         fileprivate var isIPv6: Bool { address.contains(":") }
     }
 
-    /// Those of interfaces that are up, without loopback.
+    /// The addresses of all interfaces that are up, except loopback.
     ///
-    /// IPv4 comes before IPv6, and first that of the interface which leads to everybody else: bridges for
-    /// containers have the same addresses on many machines.
+    /// IPv4 precedes IPv6. Within each, the default route's interface comes first, because
+    /// container bridges have the same address on many machines.
     public static var all: [Found] {
         let way = defaultInterface
         let found = interfaces
@@ -65,21 +65,22 @@ public enum OwnAddresses {
             let address = unsafe socket.withMemoryRebound(to: sockaddr_in.self, capacity: 1) {
                 UInt32(bigEndian: unsafe $0.pointee.sin_addr.s_addr)
             }
-            // 169.254.0.0/16 is what a machine gives itself when nobody gives it an address.
+            // Skip link-local addresses (169.254.0.0/16).
             guard address != 0, address >> 16 != 0xa9fe else { continue }
             found.append(Found(interface: name, address: text(address)))
         }
         return found
     }
 
-    /// Whether a numeric address is one of them.
+    /// Returns whether `address` is in ``all``.
     public static func contains(_ address: String) -> Bool {
         interfaces.contains { $0.address == address }
     }
 
-    /// An address in place of a guessed one that others cannot use, or no more; `nil` when it may stay.
+    /// Returns a replacement for a guessed address that peers cannot reach, or `nil` to keep it.
     ///
-    /// Such are loopback, and numbers that this machine has not. Without a network only loopback is left.
+    /// Loopback and IPv4 addresses that this machine lacks are replaced. Without a network, the
+    /// fallback is loopback.
     public static func replacement(for host: String) -> String? {
         let isNumber = host.utf8.allSatisfy { $0 == 0x2e || $0 >= 0x30 && $0 <= 0x39 }
         guard isNumber || host == "localhost" else { return nil }
@@ -89,7 +90,7 @@ public enum OwnAddresses {
         return all.first?.address ?? (isLoopback ? nil : "127.0.0.1")
     }
 
-    /// A global address; `nil` for those that are good on one link only.
+    /// Formats an IPv6 address; returns `nil` if it is link-local.
     private static func textOfIPv6(_ socket: UnsafeMutablePointer<sockaddr>) -> String? {
         unsafe socket.withMemoryRebound(to: sockaddr_in6.self, capacity: 1) { socket in
             var address = unsafe socket.pointee.sin6_addr

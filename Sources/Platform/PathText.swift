@@ -1,7 +1,7 @@
-/// Names of files as text without loss, whatever their bytes are.
+/// Converts losslessly between file names and strings.
 ///
-/// Linux asks for no encoding, `String` for UTF-8. A byte that is none becomes a character that nobody
-/// uses, and that byte again when the file is opened, sent or made.
+/// Linux file names need not be UTF-8. Each invalid byte is escaped as a private-use character, and
+/// restored when the name is used.
 public enum PathText {
     /// The first of 256 characters at the end of the last private plane.
     private static let first: UInt32 = 0x10_FE00
@@ -10,7 +10,7 @@ public enum PathText {
         (first..<first + 256).contains(scalar.value) ? UInt8(scalar.value - first) : nil
     }
 
-    /// The text of a name.
+    /// Decodes a file name, escaping invalid bytes.
     public static func text(_ bytes: [UInt8]) -> String {
         if let text = String(validating: bytes, as: UTF8.self), !isEscaped(text) { return text }
         var text = String.UnicodeScalarView()
@@ -30,7 +30,7 @@ public enum PathText {
         return String(text)
     }
 
-    /// The name of a text.
+    /// Returns the original bytes of a file name.
     public static func bytes(_ text: String) -> [UInt8] {
         guard isEscaped(text) else { return Array(text.utf8) }
         return text.unicodeScalars.flatMap { scalar in
@@ -38,7 +38,7 @@ public enum PathText {
         }
     }
 
-    /// The name as calls of the system take it.
+    /// Returns the null-terminated bytes of a path, for system calls.
     public static func path(_ text: String) -> [CChar] {
         bytes(text).map { CChar(bitPattern: $0) } + [0]
     }
@@ -50,13 +50,13 @@ public enum PathText {
         path.utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
     }
 
-    /// The text as it can be shown: a byte that is no text as U+FFFD.
+    /// Returns the name for display, with invalid bytes replaced by U+FFFD.
     public static func shown(_ text: String) -> String {
         isEscaped(text) ? String(decoding: bytes(text), as: UTF8.self) : text
     }
 
     private static func isEscaped(_ text: String) -> Bool {
-        // these characters, and few others, begin with this byte
+        // Every escape character starts with 0xF4, which is rare otherwise.
         text.utf8.contains(0xF4) && text.unicodeScalars.contains { byte($0) != nil }
     }
 }

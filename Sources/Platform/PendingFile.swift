@@ -10,7 +10,7 @@ package final class PendingFile: Sendable {
     private let directory: CInt
     private let path: String
     private let hiddenName = ".weed-partial-\(String(UInt64.random(in: .min ... .max), radix: 16))"
-    /// Its number among the ``TemporaryFiles`` while it has the hidden name.
+    /// The ``TemporaryFiles`` registration, while the file has its hidden name.
     private let registration = Mutex<Int?>(nil)
 
     /// Creates the file in the directory `path`, which is relative to the descriptor `parent`.
@@ -43,7 +43,7 @@ package final class PendingFile: Sendable {
         close(directory)
     }
 
-    /// Gives the file a name in its directory, in place of any file that has it.
+    /// Gives the file its final name, replacing any existing file.
     ///
     /// After a failure it can be called again with another name.
     package func publish(as name: [UInt8]) throws(DiskError) {
@@ -68,7 +68,7 @@ package final class PendingFile: Sendable {
         if let number = registration.withLock({ $0.take() }) { TemporaryFiles.forget(number) }
     }
 
-    /// The content, which stays readable when this object is gone.
+    /// Returns a handle for reading that may outlive this object.
     package func reader() -> any DiskFile {
         PosixFile(descriptor: fcntl(descriptor, F_DUPFD_CLOEXEC, 0), path: "\(path)/(nameless)")
     }

@@ -25,8 +25,7 @@ public struct PosixDisk: Disk {
         return PosixFile(descriptor: descriptor, path: path)
     }
 
-    /// Opens with `O_TMPFILE`; where the file system has none, a named file that is unlinked at
-    /// once.
+    /// Opens a file with `O_TMPFILE` or, if that is unsupported, creates and unlinks a named file.
     public func openNameless(in directory: String) throws(DiskError) -> any DiskFile {
         let descriptor = retrying {
             unsafe Glibc.open(directory, PosixDisk.nameless | O_RDWR | O_CLOEXEC, 0o600)
@@ -57,7 +56,7 @@ public struct PosixDisk: Disk {
         }
     }
 
-    /// `unlink(2)`, for a folder of each file in it, and `rmdir(2)`; a folder within it is an error.
+    /// Removes a file, or a directory and its files; throws if there is a subdirectory.
     public func remove(_ path: String) throws(DiskError) {
         if unsafe unlink(path) == 0 || errno == ENOENT { return }
         guard errno == EISDIR else { throw DiskError(call: "unlink", path: path, code: errno) }
@@ -89,7 +88,7 @@ public struct PosixDisk: Disk {
         try list(path, prefix: "")
     }
 
-    /// The names that begin so; in a large directory much faster than to choose from all.
+    /// Lists the names that start with `prefix`, much faster than filtering a full listing.
     public func list(_ path: String, prefix: String) throws(DiskError) -> [String] {
         let wanted = PathText.path(prefix).dropLast().map { UInt8(bitPattern: $0) }
         guard let directory = unsafe opendir(PathText.path(path)) else {
@@ -128,7 +127,7 @@ public struct PosixDisk: Disk {
         return unsafe statvfs(path, &status) == 0 && status.f_flag & UInt(ST_RDONLY) != 0
     }
 
-    /// `statvfs(3)`; available is what an ordinary user may take.
+    /// Returns the total bytes and those available to an unprivileged user, from `statvfs(3)`.
     public func space(at path: String) throws(DiskError) -> (total: UInt64, available: UInt64) {
         var status = statvfs()
         guard unsafe statvfs(path, &status) == 0 else {

@@ -45,7 +45,7 @@ final class PosixFile: DiskFile {
         let count = retrying {
             unsafe weed_pread_nowait(descriptor, buffer.baseAddress, buffer.count, off_t(offset))
         }
-        // A part is in memory, or the file system cannot say: let a thread that may block read it.
+        // After a short or unsupported read, the caller retries on a thread that may block.
         if count == buffer.count { return count }
         if count >= 0 || errno == EAGAIN || errno == EOPNOTSUPP || errno == ENOSYS { return nil }
         throw failure("preadv2")
@@ -111,14 +111,15 @@ final class PosixFile: DiskFile {
         guard reopened >= 0 else { return try unsafe write(parts, at: offset) }
         let direct = PosixFile(descriptor: reopened, path: path)
         let total = unsafe parts.reduce(0) { $0 + $1.count }
-        // else the pages at both ends get their blocks later, and somewhere else
+        // Reserve first, or delayed allocation would place the first and last pages elsewhere.
         try reserve(at: offset, length: UInt64(total))
         let page = Int(getpagesize())
         var done = 0
         while done < total {
             let (position, left) = (offset + UInt64(done), total - done)
             let intoPage = Int(position % UInt64(page))
-            // a page that is shared with other records goes through the cache, so none is written both ways
+            // Pages shared with other records use the cache, so no page mixes direct and buffered
+            // I/O.
             let isWhole = intoPage == 0 && left >= page
             let count =
                 isWhole
@@ -127,14 +128,14 @@ final class PosixFile: DiskFile {
             do {
                 try unsafe (isWhole ? direct : self).write(piece.bytes, at: position)
             } catch  where error.code == EINVAL {
-                // a disk with larger blocks
+                // The device needs a larger alignment, so fall back to a buffered write.
                 try unsafe write(piece.bytes, at: position)
             }
             done += count
         }
     }
 
-    /// What one call of the system takes (`IOV_MAX`).
+    /// The maximum number of buffers per system call (`IOV_MAX`).
     private static let partsAtOnce = 1024
 
     var systemDescriptor: CInt? { descriptor }
@@ -155,7 +156,7 @@ final class PosixFile: DiskFile {
 
     func reserve(at offset: UInt64, length: UInt64) throws(DiskError) {
         let result = retrying { weed_reserve(descriptor, off_t(offset), off_t(length)) }
-        // a file system without reservations finds out when it writes
+        // Without `fallocate` support, a later write reports the lack of space.
         guard result == 0 || errno == EOPNOTSUPP else { throw failure("fallocate") }
     }
 
@@ -178,7 +179,7 @@ final class PosixFile: DiskFile {
             }
             if count == 0 { throw DiskError(call: "copy_file_range", path: path, code: EIO) }
             guard count > 0 else {
-                // not every file system can, nor between all files
+                // Fall back to reading and writing if the kernel cannot copy between these files.
                 guard [EXDEV, EINVAL, EOPNOTSUPP, ENOSYS, EPERM].contains(errno) else {
                     throw failure("copy_file_range")
                 }

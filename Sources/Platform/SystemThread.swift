@@ -1,35 +1,33 @@
 internal import CPosix
 internal import Glibc
 
-/// Threads of our own, beside those of Swift's tasks: for work that blocks, and for event loops.
+/// POSIX threads outside Swift's cooperative pool, for blocking work and event loops.
 public enum SystemThread {
-    /// A thread that was started and has not been waited for.
+    /// A thread that has not been joined yet.
     public struct Handle: Sendable {
         fileprivate let thread: pthread_t
 
-        /// Waits until it has ended.
-        ///
-        /// Once for each thread. Blocks.
+        /// Blocks until the thread exits; call it at most once.
         public func join() { pthread_join(thread, nil) }
 
         /// Lets the system free the thread's stack when it ends, in place of ``join()``.
         func detach() { pthread_detach(thread) }
     }
 
-    /// Starts a thread named `name`, cut to 15 bytes, that takes no signals of the process.
+    /// Starts a thread with signals blocked; `name` is truncated to 15 bytes.
     public static func start(name: String, _ body: @escaping @Sendable () -> Void) -> Handle {
         let (thread, result) = create(name: name, body)
         precondition(result == 0, "no thread could be started: errno \(result)")
         return Handle(thread: thread)
     }
 
-    /// Like ``start(name:_:)``; `nil` if the system has none to spare.
+    /// Like ``start(name:_:)``, but returns `nil` if no thread can be created.
     static func startIfPossible(name: String, _ body: @escaping @Sendable () -> Void) -> Handle? {
         let (thread, result) = create(name: name, body)
         return result == 0 ? Handle(thread: thread) : nil
     }
 
-    /// Starts a thread that nobody waits for; false if the system has none to spare.
+    /// Starts a detached thread; returns `false` if no thread can be created.
     package static func detachIfPossible(
         name: String, _ body: @escaping @Sendable () -> Void
     ) -> Bool {
@@ -65,7 +63,7 @@ public enum SystemThread {
         return (thread, result)
     }
 
-    /// Starts a thread that nobody waits for.
+    /// Starts a detached thread.
     public static func detach(name: String, _ body: @escaping @Sendable () -> Void) {
         start(name: name, body).detach()
     }

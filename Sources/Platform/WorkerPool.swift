@@ -2,21 +2,18 @@ import Glibc
 
 /// A pool of threads has been shut down and takes no more jobs.
 public struct PoolStopped: Error, Sendable, CustomStringConvertible {
-    /// The failure of a job that came too late.
+    /// Creates the error.
     public init() {}
-    /// `the server is stopping`.
+    /// The message for clients.
     public var description: String { "the server is stopping" }
 }
 
-/// A pool did not run a job, because too many wait or its disk has stalled; it may be tried again.
+/// A retryable refusal of a job, because the pool's queue is full or its disk has stalled.
 package struct PoolBusy: Error, Sendable, CustomStringConvertible {
-    /// The reason.
     package let description: String
 }
 
-/// A few threads that run jobs in the order they came.
-///
-/// For work that blocks.
+/// A thread pool that runs blocking jobs in FIFO order.
 ///
 /// The caller bounds the number of jobs: the engine queues at most one per volume.
 public final class WorkerPool: Sendable {
@@ -25,7 +22,8 @@ public final class WorkerPool: Sendable {
 
     /// Starts `count` threads named `name`.
     ///
-    /// With none, jobs run at once on the caller's thread: a simulation is repeatable that way.
+    /// If `count` is 0, jobs run inline on the caller's thread, which makes simulations
+    /// deterministic.
     public init(name: String, count: Int) {
         isInline = count == 0
         shared = SharedQueue(name: name, threads: count...count, waitingLimit: .max)
@@ -41,12 +39,12 @@ public final class WorkerPool: Sendable {
 
     /// Queues a job.
     ///
-    /// After ``shutdown()`` it runs on the caller's thread, so that nothing is forgotten.
+    /// After ``shutdown()`` the job runs on the caller's thread, so it is never dropped.
     public func submit(_ job: @escaping @Sendable () -> Void) {
         if !offer(job) { job() }
     }
 
-    /// Queues a job, unless the pool has been shut down: then it is let go of and `false` returned.
+    /// Queues a job; after ``shutdown()``, drops it and returns `false`.
     public func offer(_ job: @escaping @Sendable () -> Void) -> Bool {
         if isInline {
             job()
@@ -64,7 +62,7 @@ public final class WorkerPool: Sendable {
         if let refusal = shared.push(.refusable(job)) { job(refusal) }
     }
 
-    /// Refuses the waiting jobs of ``schedule(_:)`` and all later ones for this reason; `nil` ends that.
+    /// Refuses queued and future jobs of ``schedule(_:)`` until called again with `nil`.
     package func refuseJobs(_ reason: String?) {
         for job in shared.refuse(reason) { job(PoolBusy(description: reason ?? "")) }
     }
@@ -72,7 +70,7 @@ public final class WorkerPool: Sendable {
     /// The jobs that wait for a thread, and how many were refused so far.
     package var load: (waiting: Int, refused: Int) { shared.load }
 
-    /// Runs a job on a thread of the pool and waits for what it gives.
+    /// Runs a job on the pool and returns its result.
     ///
     /// Throws ``PoolStopped`` after ``shutdown()``.
     public func run<R: Sendable>(_ job: @escaping @Sendable () throws -> R) async throws -> R {
@@ -84,9 +82,7 @@ public final class WorkerPool: Sendable {
         }
     }
 
-    /// Runs what is queued, then ends the threads.
-    ///
-    /// Blocks until they are gone.
+    /// Runs the queued jobs, and blocks until all threads have exited.
     public func shutdown() {
         for thread in shared.stop() { thread.join() }
     }
@@ -148,7 +144,7 @@ public final class WorkerPool: Sendable {
 
     var load: (waiting: Int, refused: Int) { locked { (jobs.count - next, refused) } }
 
-    /// Queues a job, or returns why not.
+    /// Queues a job, or returns the reason for refusing it.
     func push(_ job: Job) -> (any Error)? {
         let error = locked { () -> (any Error)? in
             guard !stopped else { return PoolStopped() }
@@ -168,7 +164,7 @@ public final class WorkerPool: Sendable {
             }
             return nil
         }
-        // without the lock, or whoever wakes would sleep again for it
+        // Signal after unlocking, so that the woken thread does not block on the mutex.
         unsafe pthread_cond_signal(condition)
         return error
     }
@@ -193,11 +189,11 @@ public final class WorkerPool: Sendable {
                 next = 0
                 unsafe pthread_cond_wait(condition, mutex)
             }
-            // what a job holds goes when it is done, not when the queue runs empty
+            // Clear the slot, so that the job's captures are released as soon as it finishes.
             let job = jobs[next].take()
             next += 1
             idle -= 1
-            // a queue that never runs empty must not keep what it has done
+            // Drop consumed slots, or a queue that never empties would grow without bound.
             if next > 1024, next * 2 > jobs.count {
                 jobs.removeFirst(next)
                 next = 0
@@ -206,7 +202,7 @@ public final class WorkerPool: Sendable {
         }
     }
 
-    /// Sets why jobs are refused, and takes those out that wait.
+    /// Sets the refusal reason, and removes and returns the queued refusable jobs.
     func refuse(_ reason: String?) -> [@Sendable ((any Error)?) -> Void] {
         locked {
             refusal = reason
@@ -222,7 +218,7 @@ public final class WorkerPool: Sendable {
         }
     }
 
-    /// Lets the threads end when the queue is empty, and hands them over.
+    /// Tells the threads to exit once the queue is empty, and returns their handles.
     func stop() -> [SystemThread.Handle] {
         locked {
             stopped = true

@@ -4,17 +4,15 @@ internal import Platform
 internal import Synchronization
 
 extension Volume {
-    /// Bytes that may be left to copy when the switch stops writes.
+    /// The backlog in bytes that is small enough to copy while writes are paused.
     static let switchBytes: UInt64 = 256 << 10
-    /// Rounds of catching up before the switch, if writes come faster than they are copied.
+    /// The maximum number of catch-up rounds, in case writes outpace the copy.
     static let catchUpRounds = 8
 
-    /// Copies the live needles aside.
+    /// Copies the live needles to a new data file, after reserving space for it.
     ///
-    /// Blocks, at the store's pace; reads, writes and deletes go on.
-    ///
-    /// Nothing changes for readers until ``commitCompaction()``. Space for the copy is reserved
-    /// first.
+    /// Blocks, and obeys the store's rate limit. Reads, writes and deletes continue on the old file
+    /// until ``commitCompaction()``.
     public func compact() throws(NeedleError) {
         try state.withLock { state throws(NeedleError) in
             guard !state.isClosed else { throw .closed(id) }
@@ -26,7 +24,7 @@ extension Volume {
         do throws(NeedleError) {
             environment.space.makeRoom(for: compactedBytes)
             try exclusively { () throws(NeedleError) in try self.prepareForChange() }
-            // on a full disk the index that is about to be replaced must not take the last bytes
+            // On a full disk, do not spend the last bytes on an index that will be replaced.
             let isFull = environment.space.reason != nil
             if !isFull { try checkpoint() }
             let progress: CompactionProgress
@@ -71,7 +69,7 @@ extension Volume {
         }
     }
 
-    /// Gives a compaction up.
+    /// Discards the copy that ``compact()`` made, if there is one.
     public func discardCompaction() {
         let taken = compaction.withLock { waiting in
             defer { waiting = nil }
@@ -85,12 +83,11 @@ extension Volume {
             progress.target.index.close()
             paths.removeIndex(progress.target.number)
         }
-        // after the switch there is no copy any more
         try? environment.disk.remove(paths.compaction)
         state.withLock { $0.isCompacting = false }
     }
 
-    /// Copies the live needles of the index, and `withUnindexed` those that are only in memory too.
+    /// Copies the indexed live needles and, if `withUnindexed` is set, the unindexed ones too.
     private func copyAside(withUnindexed: Bool) throws(NeedleError) -> CompactionProgress {
         let (source, from, unindexed) = state.withLock {
             withUnindexed
@@ -115,12 +112,12 @@ extension Volume {
                 guard let entry else {
                     throw .index(id, "the entry of needle \(hex(key)) has a wrong checksum")
                 }
-                // what was written meanwhile follows when catching up
+                // Records at or after `from` are copied by the catch-up rounds.
                 if !entry.isDeleted, entry.offset < from, unindexed[key] == nil {
                     try copier.copyLive(key, entry, now: now)
                 }
             }
-            // LMDB's pages carry no checksums: a damaged branch could hide needles from the walk
+            // LMDB pages have no checksums, so a damaged branch page could hide entries.
             guard seen >= entries else {
                 throw .index(id, "expected \(entries) entries, found \(seen)")
             }
@@ -206,13 +203,13 @@ extension Volume {
             try progress.copier.builder.flush(nil)
             try disk { () throws(DiskError) in try target.data.file.sync() }
         }
-        // what is left for the switch is small: everything slow happens before it
+        // Do all slow work now, before writes are paused.
         try progress.copier.flush()
         if digest != nil { try progress.copier.catchUpSummaries() }
         try progress.copier.builder.flush(nil)
         let copied = progress.copier.end
         try disk { () throws(DiskError) in
-            // the reservation may have been larger than what was needed
+            // Release the unused part of the reservation.
             try target.data.file.truncate(to: copied)
             try target.data.file.sync()
         }
@@ -223,13 +220,13 @@ extension Volume {
         }
     }
 
-    /// The switch, with no write under way: last records, sync, index, rename, directory.
+    /// Copies the last records and replaces the data file, while writes are paused.
     ///
-    /// The rename is the commit point: before it the old file and index stand, after it the new
-    /// ones.
+    /// The rename is the commit point: recovery uses the old file and index before it, and the new
+    /// ones after it.
     private func switchOver(_ progress: CompactionProgress) throws(NeedleError) {
         let target = progress.target
-        // what is written at the stop describes the file that is there
+        // The index files written at shutdown describe the current data file, so keep it.
         if queue.withLock({ $0.isClosed }) { throw .closed(id) }
         let end = state.withLock { $0.end }
         try catchUp(progress, to: end)
@@ -237,10 +234,10 @@ extension Volume {
         var counts = progress.copier.builder.counts
         counts.maxKey = max(counts.maxKey, state.withLock { $0.counts.maxKey })
         counts.lastAppend = max(counts.lastAppend, state.withLock { $0.counts.lastAppend })
-        // what a gap held is no better known without its bytes
+        // Dropping a gap does not recover its content, so the loss stays on record.
         counts.damagedBytes = state.withLock { $0.counts.damagedBytes }
         counts.wasRebuiltOverGap = isIncomplete
-        // nor which records were written behind it, once they are in the order of their keys
+        // Records are now in key order, so any of them may predate the gap.
         counts.gapEnd = state.withLock { $0.counts.doubtfulEnd } > 0 ? progress.copier.end : 0
         if digest != nil { try progress.copier.catchUpSummaries() }
         progress.copier.builder.counts = counts
@@ -272,9 +269,8 @@ extension Volume {
             return replaced
         }
         progress.isSwitched = true
-        // From the rename on, what is appended to the old file is lost. Should the rename not
-        // become durable, the old file and its index must still be there at the next start, and
-        // nothing acknowledged in between.
+        // If the rename is not durable, the next start may find the old data file. So after a
+        // failed sync, keep the old index and acknowledge no more writes.
         do throws(DiskError) {
             try environment.disk.syncDirectory(paths.directory)
         } catch {

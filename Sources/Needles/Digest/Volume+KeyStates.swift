@@ -52,7 +52,7 @@ extension Volume {
     func summarizedPage(
         _ keys: ClosedRange<NeedleKey>, limit: Int
     ) throws(NeedleError) -> (generation: Generation, entries: [KeyedEntry]) {
-        // before the index: a checkpoint stores entries there before it forgets them here
+        // Read memory first: a checkpoint adds entries to the index before it drops them here.
         let (generation, recent, sealed, isClosed) = state.withLock {
             ($0.generation, $0.recent, $0.sealed, $0.isClosed)
         }

@@ -18,7 +18,7 @@ extension Volume {
         if due { queueCheckpoint() }
     }
 
-    /// Has a maintenance thread make a checkpoint; the caller has set `checkpointQueued`.
+    /// Submits a checkpoint to a maintenance thread; the caller has set `checkpointQueued`.
     func queueCheckpoint() {
         environment.maintainers.submit {
             do throws(NeedleError) {
@@ -32,12 +32,10 @@ extension Volume {
         }
     }
 
-    /// Brings the index up to date with everything visible, durably.
+    /// Durably writes all published changes to the index.
     ///
-    /// Blocks.
-    ///
-    /// Order: data file synced, then entries and watermark in one transaction, then the recent
-    /// needles are forgotten (`docs/design/storage.md`, write path).
+    /// Blocks. Syncs the data file, commits the entries and the watermark in one transaction, and
+    /// only then drops the entries from memory (`docs/design/storage.md`, write path).
     public func checkpoint() throws(NeedleError) {
         let result = maintenance.withLock { _ in
             Result { () throws(NeedleError) in try checkpointLocked() }
@@ -48,7 +46,7 @@ extension Volume {
     /// ``checkpoint()`` for a caller that holds `maintenance`.
     func checkpointLocked() throws(NeedleError) {
         let (snapshot, sealed) = state.withLock { state in
-            // an earlier attempt that failed left its needles sealed
+            // This includes entries left sealed by a failed checkpoint.
             let sealed = state.unindexed
             state.sealed = sealed
             state.recent = state.recent.successor
@@ -57,7 +55,7 @@ extension Volume {
             return (state, sealed)
         }
         let generation = snapshot.generation
-        // unless every batch is synced, one that another thread began may not have returned yet
+        // Another thread may have cleared `isDirty` for a sync that has not finished yet.
         if snapshot.isDirty || environment.sync != .always { try sync(generation.data) }
         var mark = try Checkpoint(
             of: generation.data, watermark: snapshot.end, lastRecord: snapshot.lastRecord,
@@ -78,12 +76,12 @@ extension Volume {
         }
     }
 
-    /// Cuts off the zeros behind the last record, whoever left them: the runway, or a crash.
+    /// Truncates the zeros that preallocation or a crash left after the last record.
     ///
-    /// On the commit thread. Zeros that stay do no harm, so a failure is only told.
+    /// Runs on the commit thread. The zeros are harmless, so a failure is only logged.
     func giveBackRunway() {
         let (data, end, mayCut) = state.withLock { state in
-            // what lies in a volume of the original is left as it is until it is changed
+            // A SeaweedFS volume stays untouched until its first change.
             let isForeign = state.preparation.map { !$0.staleFiles.isEmpty } ?? false
             let isFaulty = state.restrictions.isFaulted
             return (state.generation.data, state.end, !isForeign && !isFaulty && !state.isClosed)
@@ -101,7 +99,7 @@ extension Volume {
         }
     }
 
-    /// Syncs what was written without a sync; after a failure the volume is read-only.
+    /// Syncs any unsynced writes; a failure makes the volume read-only.
     func syncIfDirty() throws(NeedleError) {
         let (data, isDirty) = state.withLock { state in
             defer { state.isDirty = false }
@@ -135,7 +133,7 @@ extension Volume {
         return CRC32C.checksum(footer.readableBytesSpan, continuing: crc)
     }
 
-    /// Answers what waits, brings the index up to date, and takes nothing more.
+    /// Completes queued writes, checkpoints the index and closes the volume.
     ///
     /// Blocks.
     public func close() {
@@ -143,7 +141,7 @@ extension Volume {
         release()
     }
 
-    /// Answers what waits, brings the index up to date, and takes no changes any more; reads go on.
+    /// Completes queued writes, checkpoints and refuses further changes; reads continue.
     ///
     /// Blocks.
     func finish() {
@@ -162,11 +160,11 @@ extension Volume {
         }
     }
 
-    /// Lets go of the index.
+    /// Closes the index.
     ///
     /// Blocks.
     func release() {
-        // a repair under way ends first; none begins afterwards
+        // The lock waits for a running repair, and `isClosed` prevents a new one.
         maintenance.withLock { _ in
             let generation = state.withLock { state in
                 state.isClosed = true

@@ -4,10 +4,9 @@ internal import Platform
 internal import Synchronization
 
 extension Volume {
-    /// Builds the index anew from the data file, into a new file, and switches to it.
+    /// Rebuilds the index from the data file into a new generation, and switches to it.
     ///
-    /// Blocks for as long as reading the whole volume takes; reads that need no index go on, and
-    /// writes too.
+    /// Blocks while the whole volume is read. Requests that do not need the index continue.
     func repairIndex(_ reason: String) throws(NeedleError) {
         let before = state.withLock { $0.generation }
         let result = maintenance.withLock { _ in
@@ -19,7 +18,7 @@ extension Volume {
     private func repairLocked(_ damaged: Generation, _ reason: String) throws(NeedleError) {
         let (current, end, isClosed) = state.withLock { ($0.generation, $0.end, $0.isClosed) }
         if isClosed { throw .closed(id) }
-        // somebody else mended it while this caller waited
+        // Another thread may have replaced the index while this one waited for the lock.
         guard current === damaged else { return }
         environment.logger.error(
             "volume \(id): \(reason); rebuilding the index from the data file")
@@ -34,7 +33,7 @@ extension Volume {
             hints: hints, into: &builder)
         let tail = end - min(walk.end, end)
         _ = try recovery.salvage(current.index, &walk, into: &builder)
-        // the damaged index may not have told all that lay in the gaps
+        // The damaged index may not account for everything in the gaps.
         let lost = max(walk.gapBytes() + tail, lostBytes)
         builder.counts.damagedBytes = lost
         let isIncomplete = self.isIncomplete || walk.gapBytes() + tail > 0
@@ -44,13 +43,13 @@ extension Volume {
         var mark = try builder.checkpoint(at: end)
         mark.isDamaged = state.withLock { $0.isDamaged }
         let damagedFiles = try walk.stillDamaged(builder)
-        // the index must never be durable ahead of the data
+        // The index must never be durable before the data.
         if environment.sync != .always { try sync(current.data) }
         try builder.flush(mark, damaged: damagedFiles)
         let generation = Generation(number: number, data: current.data, index: index)
         let watermark = mark.watermark
         let isCurrent = state.withLock { state in
-            // a compaction may have switched meanwhile, to an index that is sound
+            // A compaction may have installed an intact index meanwhile.
             guard state.generation === current else { return false }
             state.generation = generation
             state.watermark = watermark

@@ -3,13 +3,13 @@ internal import FoundationEssentials
 public import Model
 
 extension Volume {
-    /// What is stored beside a value.
+    /// The optional fields that are stored with a value.
     public struct Metadata: Sendable, Equatable {
         /// A file name, at most 255 bytes.
         public var name: String?
         /// A media type, at most 255 bytes.
         public var contentType: String?
-        /// At most 65,535 bytes as JSON.
+        /// Custom name-value pairs, at most 65,535 bytes as JSON.
         ///
         /// A server sends them as HTTP headers.
         public var attributes: [String: String]
@@ -35,7 +35,7 @@ extension Volume {
             self.isCompressed = isCompressed
         }
 
-        /// The metadata of a needle; pairs that are no JSON object of strings are left out.
+        /// Extracts a needle's metadata, ignoring pairs that are not a JSON object of strings.
         init(_ needle: StoredNeedle) {
             let attributes = needle.pairs.flatMap {
                 try? JSONDecoder().decode([String: String].self, from: Data($0.readableBytesView))
@@ -47,7 +47,7 @@ extension Volume {
                 isCompressed: needle.isCompressed)
         }
 
-        /// What to write; throws where ``NeedleContent`` would drop a field.
+        /// Returns the content to write; throws if a field cannot be stored in full.
         func content(_ body: ByteBuffer) throws(NeedleError) -> NeedleContent {
             var content = NeedleContent(body: .bytes(body), name: name, mime: contentType)
             if !attributes.isEmpty {
@@ -103,9 +103,9 @@ extension Volume {
 }
 
 extension StoredNeedle {
-    /// The whole data in memory; decompressed, it may be as large as a stored value.
+    /// Reads the whole value into memory.
     ///
-    /// Blocks.
+    /// Blocks. Decompressed data has the same size limit as a stored value.
     func value(decompressing: Bool) throws(NeedleError) -> [UInt8] {
         guard decompressing, try holdsGzip() else {
             return Array(try body.read(at: 0, count: Int(length)).readableBytesView)

@@ -8,19 +8,19 @@ extension Volume {
         Keys(volume: self, range: ClosedRange(covering: range))
     }
 
-    /// The values of a range of keys, ascending, whatever their cookies; one is in memory at a time.
+    /// Returns the entries of a key range in order, ignoring cookies and loading one at a time.
     public func entries(
         in range: some RangeExpression<NeedleKey> = NeedleKey.min..., decompressing: Bool = false
     ) -> Entries {
         Entries(keys: keys(in: range), decompressing: decompressing)
     }
 
-    /// Ascending keys.
+    /// The keys of a volume in ascending order.
     ///
-    /// No snapshot: a key that is written or removed meanwhile may or may not appear. Every other key
-    /// appears exactly once, also across a compaction.
+    /// This is not a snapshot: a key that is written or removed during iteration may or may not
+    /// appear. Every other key appears exactly once, even across a compaction.
     public struct Keys: AsyncSequence, Sendable {
-        /// Index entries that are read at once.
+        /// The number of index entries per page.
         static let pageSize = 4096
 
         let volume: Volume
@@ -75,7 +75,7 @@ extension Volume {
 
             /// The next entry; `nil` at the end.
             ///
-            /// Throws for a damaged value, and goes on behind it.
+            /// Throws for a damaged value; the next call continues with the following key.
             public mutating func next() async throws(NeedleError) -> Entry? {
                 let (volume, decompressing) = (keys.volume, decompressing)
                 while let key = try await keys.next() {

@@ -2,9 +2,9 @@ internal import Bytes
 public import Model
 internal import Platform
 
-/// For programs that have whole values in memory, and wait with `await`.
+/// The async key-value API, for values that fit in memory.
 extension Volume {
-    /// Stores bytes under a key, in place of those that are there.
+    /// Stores bytes under a key, replacing any existing value.
     ///
     /// With ``SyncMode/always`` they are on disk when it returns. Concurrent writes share a sync, and
     /// wait while the volume's queue is full.
@@ -38,9 +38,8 @@ extension Volume {
         return try await commit { write(key, cookie: cookie, content, completion: $0) }
     }
 
-    /// The bytes under a key as they are stored; `nil` when there are none.
-    ///
-    /// Their checksum is verified.
+    /// Returns the stored bytes of a key after verifying their checksum, or `nil` if there are
+    /// none.
     public func value(
         at key: NeedleKey, cookie: UInt32 = 0
     ) async throws(NeedleError) -> [UInt8]? {
@@ -74,9 +73,9 @@ extension Volume {
         try await reading(key, cookie: cookie, isSlow: { _ in false }) { Metadata($0) }
     }
 
-    /// Deletes what is under a key; `false` when there is nothing.
+    /// Deletes the value of a key, and returns whether there was one.
     ///
-    /// As durable as a write. Its space is free after ``vacuum()``.
+    /// A delete is as durable as a write. ``vacuum()`` reclaims the space.
     @discardableResult
     public func removeValue(
         at key: NeedleKey, cookie: UInt32 = 0
@@ -97,7 +96,7 @@ extension Volume {
     ///
     /// Reads and writes go on meanwhile. Needs free space for a copy of the live values.
     public func vacuum() async throws(NeedleError) {
-        // a thread of its own: this can take minutes, and reads wait for the shared ones
+        // Use a dedicated thread: this can take minutes, and reads need the shared pool.
         let thread = WorkerPool(name: "vacuum", count: 1)
         defer { withExtendedLifetime(thread) {} }
         try await offloaded(to: thread) { () throws(NeedleError) in
@@ -106,7 +105,7 @@ extension Volume {
         }
     }
 
-    /// Submits a change until the volume has room for it.
+    /// Submits a change, and retries while the volume is overloaded.
     private func commit<Answer: Sendable>(
         _ submit: (@escaping @Sendable (Result<Answer, NeedleError>) -> Void) -> Void
     ) async throws(NeedleError) -> Answer {
@@ -115,7 +114,7 @@ extension Volume {
                 submit { waiter.resume(returning: $0) }
             }
             guard case .failure(.overloaded) = result else { return try result.get() }
-            // writers with callbacks have filled the queue, or the index is behind
+            // Either callback-based writers have filled the queue, or a checkpoint is overdue.
             await withCheckedContinuation { (waiter: CheckedContinuation<Void, Never>) in
                 enqueue(.exclusive { waiter.resume() })
             }

@@ -2,7 +2,7 @@ package import Model
 internal import Synchronization
 
 extension Volume {
-    /// Damaged files that a volume lists; more are found by reading them, or by a scrub.
+    /// The maximum number of damaged files that a volume lists.
     package static let listedDamagedFiles = 4096
 
     /// Files that recovery, a read, a scrub or a compaction found damaged, and that have not been overwritten,
@@ -22,7 +22,6 @@ extension Volume {
     /// The keys of ``damagedFiles``, ascending; at most ``listedDamagedFiles``.
     package var damagedKeys: [NeedleKey] { state.withLock { Array($0.damagedFiles.keys) }.sorted() }
 
-    /// How many ``damagedKeys`` there are.
     package var damagedFileCount: Int { state.withLock { $0.damagedFiles.count } }
 
     /// Lists a file as damaged, unless its record has been replaced meanwhile.
@@ -36,7 +35,7 @@ extension Volume {
                 generation.data === data, entry.offset == file.offset, !entry.isDeleted
             else { return }
             let isSettled = state.withLock { state in
-                // a change since the look-up is among the recent entries, unless a checkpoint took it
+                // Any change since the lookup is still in memory, unless a checkpoint has run.
                 guard state.generation === generation, state.watermark == watermark else {
                     return false
                 }
@@ -88,12 +87,13 @@ extension Volume {
         return .damaged(Recovery.DamagedFile(cookie: cookie, offset: entry.offset, found: found))
     }
 
-    /// What is found in a record that fails ``matchesIndex(_:_:in:_:)``, for messages.
+    /// The message for a record that fails ``matchesIndex(_:_:in:_:)``.
     static let fingerprintFault = "a header or field that does not match the fingerprint"
 
-    /// Whether a record has the fingerprint and append time that the index has for it, or the index has none.
+    /// Returns whether a record matches its indexed fingerprint and append time, if there are any.
     ///
-    /// Without a seal, as in SeaweedFS's records, nothing else shows damage to the cookie or the fields.
+    /// SeaweedFS records have no seal (a checksum of the metadata), so only this check detects
+    /// damage to their cookie or fields.
     func matchesIndex(
         _ key: NeedleKey, _ entry: IndexEntry, in data: DataFile,
         _ summary: @autoclosure () -> RecordSummary?
@@ -107,12 +107,12 @@ extension Volume {
 
     /// Whether the index was rebuilt over a gap of unknown content, so that files may be missing or outdated.
     ///
-    /// Until an operator marks the volume writable, or ``markComplete()``.
+    /// Cleared by ``markComplete()``, or when an operator marks the volume writable.
     package var isIncomplete: Bool {
         state.withLock { $0.isDamaged || $0.counts.wasRebuiltOverGap }
     }
 
-    /// Forgets all gaps and the read-only state that they caused, durably: the volume was made equal to a complete
+    /// Durably clears all gaps and their write restriction, after reconciling with a complete
     /// replica.
     ///
     /// Blocks.
@@ -122,7 +122,7 @@ extension Volume {
             if let refusal = self.state.withLock({ $0.restrictions.againstReconciling }) {
                 throw .readOnly(self.id, reason: refusal.reason)
             }
-            // else the next start would find a damaged tail again
+            // Truncate a damaged tail now, or the next start would find it again.
             try self.prepareForChange()
             return self.state.withLock { state in
                 defer { state.forgetGaps() }
@@ -132,7 +132,7 @@ extension Volume {
         do throws(NeedleError) {
             try checkpoint()
         } catch {
-            // as the next start would find it, and so that another attempt has something to do
+            // Roll back to the state on disk, so that a retry is not skipped.
             state.withLock { state in
                 state.isDamaged = before.isDamaged
                 state.counts.damagedBytes = before.counts.damagedBytes
@@ -153,7 +153,7 @@ extension Volume {
     /// Kept in the index until an operator marks the volume writable.
     package var lostBytes: UInt64 { state.withLock { $0.counts.damagedBytes } }
 
-    /// Stops reporting ``lostBytes``, also after a restart: an operator has taken note.
+    /// Clears ``lostBytes`` and queues a checkpoint, because an operator has accepted the loss.
     func acceptDamage() {
         let isChanged = state.withLock { state in
             guard !state.restrictions.isFaulted, state.isDamaged || state.counts.damagedBytes > 0
@@ -165,9 +165,9 @@ extension Volume {
         if isChanged { queueCheckpoint() }
     }
 
-    /// Whether the newest record of a key lies behind an offset: the file was stored again.
+    /// Returns whether a key was written again after `offset`.
     ///
-    /// False if only the disk could tell.
+    /// Returns `false` if the lookup would wait for the disk.
     package func hasRecord(of key: NeedleKey, behind offset: UInt64) -> Bool {
         (try? locate(key, mayBlock: false)).map { $0.1.offset > offset } ?? false
     }
@@ -177,7 +177,7 @@ extension Volume.State {
     /// Size of the largest listed record that is verified again when the volume is opened.
     private static let reverifiedBytes: UInt32 = 1 << 20
 
-    /// Stops listing files as damaged that were overwritten or deleted, and lists those recorded as lost.
+    /// Removes overwritten and deleted files from the damage list, and adds those recorded as lost.
     /// - Returns: whether the list changed.
     mutating func updateDamage(
         after changes: CommitBatch.Changes, lost: [NeedleKey: Recovery.DamagedFile]
@@ -195,7 +195,7 @@ extension Volume.State {
         return isChanged
     }
 
-    /// Lists the files again that were damaged at the last checkpoint, and still are.
+    /// Reloads the damage list of the last checkpoint, omitting files that are now intact.
     ///
     /// Best effort: a read or a scrub finds them too.
     mutating func restoreDamage(_ builder: IndexBuilder) {

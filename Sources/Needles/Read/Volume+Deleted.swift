@@ -14,7 +14,7 @@ package struct DeletedFile: Sendable, Equatable {
 }
 
 extension Volume {
-    /// The deleted files among `limit` keys from `first` on, and the key at which to go on.
+    /// Returns the deleted files among `limit` keys from `first`, and the next page's first key.
     ///
     /// Blocks, but reads no data. Leaves out expired files, and those whose header is damaged.
     package func deletedFiles(
@@ -52,7 +52,7 @@ extension Volume {
         return try read(key, cookie: cookie, includeDeleted: true).map { ($0, true) }
     }
 
-    /// What a client would upload to store a needle of this volume again; a large body is copied to a spool.
+    /// Returns the content that stores a needle again; a large body is copied to a spool.
     ///
     /// Blocks.
     package func content(restoring needle: StoredNeedle) throws(NeedleError) -> NeedleContent {
@@ -67,14 +67,14 @@ extension Volume {
             body = .spool(spool)
         }
         var content = NeedleContent(copying: needle, body: body)
-        // other replicas get the fields as text, and all must store the same
+        // Other replicas receive the fields as text, and all replicas must store the same bytes.
         content.verbatim = nil
         return content
     }
 }
 
 extension DataFile {
-    /// A needle without its data, and the length of that; `nil` if header or fields are not those of the entry.
+    /// Reads a needle's metadata and data length; returns `nil` if they do not match the entry.
     fileprivate func outline(
         _ key: NeedleKey, _ entry: IndexEntry
     ) throws(NeedleError) -> (needle: StoredNeedle, size: UInt64)? {

@@ -3,7 +3,7 @@ public import Model
 internal import Synchronization
 
 extension Volume {
-    /// Where copies of the volume are to be.
+    /// The volume's replication setting.
     public var replication: ReplicaPlacement { state.withLock { $0.replication } }
 
     /// Whether writes are refused.
@@ -17,19 +17,19 @@ extension Volume {
         "key 0 with cookie 0 cannot be stored: its record would look like unused space; use a file "
         + "id assigned by the master"
 
-    /// Whether not even deletes are taken, until the volume is opened again or repaired.
+    /// Whether even deletes are refused until the volume is reopened or repaired.
     ///
-    /// Not when an operator wished it: that casts no doubt on what is here.
+    /// An operator's read-only mark does not count, because it does not indicate bad data.
     public var isFrozen: Bool { state.withLock { $0.restrictions.isFrozen } }
 
-    /// Whether there is, or was, a needle of that key; deleted ones are known until compaction.
+    /// Returns whether a key has a needle, including a deleted one that is not yet compacted.
     ///
     /// May wait for the disk when the index is not in memory.
     public func isKnown(_ key: NeedleKey) throws(NeedleError) -> Bool {
         try locate(key) != nil
     }
 
-    /// The largest key below a limit that there is, or was, a needle of; 0 when there is none.
+    /// Returns the largest live or deleted key below `limit`, or 0 if there is none.
     ///
     /// May wait for the disk when the index is not in memory.
     public func largestKey(below limit: NeedleKey) throws(NeedleError) -> NeedleKey {
@@ -42,7 +42,7 @@ extension Volume {
         return max(recent, try generation.index.largestKey(below: limit))
     }
 
-    /// Whether there is a needle of that key that was not deleted.
+    /// Returns whether a key has a needle that is not deleted.
     ///
     /// May wait for the disk.
     public func isLive(_ key: NeedleKey) throws(NeedleError) -> Bool {
@@ -52,7 +52,7 @@ extension Volume {
 
     /// Whether a needle is a chunk manifest, without reading its data.
     ///
-    /// `false` for one that is not there. Blocks.
+    /// Returns `false` for a missing needle. Blocks.
     public func isChunkManifest(
         _ key: NeedleKey, cookie: UInt32
     ) throws(NeedleError) -> Bool {

@@ -2,9 +2,9 @@ public import Bytes
 public import Model
 internal import Platform
 
-/// Where the parts of a needle lie in the buffer that its record was read into.
+/// The positions of a needle's fields in the buffer that holds its record.
 ///
-/// Of the usual kind only: with data, without a time to live, without headers of its own, and no
+/// Covers only the common case: a non-empty needle that has no TTL or custom headers and is not a
 /// chunk manifest.
 public struct NeedleRanges: Sendable, Equatable {
     /// The data as stored, its checksum verified.
@@ -22,16 +22,13 @@ public struct NeedleRanges: Sendable, Equatable {
 }
 
 extension Volume {
-    /// Reads the record of a small needle into `buffer`, if memory holds it and it is of the usual
-    /// kind; never waits for the disk.
+    /// Reads a small, cached needle into `buffer` without waiting for the disk.
     ///
-    /// What the buffer held is lost. The first `headroom` bytes are left free, and the headers of
-    /// the record follow them, so that an answer's head can be put in front of the data
-    /// (``ByteBuffer/prependBuffer(_:)``) and both leave as they lie. All of the record is readable
-    /// until then.
+    /// The buffer is overwritten. The record starts after `headroom` free bytes, so that a response
+    /// head can be prepended (``ByteBuffer/prependBuffer(_:)``) without copying the data.
     ///
-    /// `nil` says nothing but that ``readCached(_:cookie:includeDeleted:)`` has to be asked: the
-    /// needle may be unknown, deleted, damaged, on disk, or of another kind.
+    /// Returns `nil` if this fast path does not apply for any reason. The caller then falls back to
+    /// ``readCached(_:cookie:includeDeleted:)``.
     public func readRanges(
         _ key: NeedleKey, cookie: UInt32, into buffer: inout ByteBuffer, headroom: Int
     ) -> NeedleRanges? {
@@ -40,8 +37,10 @@ extension Volume {
             key, cookie: cookie, into: &buffer, headroom: headroom, isOnItsWay: &isOnItsWay)
     }
 
-    /// Like ``readRanges(_:cookie:into:headroom:)``; sets `isOnItsWay` if only the record was missing from
-    /// memory, which the kernel has then begun to read.
+    /// Like ``readRanges(_:cookie:into:headroom:)``, but also reports a page cache miss.
+    ///
+    /// `isOnItsWay` is set if the record was not cached, in which case the kernel has started to
+    /// read it.
     package func readRanges(
         _ key: NeedleKey, cookie: UInt32, into buffer: inout ByteBuffer, headroom: Int,
         isOnItsWay: inout Bool

@@ -3,11 +3,10 @@ public import Model
 internal import Synchronization
 
 extension Volume {
-    /// Bytes of the largest record that is handed out whole.
+    /// The size limit of ``rawRecord(at:size:)``, in bytes.
     public static let rawRecordBytes = 512 << 20
 
-    /// The cookie of the newest record of a key and its size field S; `nil` when the key is unknown
-    /// or deleted.
+    /// Returns the cookie and size field of a key's newest record; `nil` if unknown or deleted.
     ///
     /// Blocks on the disk.
     public func cookie(
@@ -23,11 +22,10 @@ extension Volume {
         return (header.cookie, header.size)
     }
 
-    /// The needle whose record with the size field `size` begins at an offset, whether it is the
-    /// newest or not.
+    /// Reads the needle at `offset`, even if a newer record has superseded it.
     ///
-    /// Blocks on the disk. Throws ``NeedleError/damaged(_:offset:expected:found:)`` when another
-    /// one is there.
+    /// Blocks. Throws ``NeedleError/damaged(_:offset:expected:found:)`` if the record there has
+    /// another key or size.
     public func needle(
         _ key: NeedleKey, at offset: UInt64, size: UInt32
     ) throws(NeedleError) -> StoredNeedle {
@@ -39,7 +37,7 @@ extension Volume {
         return try data.read(key, IndexEntry(offset: offset, size: size))
     }
 
-    /// The bytes of the record at an offset, as they lie in the data file, padding included.
+    /// Returns the stored bytes of the record at `offset`, including padding.
     ///
     /// Blocks on the disk. Throws ``NeedleError/damaged(_:offset:expected:found:)`` when no record
     /// with the size field `size` begins there.
@@ -69,10 +67,10 @@ extension Volume {
 }
 
 extension Volume {
-    /// Cookie and append time of whatever record of a key begins at an offset: the index of the original
-    /// names such places for deleted files.
+    /// Returns the cookie and append time of the key's record or tombstone at `offset`.
     ///
-    /// Blocks on the disk. Throws ``NeedleError/damaged(_:offset:expected:found:)`` when there is none.
+    /// A SeaweedFS index has such offsets for deleted files. Blocks. Throws
+    /// ``NeedleError/damaged(_:offset:expected:found:)`` if no such record starts there.
     public func trace(
         of key: NeedleKey, at offset: UInt64
     ) throws(NeedleError) -> (cookie: UInt32, appendedAt: UInt64) {

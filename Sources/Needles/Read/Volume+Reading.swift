@@ -3,10 +3,9 @@ public import Model
 internal import Synchronization
 
 extension Volume {
-    /// Reads a needle that is in memory, a large one if its data was verified before; never waits for the
-    /// disk.
+    /// Reads a needle from the page cache, without waiting for the disk.
     ///
-    /// Any thread.
+    /// A large needle is returned only if its data was verified earlier. Callable from any thread.
     public func readCached(
         _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false
     ) throws(NeedleError) -> ReadOutcome {
@@ -48,7 +47,7 @@ extension Volume {
         }
     }
 
-    /// Lists the file as damaged if that is what the error of a read says, and returns the error.
+    /// Lists the file as damaged if `error` reports damage, and returns `error`.
     private func noted(
         _ error: NeedleError, _ key: NeedleKey, _ cookie: UInt32, in data: DataFile
     ) -> NeedleError {
@@ -76,16 +75,17 @@ extension Volume {
         if needle.sealedCookie == nil, mayListDamage.load(ordering: .relaxed) {
             noteIntact(needle.id, at: entry.offset)
         }
-        // of such an empty file nobody knows the cookie any more
+        // The cookie of a replayed empty file is unknown, so any cookie matches.
         let isReplayed = needle.recordSize == 0 && needle.cookie == Record.replayedCookie
         guard needle.cookie == cookie || isReplayed else { return false }
         return needle.ttl.isNone || !needle.isExpired(at: environment.now() / 1_000_000_000)
     }
 
-    /// The newest visible entry of a key, with the generation that it belongs to.
+    /// Returns the newest published entry of a key, and its generation.
     ///
-    /// Recent needles are looked up before the index: a checkpoint stores them there before it
-    /// forgets them here. Without `mayBlock`, a server's store throws `.index` in place of waiting for the disk.
+    /// Memory is searched first, because a checkpoint adds entries to the index before it drops
+    /// them from memory. If `mayBlock` is false and the disk is monitored, throws `.index` instead
+    /// of waiting for the disk.
     func locate(_ key: NeedleKey, forWriting: Bool = false, mayBlock: Bool = true)
         throws(NeedleError) -> (
             Generation, IndexEntry
@@ -113,22 +113,21 @@ extension Volume {
         return found.map { (generation, $0) }
     }
 
-    /// Whether a key can be located without waiting for the disk; only a server's store finds out.
+    /// Returns whether a key can be located without I/O; always true if the disk is not monitored.
     func isInMemory(_ key: NeedleKey) -> Bool {
         guard environment.monitor != nil else { return true }
         let index = state.withLock { key <= $0.largestIndexedKey ? $0.generation.index : nil }
         return index?.isResident(key) ?? true
     }
 
-    /// The same for the fingerprint that a record without a seal is compared with.
+    /// Like ``isInMemory(_:)``, for the fingerprint that verifies a record without a seal.
     func isSummaryInMemory(_ key: NeedleKey) -> Bool {
         guard environment.monitor != nil else { return true }
         let index = state.withLock { $0.tally == nil ? nil : $0.generation.index }
         return index?.isSummaryResident(key) ?? true
     }
 
-    /// Like ``locate(_:forWriting:mayBlock:)``; when the index is damaged it is rebuilt from the data file and asked
-    /// again.
+    /// Like ``locate(_:forWriting:mayBlock:)``, but rebuilds a damaged index and retries.
     func locateRepairing(_ key: NeedleKey, forWriting: Bool = false) throws(NeedleError) -> (
         Generation, IndexEntry
     )? {

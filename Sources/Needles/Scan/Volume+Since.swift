@@ -2,17 +2,16 @@ internal import Model
 internal import Synchronization
 
 extension Volume {
-    /// Places of records among which the one appended at a time is looked for.
+    /// The maximum number of index entries sampled for a binary search by append time.
     static let sampledRecords = 16_384
-    /// Records that are read from the nearest of them on.
+    /// The maximum number of records scanned from the nearest sample.
     static let recordsNearby = 65_536
 
-    /// Where the data file goes on behind the record that was appended at `time`, unix nanoseconds; `nil`
-    /// when that one is not found quickly.
+    /// Returns the end offset of the record appended at `time`, or `nil` if a quick search misses
+    /// it.
     ///
-    /// Whoever copied the volume when that record was the newest lacks exactly what follows. Records come in
-    /// the order of their times, but for those that a compaction copied, so a wrong way may be taken: then
-    /// nothing is found. Blocks.
+    /// The search assumes that records are in time order. Compaction reorders them, so it can miss
+    /// a record that exists. Blocks.
     func end(
         ofRecordAppendedAt time: UInt64, in generation: Generation, upTo end: UInt64
     ) throws(NeedleError) -> UInt64? {
@@ -42,11 +41,10 @@ extension Volume {
         return nil
     }
 
-    /// Where the bytes begin that a copy of the volume lacks whose newest record was appended at `since`, and
-    /// where they end.
+    /// Returns the byte range appended after `since`, the append time of a replica's newest record.
     ///
-    /// Blocks; reads the whole file when that record is not there. Damage of which the bytes do not say what file it
-    /// belongs to is an error.
+    /// Blocks, and scans the whole file if no record has that time. Throws if the range contains
+    /// damage that cannot be attributed to a file.
     public func missing(
         since: UInt64
     ) throws(NeedleError) -> (data: DataSnapshot, range: Range<UInt64>) {
@@ -61,7 +59,7 @@ extension Volume {
         var cursor = RecordCursor(data, from: range.lowerBound, to: end, of: self)
         while let step = try cursor.next() {
             guard case .damage(let damage) = step else { continue }
-            // the receiver indexes bare bytes, so each record has to say which file it belongs to
+            // The receiver indexes raw bytes, so even a damaged record must identify its file.
             if case .sealed = damage.kind { continue }
             throw damage.error(in: id, advice: "use another replica, or compact the volume first")
         }
@@ -78,7 +76,7 @@ extension Volume {
         }
         var cursor = RecordCursor(data, to: end, of: self)
         var start: UInt64?
-        // behind the last whole record: damage in front of a newer one may be newer too
+        // Start after the last intact record: damage before a newer record may be newer too.
         var behind = cursor.position
         while let step = try cursor.next() {
             guard case .record(let record) = step else { continue }
@@ -90,7 +88,7 @@ extension Volume {
     }
 }
 
-/// Some of many records, spread evenly over the data file.
+/// A bounded sample of index entries, spread evenly over the data file.
 private struct Sample {
     private let limit: Int
     private var mask: UInt64 = 0
@@ -98,7 +96,7 @@ private struct Sample {
 
     init(limit: Int) { self.limit = limit }
 
-    /// By where they lie, ascending.
+    /// The entries in ascending order of offset.
     var sorted: [IndexEntry] { entries.sorted { $0.offset < $1.offset } }
 
     private func isChosen(_ entry: IndexEntry) -> Bool {

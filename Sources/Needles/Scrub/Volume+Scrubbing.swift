@@ -1,16 +1,16 @@
 public import Model
 internal import Synchronization
 
-/// What a check of a volume found.
+/// The result of checking a volume.
 public struct ScrubResult: Sendable, Equatable {
-    /// Damage that is told one by one; of more only the number.
+    /// The maximum number of problems that are listed; further ones are only counted.
     static let toldProblems = 100
 
-    /// Files that were looked at; deleted ones are none.
+    /// The number of live files that were checked.
     public var files: UInt64 = 0
-    /// What is damaged, each with the volume and the file.
+    /// Descriptions of the first problems found.
     public var problems: [String] = []
-    /// How much is damaged in all.
+    /// The total number of problems.
     public var problemCount = 0
 
     mutating func add(_ problem: String) {
@@ -20,10 +20,10 @@ public struct ScrubResult: Sendable, Equatable {
 }
 
 extension Volume {
-    /// The last file of the volume, if it did not verify when the index was built at this start, and has not
-    /// been written again.
+    /// The volume's last file, if it failed verification during the index rebuild at startup.
     ///
-    /// It is put aside like an unfinished write, but may have been acknowledged.
+    /// Recovery treats it as a torn write, although it may have been acknowledged. Writing the file
+    /// again clears this property.
     public var damagedLastFile: (id: FileID, reason: String)? {
         guard let last = state.withLock({ $0.damagedLast }) else { return nil }
         return (
@@ -34,12 +34,12 @@ extension Volume {
         )
     }
 
-    /// Reads every record from the disk, past the page cache, and updates ``damagedKeys``.
+    /// Reads every record, bypassing the page cache, and updates ``damagedKeys``.
     ///
-    /// Blocks, at the pace of maintenance. Files that are written meanwhile are left out.
+    /// Blocks, and obeys the maintenance rate limit. Files written meanwhile are skipped.
     package func verifyRecords() throws(NeedleError) { _ = try countDamagedFiles() }
 
-    /// ``verifyRecords()``; returns how many files are damaged, which may be more than are listed.
+    /// Verifies every record and returns the number of damaged files, including unlisted ones.
     func countDamagedFiles() throws(NeedleError) -> Int {
         var pass = ScrubPass(self, pacer: makePacer())
         while try !pass.advance(bytes: RecordCursor.bytesPerBatch) {
@@ -48,11 +48,10 @@ extension Volume {
         return pass.damagedFiles
     }
 
-    /// Checks that the index names a record for every file, and with `isReading` that every byte of those is
-    /// what was written.
+    /// Checks that each index entry points to its record and, if `isReading`, verifies the data.
     ///
-    /// Blocks, and reads no faster than compaction may copy. Reads go on, and writes too: what came meanwhile
-    /// is left out.
+    /// Blocks, and obeys the compaction rate limit. Reads and writes continue; files written
+    /// meanwhile are skipped.
     public func scrub(isReading: Bool) throws(NeedleError) -> ScrubResult {
         let damagedCount = isReading ? try countDamagedFiles() : 0
         let (generation, recent, end, damaged, isClosed) = state.withLock {
@@ -62,7 +61,7 @@ extension Volume {
         var reader = HeaderReader(data: generation.data, length: end)
         var result = ScrubResult()
         func check(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
-            // an entry behind the last record is that of a file that was cut off
+            // An entry beyond the current end belongs to a truncated record, so check it too.
             guard !entry.isDeleted, entry.offset < end || entry.offset >= state.withLock({ $0.end })
             else { return }
             result.files += 1

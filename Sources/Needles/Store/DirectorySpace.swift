@@ -2,29 +2,29 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// Whether the disk of one directory has room for writes; the volumes of the directory share it.
+/// Stops writes to the volumes of one directory while its disk is low on space.
 final class SpaceGate: Sendable {
     private let isLow = Atomic(false)
     private let text = Mutex<String?>(nil)
     /// Bytes that may be written before the disk is measured again.
     private let allowance = Atomic(Int64.max)
     private let remeasure = Mutex<(@Sendable () -> Void)?>(nil)
-    /// `nil` where none is kept.
+    /// The directory's reserve file, if the store keeps one.
     let reserve: ReserveFile?
 
     init(reserve: ReserveFile? = nil) { self.reserve = reserve }
 
-    /// Why the volumes of the directory take no writes; `nil` when they do.
+    /// The reason why writes are refused, or `nil` if the gate is open.
     ///
-    /// One load of an atomic when there is room.
+    /// Reading an open gate takes no lock.
     var reason: String? {
         isLow.load(ordering: .relaxed) ? text.withLock { $0 } : nil
     }
 
-    /// Takes note of the space there is; returns whether the gate opened or closed.
+    /// Applies a measurement of free space, and returns whether the gate opened or closed.
     ///
-    /// One that closed stays so until there is a tenth more than the floor, so that it does not open and
-    /// close with every write. `vacuumBytes` are added to the floor.
+    /// `vacuumBytes` is added to the floor. To avoid flapping, a closed gate reopens only at 10%
+    /// above the floor.
     func look(
         at path: String, total: UInt64, free: UInt64, floor: FreeSpaceFloor,
         vacuumBytes: UInt64? = nil, names: SettingNames = .properties
@@ -50,7 +50,7 @@ final class SpaceGate: Sendable {
         }
     }
 
-    /// Closes the gate whatever the space is; returns whether it was open.
+    /// Closes the gate unconditionally, and returns whether it was open.
     func close(_ reason: String) -> Bool {
         text.withLock { text in
             text = reason
@@ -58,13 +58,13 @@ final class SpaceGate: Sendable {
         }
     }
 
-    /// Sets what measures the disk when the allowance is used up.
+    /// Sets the callback that measures the disk when the allowance is used up.
     func onExhaustion(_ body: @escaping @Sendable () -> Void) { remeasure.withLock { $0 = body } }
 
     /// Sets how much may be written before the next measurement.
     func allow(_ bytes: UInt64) { allowance.store(Int64(clamping: bytes), ordering: .relaxed) }
 
-    /// Counts written bytes: a fast disk would be filled between two periodic measurements.
+    /// Charges bytes to the allowance, because a fast disk can fill between periodic measurements.
     func spend(_ bytes: UInt64) {
         guard allowance.wrappingSubtract(Int64(clamping: bytes), ordering: .relaxed).newValue < 0
         else { return }
@@ -75,7 +75,7 @@ final class SpaceGate: Sendable {
     ///
     /// Blocks.
     func makeRoom(for bytes: UInt64) {
-        // uploads must not take what was released
+        // Measure again at once, so that uploads cannot use the released space.
         if reserve?.release(ifShortOf: bytes) == true { remeasure.withLock { $0 }?() }
     }
 
@@ -95,20 +95,21 @@ struct DirectorySpace: Sendable {
         /// Bytes above the floor.
         var usable: UInt64 { status.free - min(floor, status.free) }
 
-        /// The reading of a directory of whose disk nothing is known.
+        /// Returns the reading of a directory that could not be measured.
         fileprivate static func unusable(_ path: String, _ problem: String) -> Reading {
             Reading(status: DirectoryStatus(path: path, all: 0, used: 0, free: 0, problem: problem))
         }
     }
 
-    /// What the last measurement of a directory found.
+    /// The raw result of measuring a directory.
     private struct Facts {
         var total: UInt64 = 0
         var available: UInt64 = 0
         var isReadOnly = false
-        /// Bytes that the compaction of its largest volume needs, and that running ones have reserved.
+        /// The bytes needed to compact the largest volume, and those reserved by running
+        /// compactions.
         var vacuum: (largest: UInt64, reserved: UInt64) = (0, 0)
-        /// Bytes that its reserve file lacks.
+        /// The bytes needed to restore the reserve file.
         var missingReserve: UInt64 = 0
     }
 
@@ -119,19 +120,18 @@ struct DirectorySpace: Sendable {
         init(_ readings: [Reading]) { state = Mutex((readings.map { _ in nil }, readings)) }
     }
 
-    /// The least that may be written between two measurements.
+    /// The minimum number of bytes that may be written between two measurements.
     private static let leastAllowance: UInt64 = 64 << 10
 
     private let configuration: StoreConfiguration
     private let table: VolumeStore.Table
     private let workers: [DirectoryWorkers]
     private let known: Known
-    /// One for each directory, in their order.
+    /// The gates, indexed by directory.
     let gates: [SpaceGate]
-    /// Why a directory could not be used when the server started; `nil` for those that are.
+    /// The startup error of each directory; `nil` for a usable one.
     let failures: [String?]
-    /// Where a volume may lie that was not found, and why nobody knows; `nil` when every directory can
-    /// be used.
+    /// A message that a volume may be in an unusable directory; `nil` if all are usable.
     let outOfReach: String?
     /// The directories that were on a read-only file system at the start.
     let readOnly: Set<Int>
@@ -172,7 +172,7 @@ struct DirectorySpace: Sendable {
         }
     }
 
-    /// What the last measurements found, one reading for each directory; never blocks.
+    /// The latest reading of each directory; never blocks.
     var readings: [Reading] {
         zip(known.state.withLock { $0.readings }, workers).map { reading, workers in
             guard let stall = workers.monitor?.stall else { return reading }
@@ -217,7 +217,7 @@ struct DirectorySpace: Sendable {
             for other in members {
                 guard let facts = state.facts[other] else { continue }
                 let (reading, flips) = judge(other, facts, vacuumBytes: vacuumBytes)
-                // a written byte lowers the free space and may raise the floor
+                // Halve the allowance, because a write both uses space and may raise the floor.
                 gates[other].allow(
                     max(reading.usable / 2 / UInt64(members.count), Self.leastAllowance))
                 state.readings[other] = reading
@@ -270,7 +270,7 @@ struct DirectorySpace: Sendable {
         return (Reading(status: status, floor: floor.bytes(of: facts.total) + (extra ?? 0)), flips)
     }
 
-    /// Whether periodic checkpoints may write to a directory: a released reserve is for freeing the disk.
+    /// Returns whether periodic checkpoints may run; they must not consume a released reserve.
     func takesCheckpoints(_ number: Int) -> Bool {
         !readOnly.contains(number)
             && (gates[number].reason == nil || gates[number].reserve?.isReleased != true)
@@ -287,11 +287,11 @@ struct DirectorySpace: Sendable {
 }
 
 extension Volume {
-    /// About what a file takes beside its content, in the data file and the index.
+    /// The approximate overhead of a file in the data file and the index, in bytes.
     static let recordOverhead: UInt64 = 128
-    /// What an index takes for a file, with room for pages that are not full.
+    /// The index bytes per file, allowing for partly filled pages.
     private static let indexBytesPerFile: UInt64 = 48
-    /// What the fingerprint of a file adds to that.
+    /// The additional index bytes per file for its fingerprint.
     private static let fingerprintBytesPerFile: UInt64 = 56
 
     /// About how many bytes a compaction writes: the live records and their index.

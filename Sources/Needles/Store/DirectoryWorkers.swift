@@ -1,7 +1,7 @@
 internal import Glibc
 internal import Platform
 
-/// The threads of one directory: no thread that waits for its disk is needed by another.
+/// The thread pools of one directory, kept separate so that a stalled disk blocks no other.
 struct DirectoryWorkers: Sendable {
     /// `nil` in a store without ``StoreConfiguration/stallTimeout``.
     let monitor: DiskMonitor?
@@ -28,16 +28,17 @@ struct DirectoryWorkers: Sendable {
 }
 
 extension VolumeStore {
-    /// The monitor of each directory, in their order.
+    /// The disk monitors, indexed by directory.
     package var monitors: [DiskMonitor?] { workers.map(\.monitor) }
 
-    /// Runs `work` for each of these directories at once; returns those that have not stalled before its end.
+    /// Runs `work` for each directory, and returns those where it finished without a stall.
     func finish(in numbers: [Int], _ work: @escaping @Sendable (Int) -> Void) -> [Int] {
         let results = numbers.map { number in begin { work(number) } }
         return zip(numbers, results).filter { wait(for: $1, in: [$0]) != nil }.map(\.0)
     }
 
-    /// Runs `work` and returns its result; `nil` if one of the directories stalls, and then the work goes on alone.
+    /// Runs `work` and returns its result, or stops waiting and returns `nil` if a directory
+    /// stalls.
     func finish<R: Sendable>(across numbers: [Int], _ work: @escaping @Sendable () -> R) -> R? {
         wait(for: begin(work), in: numbers)
     }

@@ -1,15 +1,14 @@
 internal import Synchronization
 
-/// Notices when the disk of one directory stops answering.
+/// Detects when the disk of one directory stops responding.
 package final class DiskMonitor: Sendable {
-    /// After this time in one call the disk is slow: work that has a choice avoids it.
+    /// The call duration after which the disk counts as slow, and is avoided where possible.
     static let slowAfter = Duration.seconds(1)
-    /// How many times the timeout a call gets whose time grows with the size of a file.
+    /// The timeout multiplier for calls whose duration grows with the file size.
     static let longCallFactor = 12
-    /// Failed attempts to read from memory, with no read from the disk ending, after which no more are made.
+    /// The number of cache misses without a completed read above which the disk is congested.
     private static let missLimit = 192
 
-    /// The directory.
     package let path: String
     private let isShared: Bool
     private let reason: String
@@ -20,7 +19,7 @@ package final class DiskMonitor: Sendable {
     private let misses = Atomic(0)
     private let observer = Mutex<(@Sendable (String?) -> Void)?>(nil)
 
-    /// `isShared`: the server has other directories, which this one must not delay.
+    /// Creates a monitor; `isShared` means that the event loops also serve other directories.
     init(path: String, timeout: Duration, isShared: Bool) {
         self.path = path
         self.isShared = isShared
@@ -37,7 +36,7 @@ package final class DiskMonitor: Sendable {
     /// Whether a call has been under way for a second.
     package var isSlow: Bool { slow.load(ordering: .relaxed) }
 
-    /// The text of ``stall`` if an operation was refused with it, also when the stall is over.
+    /// Returns the stall message if `error` was caused by a stall, even one that has ended.
     package func stall(in error: NeedleError) -> String? {
         switch error {
         case .io(reason), .readOnly(_, reason): reason
@@ -45,18 +44,18 @@ package final class DiskMonitor: Sendable {
         }
     }
 
-    /// Sets who is told when ``stall`` changes; it must not block.
+    /// Sets the callback for changes of ``stall``, which must not block.
     package func observe(_ body: @escaping @Sendable (String?) -> Void) {
         observer.withLock { $0 = body }
         body(stall)
     }
 
-    /// Runs a call that waits for the disk and, on a sound one, returns soon.
+    /// Runs and monitors a call that a healthy disk completes quickly.
     func measure<R, Failure>(_ call: () throws(Failure) -> R) throws(Failure) -> R {
         try shortCalls.measure(call)
     }
 
-    /// Runs a call for which a sound disk may need a minute.
+    /// Runs and monitors a call that may take a minute even on a healthy disk.
     func measureLong<R, Failure>(_ call: () throws(Failure) -> R) throws(Failure) -> R {
         try longCalls.measure(call)
     }
@@ -72,7 +71,7 @@ package final class DiskMonitor: Sendable {
 
     func noteRead() { misses.store(0, ordering: .relaxed) }
 
-    /// Looks at the calls, `pause` after the last look; returns whether ``stall`` has changed.
+    /// Polls for overdue calls, `pause` after the last poll, and returns whether ``stall`` changed.
     func check(after pause: Duration) -> Bool {
         let (short, long) = (shortCalls.check(after: pause), longCalls.check(after: pause))
         let isStalled = short.isOverdue || long.isOverdue
@@ -83,7 +82,7 @@ package final class DiskMonitor: Sendable {
     }
 }
 
-/// Finds calls that do not return, for two atomic additions per call and without a clock.
+/// Detects hung calls at the cost of two atomic additions per call, without reading a clock.
 ///
 /// Calls are counted in one of two counters. ``check(after:)`` switches to the other counter only when that is
 /// zero, so a counter that stays above zero means a call that has not returned.
@@ -91,7 +90,7 @@ private struct CallTimer: ~Copyable, Sendable {
     private struct State {
         /// How long the counter that is not in use has been above zero.
         var waited = Duration.zero
-        /// Counters that have had calls since one was overdue, and have not been zero since.
+        /// The number of counters that must still drain to zero before a stall is over.
         var suspects = 0
     }
 
@@ -114,9 +113,10 @@ private struct CallTimer: ~Copyable, Sendable {
         if isOdd { odd.add(calls, ordering: .relaxed) } else { even.add(calls, ordering: .relaxed) }
     }
 
-    /// It stays overdue until the calls that began meanwhile have returned too.
+    /// Returns how long the oldest calls have waited, and whether they are overdue.
     ///
-    /// It adds up pauses, so a process that was suspended does not blame its disks.
+    /// A stall lasts until the calls that began during it have returned too. Time is the sum of the
+    /// pauses, so suspending the process does not look like a stall.
     func check(after pause: Duration) -> (waited: Duration, isOverdue: Bool) {
         let isOdd = usesOdd.load(ordering: .relaxed)
         let earlier = isOdd ? even.load(ordering: .relaxed) : odd.load(ordering: .relaxed)

@@ -9,7 +9,7 @@ struct DuplicateCopy: Sendable, Equatable {
 }
 
 extension VolumeStore {
-    /// The second copies of volumes, by the `ProblemPlace` of their directory.
+    /// The messages that report duplicate volumes, keyed by their directory's `ProblemPlace`.
     package var duplicateProblems: [String: String] {
         let copies = table.state.withLock { Array($0.duplicates.values.joined()) }
         var problems: [String: String] = [:]
@@ -21,7 +21,7 @@ extension VolumeStore {
         return problems
     }
 
-    /// Stops reporting the second copies in a directory that an operator has taken away.
+    /// Stops reporting a directory's duplicates whose data files have been removed.
     ///
     /// Blocks.
     package func forgetRemovedDuplicates(in directory: Int) {

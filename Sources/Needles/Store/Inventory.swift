@@ -3,7 +3,7 @@ package import Model
 internal import Platform
 internal import Synchronization
 
-/// A volume that an earlier directory at one of the store's paths held, and that is not here now.
+/// A volume that disappeared because its directory was replaced or is not mounted.
 struct MissingVolume: Sendable {
     let directory: Int
     let volume: DirectoryRecord.Volume
@@ -11,15 +11,15 @@ struct MissingVolume: Sendable {
     let since: UInt64
 }
 
-/// Remembers, in every directory of a store, which volumes all of its directories hold.
+/// Records the volumes of all directories of a store in each of those directories.
 ///
-/// So a disk that is not mounted, or was replaced, is noticed as long as one other is there.
+/// An unmounted or replaced disk is thus detected as long as one other disk remains.
 final class Inventory: Sendable {
     /// The file with the records of all directories.
     static let name = "volume-inventory"
     /// The file with the volumes that a directory lacks; removing it accepts their loss.
     static let missingName = DirectoryRecord.missingListName
-    /// Earlier directories that are remembered for each path.
+    /// The maximum number of replaced directories that are remembered per path.
     private static let replacedLimit = 16
 
     private struct State {
@@ -35,10 +35,10 @@ final class Inventory: Sendable {
     private let configuration: StoreConfiguration
     private let logger: Logger
     private let state: Mutex<State>
-    /// Volumes may have come or gone since the last update.
+    /// Whether the set of volumes may have changed since the last update.
     let isStale = Atomic(false)
 
-    /// Reads what the directories remember; a file that cannot be read remembers nothing.
+    /// Loads the newest record of each directory, ignoring unreadable inventory files.
     init(_ configuration: StoreConfiguration, logger: Logger) {
         self.configuration = configuration
         self.logger = logger
@@ -56,7 +56,7 @@ final class Inventory: Sendable {
         DirectoryRecord.parse((try? disk.readFile(path, limit: DirectoryRecord.textLimit)) ?? [])
     }
 
-    /// Why `path` must not be created: it is, or lies in, a missing directory that held volumes.
+    /// Returns an error message if `path` is, or is inside, a missing directory that held volumes.
     func refusal(toCreate path: String) -> String? {
         let wanted = (absolutePath(path) + "/").utf8
         for (directory, own) in zip(configuration.directories, state.withLock { $0.records }) {
@@ -73,7 +73,7 @@ final class Inventory: Sendable {
         return nil
     }
 
-    /// Takes up the volumes that were missing before, and those that are since the last start.
+    /// Loads the known missing volumes at startup, and detects newly missing ones.
     ///
     /// `ids` has the id of each directory, empty for one that cannot be used.
     func begin(_ table: VolumeStore.Table, ids: [String]) {
@@ -100,7 +100,7 @@ final class Inventory: Sendable {
         recall(configuration.recalledDirectories, table, ids: ids)
     }
 
-    /// Compares what a master remembers of this server's paths with the directories that are there.
+    /// Compares the master's records of this server's directories with the actual directories.
     func recall(_ records: [DirectoryRecord], _ table: VolumeStore.Table, ids: [String]) {
         state.withLock { state in
             for record in records.sorted(by: { $0.time > $1.time }) {
@@ -117,7 +117,7 @@ final class Inventory: Sendable {
         _ earlier: DirectoryRecord, with number: Int, ids: [String], _ table: VolumeStore.Table,
         _ state: inout State
     ) {
-        // one that is mounted at another of the paths is not lost
+        // A directory that is now mounted at another of the store's paths is not lost.
         guard !ids.contains(earlier.id), let replaced = state.records[number]?.replaced else {
             return
         }
@@ -146,9 +146,10 @@ final class Inventory: Sendable {
         }
     }
 
-    /// Brings the files up to date, and forgets missing volumes that are back, expired or given up.
+    /// Saves the inventory, dropping missing volumes that returned, expired or were accepted as
+    /// lost.
     ///
-    /// Blocks. What cannot be written is tried again by the next call.
+    /// Blocks. The next call retries failed writes.
     func update(_ table: VolumeStore.Table, ids: [String]) {
         isStale.store(false, ordering: .relaxed)
         let isChanged = state.withLock { state in
@@ -156,7 +157,8 @@ final class Inventory: Sendable {
             let (slots, missing) = table.state.withLock { store in
                 (store.slots.filter { !store.incoming.contains($0.key) }, store.missing)
             }
-            // the list first: once the records say that a loss was handled, nothing else names it
+            // Save the missing list first: once the records mark a loss as handled, it is not
+            // detected again.
             var failures = saveMissing(Array(missing.values), ids: ids, &state)
             if failures.isEmpty {
                 refresh(Array(slots.values), Array(missing.values), ids: ids, &state)
@@ -176,7 +178,7 @@ final class Inventory: Sendable {
         var accepted: Set<VolumeID> = []
         for (number, volumes) in state.listed {
             let directory = configuration.directories[number].path
-            // a directory that has vanished or fails is no decision of an operator
+            // The list counts as removed by an operator only if the directory is still readable.
             guard !configuration.disk.exists("\(directory)/\(Inventory.missingName)"),
                 configuration.disk.exists("\(directory)/vol_dir.uuid")
             else { continue }
@@ -234,7 +236,7 @@ final class Inventory: Sendable {
         return failures
     }
 
-    /// Brings the records of the usable directories up to date; those of the others stay.
+    /// Updates the records of the usable directories only.
     private func refresh(
         _ slots: [VolumeStore.Slot], _ missing: [MissingVolume], ids: [String], _ state: inout State
     ) {
@@ -280,19 +282,19 @@ final class Inventory: Sendable {
 }
 
 extension VolumeStore {
-    /// Why `path` must not be created before a store of this configuration opens; `nil` when it may.
+    /// Returns an error message if creating `path` would hide a missing directory of the store.
     package static func refusal(toCreate path: String, _ configuration: StoreConfiguration)
         -> String?
     {
         Inventory(configuration, logger: .silent).refusal(toCreate: path)
     }
 
-    /// The volumes that earlier directories at the store's paths held, and that are not known to be whole.
+    /// The volumes that disappeared with a directory and are not known to be recovered.
     package var missingVolumes: [DirectoryRecord.Volume] {
         table.state.withLock { $0.missing.values.map(\.volume) }.sorted { $0.id < $1.id }
     }
 
-    /// What to report of ``missingVolumes``, by directory.
+    /// The messages that report ``missingVolumes``, keyed by directory.
     package var missingVolumeProblems: [String: String] {
         let missing = table.state.withLock { Array($0.missing.values) }
         var problems: [String: String] = [:]
@@ -304,7 +306,7 @@ extension VolumeStore {
         return problems
     }
 
-    /// Stops reporting missing volumes: they are whole elsewhere, or were deleted.
+    /// Stops reporting missing volumes that were recovered elsewhere or deleted.
     package func forgetMissing(where isOver: @Sendable (DirectoryRecord.Volume) -> Bool) {
         let isChanged = table.state.withLock { state in
             let count = state.missing.count
@@ -314,7 +316,7 @@ extension VolumeStore {
         if isChanged { changed() }
     }
 
-    /// Takes what a master remembers of this server's directories, when it answers after the start.
+    /// Applies the master's records of this server's directories, if they arrive after startup.
     ///
     /// Blocks.
     package func recall(_ records: [DirectoryRecord]) {

@@ -48,7 +48,7 @@ struct MonitoredDisk: Disk {
 
 /// An open file of a ``MonitoredDisk``.
 final class MonitoredFile: DiskFile {
-    /// The most bytes whose sync is expected to return soon.
+    /// The number of unsynced bytes above which a sync gets the long timeout.
     private static let shortSyncBytes: UInt64 = 16 << 20
 
     let monitor: DiskMonitor

@@ -11,7 +11,7 @@ package struct OwnershipKeeper {
     private var known: [String: FileOwner] = [:]
     private var missingDirectories: [String] = []
 
-    /// Looks at the files of one volume, or at all files.
+    /// Records the owners of the files whose names start with `prefix`.
     package init(directories: [String], indexDirectory: String?, prefix: String = "") {
         self.directories = directories
         self.indexDirectory = indexDirectory
@@ -34,7 +34,7 @@ package struct OwnershipKeeper {
         }
     }
 
-    /// Gives away what was created or replaced since.
+    /// Applies the recorded ownership to files that were created or replaced since.
     package func restore() {
         for path in missingDirectories {
             directories.first.flatMap { FileOwner(of: $0) }?.give(path)
@@ -49,7 +49,7 @@ package struct OwnershipKeeper {
         }
     }
 
-    /// The same text for all generations of an index, and for all of their lock files.
+    /// Strips the generation number from the path of an index or its lock file.
     private static func withoutGeneration(_ path: String) -> String {
         var parts = path.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         guard parts.count > 2, path.hasSuffix(".lmdb") || path.hasSuffix(".lmdb-lock") else {

@@ -1,4 +1,4 @@
-/// What error messages call a store's settings: a program sets properties, an operator flags.
+/// The names of settings in error messages: properties for the library, flags for the server.
 package struct SettingNames: Sendable {
     let freeSpaceFloor, maxVolumes, diskType: String
 

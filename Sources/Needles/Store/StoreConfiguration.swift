@@ -1,28 +1,29 @@
 package import Model
 public import Platform
 
-/// What a store is made of.
+/// The settings of a ``VolumeStore``.
 public struct StoreConfiguration: Sendable {
-    /// One place for volumes.
+    /// The settings of one volume directory.
     public struct Directory: Sendable {
-        /// The data files' directory; made if it does not exist.
+        /// The directory of the data files, which is created if necessary.
         public var path: String
-        /// The index files' directory; `nil` for the same.
+        /// The directory of the index files; `nil` means ``path``.
         public var indexPath: String?
-        /// How many volumes it may hold; 0: as many as its file system has room for when all are
-        /// full, and some more than there are while bytes are free;
-        /// ``asNeeded``: always some more than there are, while its disk takes any.
+        /// The maximum number of volumes, or 0 or ``asNeeded`` for an automatic limit.
+        ///
+        /// With 0, the limit is the number of full volumes that fit, but a few slots remain while
+        /// the disk has free space.
         public var maxVolumes: Int
-        /// For ``maxVolumes``: volumes are many because collections are, and most stay small.
+        /// A ``maxVolumes`` value that always leaves a few slots, for many small collections.
         public static let asNeeded = -1
         /// Disk type; empty for `hdd`.
         public var diskType: String
-        /// Its own floor in place of ``StoreConfiguration/freeSpaceFloor``.
+        /// Overrides ``StoreConfiguration/freeSpaceFloor`` for this directory.
         package var freeSpaceFloor: FreeSpaceFloor?
-        /// Whether the floor rises by what a compaction of the largest volume on its disk needs.
+        /// Whether the floor includes the space needed to compact the disk's largest volume.
         package var keepsRoomToVacuum = false
 
-        /// A place for volumes.
+        /// Creates the settings of a directory.
         public init(
             path: String, maxVolumes: Int, diskType: String = "", indexPath: String? = nil
         ) {
@@ -33,39 +34,33 @@ public struct StoreConfiguration: Sendable {
         }
     }
 
-    /// Where volumes lie.
-    ///
-    /// At least one.
+    /// The volume directories; at least one is required.
     public var directories: [Directory]
-    /// When an answered write is on disk.
+    /// When writes become durable.
     public var sync: SyncMode = .always
-    /// Bytes a second that compaction may copy; 0 is no limit.
+    /// The rate limit of a compaction; 0 means no limit.
     public var compactionBytesPerSecond = 0
-    /// Bytes a second for all maintenance together; 0 is no limit.
+    /// The combined rate limit of all maintenance; 0 means no limit.
     public var maintenanceBytesPerSecond = 0
-    /// Bytes a second above which large files are written past the page cache; 0 is no limit.
+    /// The write rate above which large files bypass the page cache; 0 means never.
     public var cachedBytesPerSecond = 200 << 20
-    /// Threads that write and sync.
-    ///
-    /// Each directory has up to so many, which its volumes share.
+    /// The maximum number of threads per directory that write and sync.
     public var commitThreads = 8
-    /// How long opening waits for indexes to be rebuilt; the rest goes on while other volumes
-    /// serve.
+    /// How long opening waits for index rebuilds before they continue in the background.
     public var openWaitSeconds = 5.0
-    /// Bytes a full volume takes: with `maxVolumes` 0 the number of volumes follows from it.
+    /// The size of a full volume in bytes, which determines the limit if `maxVolumes` is 0.
     public var volumeSizeLimit: UInt64 = 30720 << 20
-    /// Free space below which a directory takes no new volumes and its volumes take no writes, until
-    /// there is a tenth more than that.
+    /// The free space below which a directory refuses writes and new volumes.
+    ///
+    /// Writes resume at 10% above the floor.
     public var freeSpaceFloor = FreeSpaceFloor.percent(1)
-    /// Seconds after which needles outside the index are brought into it, however few.
+    /// The interval between periodic checkpoints.
     public var checkpointSeconds = 30
-    /// Seconds that a stop may take to write the original's index files.
+    /// The time limit for writing SeaweedFS index files at shutdown.
     ///
-    /// Volumes without one are read by it all the same, but for empty files and some of its tools.
+    /// SeaweedFS can read a volume without one, except for empty files and in some of its tools.
     public var legacyIndexSeconds = 5.0
-    /// The file system.
-    ///
-    /// Simulations have their own.
+    /// The file system, which simulations replace.
     public var disk: any Disk = PosixDisk()
     /// Whether each directory sets space aside, so that deletes and compactions work on a full disk.
     package var keepsReserveFile = false
@@ -73,14 +68,14 @@ public struct StoreConfiguration: Sendable {
     package var keepsInventory = false
     /// How long a call may wait for a disk before its directory counts as stalled.
     ///
-    /// With it the store serves event loops: statuses, capacities and cached reads never wait for a disk.
+    /// If set, statuses, capacities and cached reads never wait for a disk, so event loops can use
+    /// them.
     package var stallTimeout: Duration?
-    /// What messages call the settings.
     package var settingNames = SettingNames.properties
-    /// What the masters remember of the directories of this server.
+    /// The masters' records of this server's directories.
     package var recalledDirectories: [DirectoryRecord] = []
 
-    /// A store in some directories, else by default.
+    /// Creates a configuration with default settings.
     public init(directories: [Directory]) {
         self.directories = directories
     }
@@ -112,7 +107,7 @@ public enum FreeSpaceFloor: Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// The floor in bytes of a disk with so many.
+    /// Returns the floor in bytes for a disk of `total` bytes.
     func bytes(of total: UInt64) -> UInt64 {
         switch self {
         case .percent(let percent):
@@ -127,12 +122,12 @@ public enum FreeSpaceFloor: Sendable, Equatable, CustomStringConvertible {
 public struct DirectoryStatus: Sendable, Equatable {
     /// The directory.
     public let path: String
-    /// Bytes in all, used, and free for an ordinary user.
+    /// The total and used bytes, and the bytes available to an unprivileged user.
     public let all, used, free: UInt64
-    /// Why it takes no new volumes and no writes; `nil` when it does.
+    /// The reason why the directory refuses writes and new volumes, if it does.
     public let problem: String?
 
-    /// A status.
+    /// Creates a status.
     public init(path: String, all: UInt64, used: UInt64, free: UInt64, problem: String?) {
         self.path = path
         self.all = all
@@ -142,17 +137,16 @@ public struct DirectoryStatus: Sendable, Equatable {
     }
 }
 
-/// Where a volume is in its life on this server.
+/// The result of looking up a volume in a store.
 public enum VolumeLookup: Sendable {
-    /// It serves.
+    /// The volume is open.
     case open(Volume)
-    /// Its index is being built: ask again in a moment.
+    /// The volume is being opened; retry shortly.
     case opening
-    /// Its files are here but cannot be used; the text says why.
+    /// The volume's files cannot be used, for the given reason.
     case failed(String)
-    /// It is not here, but may be when a directory can be used again, or is here in a form that is not
-    /// served; the text says what to do.
+    /// The volume may be in an unusable directory, or has an unsupported form; the text has advice.
     case outOfReach(String)
-    /// It is not here.
+    /// The store does not have the volume.
     case absent
 }

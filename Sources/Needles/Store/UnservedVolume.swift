@@ -3,28 +3,28 @@ public import Model
 internal import Platform
 internal import Synchronization
 
-/// A volume whose files are here in a form that only the original serves.
+/// A volume that is stored in a form that only SeaweedFS can serve.
 public struct UnservedVolume: Sendable, Equatable {
-    /// What has become of its data file.
+    /// The unsupported storage forms.
     public enum Form: Sendable, Equatable {
-        /// It was cut into shards, of which so many are here.
+        /// The volume is erasure-coded, with this number of shards on this server.
         case shards(Int)
-        /// It was moved to a remote tier.
+        /// The data file was moved to a remote tier.
         case remote
     }
 
-    /// Volumes that one line names.
+    /// The maximum number of volumes listed in one message.
     static let namedAtOnce = 20
-    /// Volumes that one line says of why they cannot be used.
+    /// The maximum number of failure reasons listed in one message.
     static let failuresAtOnce = 3
 
-    /// The number of the volume.
+    /// The volume id.
     public let id: VolumeID
     /// The collection it belongs to; empty for the default one.
     public let collection: String
-    /// Where its files are.
+    /// The directory that contains the volume's files.
     public let directory: String
-    /// What they are.
+    /// How the volume is stored.
     public let form: Form
 
     /// Why it is not served, and how to bring it back.
@@ -45,7 +45,7 @@ public struct UnservedVolume: Sendable, Equatable {
 }
 
 extension UnservedVolume.Form {
-    /// What the original's shell has to make a data file of it again.
+    /// The SeaweedFS shell command that restores a plain data file.
     fileprivate var command: String {
         switch self {
         case .shards: "ec.decode"
@@ -53,7 +53,7 @@ extension UnservedVolume.Form {
         }
     }
 
-    /// What would undo that.
+    /// A warning about the setting that would undo ``command``.
     fileprivate var caution: String {
         switch self {
         case .shards: ", without ec.encode in their master.toml"
@@ -63,12 +63,12 @@ extension UnservedVolume.Form {
 }
 
 extension VolumeStore {
-    /// Volumes that are here in a form that only the original serves, by number.
+    /// The volumes that only SeaweedFS can serve, sorted by id.
     public var unservedVolumes: [UnservedVolume] {
         table.state.withLock { $0.unserved.values.sorted { $0.id < $1.id } }
     }
 
-    /// Which volumes are here and not served, by directory; those that cannot be used under their `ProblemPlace`.
+    /// Messages about unsupported volumes, by directory, and failed ones, by `ProblemPlace`.
     public var unservedProblems: [String: String] {
         let unserved = Dictionary(grouping: unservedVolumes, by: \.directory).mapValues {
             DirectoryProblem.unsupported(volumes: $0.map(\.id).listed(UnservedVolume.namedAtOnce))
@@ -88,12 +88,12 @@ extension VolumeStore {
         return unserved.merging(reasons) { first, _ in first }
     }
 
-    /// The volume, if it is here in a form that only the original serves.
+    /// Returns the volume if it is stored in a form that only SeaweedFS can serve.
     public func unservedVolume(_ id: VolumeID) -> UnservedVolume? {
         table.state.withLock { $0.unserved[id] }
     }
 
-    /// Finds shards and volumes of remote tiers among the files of each directory, and says so.
+    /// Finds and reports erasure-coded and remote volumes among the files of each directory.
     func noteUnserved(_ files: [[String]?], served: Set<VolumeID>) {
         var unserved: [VolumeID: UnservedVolume] = [:]
         func note(_ base: Substring, _ directory: String, _ form: UnservedVolume.Form) {
@@ -118,7 +118,7 @@ extension VolumeStore {
                     let info = VolumeInfoFile(
                         reading: "\(directory)/\(file)", on: configuration.disk)
                 {
-                    // whatever has become of the volume, it tells which build there was
+                    // Even an unserved volume reveals the offset width that SeaweedFS used.
                     offsets.find(info.offsetWidth)
                     if info.files?.isEmpty == false { note(base, directory, .remote) }
                 }

@@ -1,6 +1,6 @@
 internal import Platform
 
-/// A directory that is locked, known by its id, and was read.
+/// A volume directory that was successfully locked, identified and listed.
 struct UsableDirectory {
     let path: String
     let lock: DirectoryLock
@@ -40,7 +40,7 @@ struct UsableDirectory {
         }
     }
 
-    /// Reads `vol_dir.uuid`, or makes it: 36 characters, no newline, as SeaweedFS has it.
+    /// Reads or creates `vol_dir.uuid`, in SeaweedFS's format: 36 characters without a newline.
     ///
     /// A read-only directory without one has a new id at every start.
     private static func identity(

@@ -1,37 +1,36 @@
 internal import Model
 internal import Synchronization
 
-/// How many more volumes each directory takes, and which one gets the next.
+/// Counting free volume slots, and choosing the directory for a new volume.
 extension VolumeStore {
     /// The state of one directory.
     private struct Capacity {
         let reading: DirectorySpace.Reading
-        /// Volumes in it, in any state.
+        /// The number of volumes, in any state.
         var taken = 0
-        /// Those of them that may still grow.
+        /// The number of volumes that can still grow.
         var growing = 0
-        /// Bytes that they may still grow by.
+        /// The bytes that the growing volumes need to become full.
         var claimed: UInt64 = 0
-        /// More volumes that it takes.
+        /// The number of free slots.
         var free = 0
-        /// Directories on its file system.
+        /// The number of directories on the same file system.
         var sharers = 1
 
-        /// Growing volumes for each usable byte; the lowest gets the next volume.
+        /// A sort key led by growing volumes per usable byte; the lowest gets the next volume.
         var load: (Double, Double, Int) {
-            // in whole steps, or the writes between two readings of one disk would break ties
+            // Round to 16 MiB, so that writes between two readings of one disk do not break ties.
             let bytes = Double(max(1, reading.usable >> 24)) / Double(sharers)
             return (Double(growing) / bytes, -bytes, taken)
         }
     }
 
-    /// Free slots that a directory without a fixed limit offers at least: one growth of a master.
+    /// The free slots offered without a fixed limit: enough for one growth request of the master.
     private static let spareSlots = 8
-    /// Usable bytes for each of these slots.
+    /// The usable bytes required per spare slot.
     private static let bytesPerSpareSlot: UInt64 = 16 << 20
 
-    /// How many volumes each directory may hold, beside those that cannot be used, in the order of
-    /// ``VolumeInfo/diskID``.
+    /// The volume limit of each directory less its failed and unmounted volumes, by disk id.
     public var maxVolumesByDirectory: [Int] {
         let unusable = table.state.withLock { state in
             state.slots.values.reduce(into: [Int: Int]()) { counts, slot in
@@ -47,10 +46,9 @@ extension VolumeStore {
         }
     }
 
-    /// Space of every directory, looked at now.
+    /// The space and state of every directory.
     ///
-    /// Volumes of a directory whose space has run out, or has come back, take no writes, or take them
-    /// again, from here on.
+    /// Unless the disks are monitored, this measures them, which may stop or resume writes.
     public var directoryStatuses: [DirectoryStatus] { readings().map(\.status) }
 
     /// The indexes of the usable directories, grouped by file system.
@@ -82,7 +80,7 @@ extension VolumeStore {
             var automatic: [Int] = []
             for number in members {
                 capacities[number].sharers = members.count
-                // a master that knows it does not ask in vain, which costs a volume id each time
+                // Report no free slots, because each failed creation costs the master a volume id.
                 guard capacities[number].reading.status.problem == nil,
                     !closed.contains(directoryIDs[number])
                 else { continue }
@@ -103,10 +101,10 @@ extension VolumeStore {
     /// 8 to 15 slots, so that the total changes in steps: each change costs a full heartbeat.
     private static func spare(_ taken: Int) -> Int { 2 * spareSlots - 1 - (taken + 7) % spareSlots }
 
-    /// Divides the slots of a file system among its directories that go by the free space.
+    /// Divides the slots of a file system among its directories with an automatic limit.
     ///
-    /// There are as many as fit when every volume is full. Most volumes never fill up, though, so while
-    /// bytes are free there are always some slots: the floor protects the disk, not their number.
+    /// The slots are the number of full volumes that fit. Most volumes never fill up, so a few
+    /// slots remain while there is space; the free-space floor protects the disk.
     private func share(among automatic: [Int], of members: [Int], _ capacities: inout [Capacity]) {
         guard let usable = automatic.map({ capacities[$0].reading.usable }).max() else { return }
         let full = max(1, volumeSizeLimit)
@@ -122,8 +120,7 @@ extension VolumeStore {
         }
     }
 
-    /// The directory for a volume that comes with `bytes`: volumes are spread over the directories in
-    /// proportion to their usable bytes.
+    /// Chooses the directory for a new volume of `bytes`, in proportion to usable space.
     func chooseDirectory(_ diskType: String, _ bytes: UInt64) throws(NeedleError) -> Int {
         let wanted = diskType == "hdd" ? "" : diskType
         var best: (number: Int, load: (Int, Double, Double, Int))?

@@ -1,14 +1,14 @@
 package import Model
 internal import Synchronization
 
-/// The volumes of a store at one instant, so that one which is being opened or closed is in exactly one list.
+/// An atomic snapshot of a store's volumes, in which each volume is in exactly one list.
 package struct VolumeCensus: Sendable {
-    /// Those that serve, by number.
+    /// The open volumes, sorted by id.
     package var open: [Volume] = []
-    /// Those that are being opened, created, received or closed.
+    /// The volumes that are being opened, created, received or closed.
     package var opening: [VolumeID] = []
     package var unmounted: [VolumeID] = []
-    /// Those whose files are here and cannot be used.
+    /// The volumes whose files cannot be used.
     package var failed: [VolumeID] = []
 }
 
@@ -31,14 +31,14 @@ extension VolumeStore {
         return census
     }
 
-    /// The id of the directory that has a volume's files, whether it serves or not.
+    /// Returns the id of the directory that contains a volume, open or not.
     package func directoryID(of id: VolumeID) -> String? {
         table.state.withLock { $0.slots[id]?.directory }.map { directoryIDs[$0] }
     }
 }
 
 extension Volume {
-    /// Whether it is read-only because an operator or a tool said so, and for no other reason.
+    /// Whether an explicit mark is the only reason why the volume is read-only.
     package var isMarkedReadOnly: Bool {
         state.withLock { state in
             guard state.restrictions.effective != nil, !state.isDamaged else { return false }

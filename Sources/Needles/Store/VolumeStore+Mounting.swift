@@ -3,10 +3,9 @@ internal import Platform
 internal import Synchronization
 
 extension VolumeStore {
-    /// Lets go of a volume's files and leaves them alone, until it is mounted again or the server starts
-    /// anew.
+    /// Closes a volume and keeps its files, until it is mounted again or the server restarts.
     ///
-    /// Blocks. Writes that were taken before are made. One that is not here is no error.
+    /// Blocks until queued writes are committed. Does nothing for an unknown volume.
     public func unmount(_ id: VolumeID) throws(NeedleError) {
         let volume = try table.state.withLock { state throws(NeedleError) -> Volume? in
             switch state.slots[id] {
@@ -14,7 +13,7 @@ extension VolumeStore {
                 guard !volume.isCompactingNow else {
                     throw .invalid("volume \(id) is being compacted: unmount it when that is done")
                 }
-                // nobody may open its files before they are closed
+                // Reserve the slot, so that the files cannot be reopened before they are closed.
                 state.slots[id] = .opening(directory: Int(volume.diskID), volume.paths.name)
                 return volume
             case .failed(let directory, let name, _)?:
@@ -32,11 +31,9 @@ extension VolumeStore {
         changed()
     }
 
-    /// Serves a volume whose files lie in a directory: it was unmounted, could not be used, or was put there
-    /// while the server ran.
+    /// Opens a volume that was unmounted, failed to open, or was added while the server ran.
     ///
-    /// Blocks, for as long as reading the whole file takes if its index must be built. One that serves
-    /// already is no error.
+    /// Blocks, for a full scan if the index must be rebuilt. Does nothing for an open volume.
     public func mount(_ id: VolumeID) throws(NeedleError) {
         let skipped = workers.map { $0.monitor?.stall }
         let found = try find(id, skipping: skipped.map { $0 != nil })
@@ -46,7 +43,7 @@ extension VolumeStore {
             case .opening?, .deleting?:
                 throw .invalid("volume \(id) is loading or being deleted: retry the mount shortly")
             case .failed?, .unmounted?, nil:
-                // Its files, or newer ones than those found, may be in a directory that was skipped.
+                // A skipped directory may hold the volume, or a newer duplicate of it.
                 let isKnown = state.slots[id].map { found.places == [$0.directory] } ?? false
                 if let stall = skipped.compactMap(\.self).first,
                     !isKnown || state.duplicates[id] != nil
@@ -77,10 +74,9 @@ extension VolumeStore {
         }
     }
 
-    /// Serves every volume that was put into a directory while the server ran, or could not be used before; one
-    /// line for each, which says why not if it still cannot.
+    /// Mounts all newly added and previously failed volumes, and returns a status line for each.
     ///
-    /// Blocks, as ``mount(_:)`` does. Those that were unmounted stay so, and those whose files are still coming.
+    /// Blocks like ``mount(_:)``. Skips volumes that were unmounted or are still being received.
     public func mountNew() throws(NeedleError) -> [String] {
         var lines: [String] = []
         for directory in usableDirectories {
@@ -110,7 +106,7 @@ extension VolumeStore {
         return lines
     }
 
-    /// The directories that have the data file of a volume, and what its files are called.
+    /// Returns the directories that contain a volume's data file, and the volume's base name.
     func find(
         _ id: VolumeID, skipping isSkipped: [Bool]
     ) throws(NeedleError) -> (places: [Int], name: VolumeName?) {
@@ -140,14 +136,14 @@ extension VolumeStore {
 }
 
 extension Volume {
-    /// Whether the live needles are being copied aside at this moment.
+    /// Whether a compaction is running, as opposed to waiting for its commit.
     var isCompactingNow: Bool {
         state.withLock { $0.isCompacting } && compaction.withLock { $0 == nil }
     }
 
-    /// Changes where copies of the volume are to be, and remembers it in its information file.
+    /// Changes the replication setting and stores it in the `.vif` file.
     ///
-    /// Without a placement that of the data file counts again. Blocks.
+    /// Blocks. Passing `nil` restores the setting in the superblock.
     public func configure(_ replication: ReplicaPlacement?) throws(NeedleError) {
         let result = maintenance.withLock { _ in
             Result { () throws(NeedleError) in

@@ -5,7 +5,7 @@ internal import Platform
 internal import Synchronization
 
 extension VolumeStore {
-    /// What was found at the start, a line each.
+    /// The findings of startup, one per line.
     public var startReport: [String] { table.state.withLock { $0.report } }
 
     /// Opens the volumes that directories hold, two at a time.
@@ -63,9 +63,9 @@ extension VolumeStore {
         waitForOpening(since: began)
     }
 
-    /// Generations of index files, by directory and volume, and removes what was being written.
+    /// Returns the index generations by directory and volume, and removes partial files.
     private func findIndexes() -> [String: [String: [UInt64]]] {
-        // read once: a directory of thousands of volumes has many files
+        // List each directory only once, because it may hold thousands of volumes.
         var indexes: [String: [String: [UInt64]]] = [:]
         for directory in Set(configuration.directories.map { $0.indexPath ?? $0.path }) {
             let files = (try? PosixDisk().list(directory)) ?? []
@@ -96,7 +96,7 @@ extension VolumeStore {
         }
     }
 
-    /// Volumes that were there at the start and whose index is still being built.
+    /// The volumes found at startup that are not open yet.
     public var openingVolumes: [VolumeID] { table.state.withLock { $0.unopened.sorted() } }
 
     func open(_ places: [Int], _ name: VolumeName, indexes: [UInt64]?) {
@@ -110,7 +110,7 @@ extension VolumeStore {
             let (volume, found) = try Volume.open(
                 paths: configuration.paths(number, name), environment: environment(number),
                 diskID: UInt32(number), diskType: directory.diskType,
-                // to find the newest of several may have made others
+                // Comparing duplicates opens them, which may create new index generations.
                 indexes: places.count > 1 ? nil : indexes)
             slot = .open(volume)
             report = (found.notes + found.damages).map { "volume \(name.id): \($0)" }
@@ -143,7 +143,7 @@ extension VolumeStore {
         changed()
     }
 
-    /// Takes along a replica file that was left behind when the volume was moved here by hand.
+    /// Moves a volume's replica file from its old directory, after the volume was moved by hand.
     private func fetchReplicaFile(of name: VolumeName, into number: Int) {
         let (disk, paths) = (configuration.disk, configuration.paths(number, name))
         guard configuration.directories.count > 1, !disk.exists(paths.replica) else { return }
@@ -161,10 +161,11 @@ extension VolumeStore {
         }
     }
 
-    /// Which of several directories has the copy of a volume that was changed last.
+    /// Returns the directory with the most recently changed duplicate of a volume.
     ///
-    /// They may have one each when a directory could not be used for a time and the volume came anew. If
-    /// one copy cannot be read none is chosen: an old one would bring deleted files back.
+    /// Duplicates arise when a volume is copied to the server again while its directory is
+    /// unusable. Throws if any is unreadable, because choosing a stale one would resurrect deleted
+    /// files.
     private func newest(_ places: [Int], _ name: VolumeName) throws(NeedleError) -> Int {
         let paths = places.map { configuration.paths($0, name).data }
         let all =
@@ -173,7 +174,7 @@ extension VolumeStore {
         var best: (number: Int, path: String, age: (UInt64, UInt16))?
         for (number, path) in zip(places, paths) {
             do throws(NeedleError) {
-                // one at a time: they may share a directory for their indexes
+                // Open one at a time, because duplicates may share an index directory.
                 let volume = try Volume.open(
                     paths: configuration.paths(number, name), environment: environment(number),
                     diskID: UInt32(number), diskType: configuration.directories[number].diskType
@@ -197,7 +198,7 @@ extension VolumeStore {
 }
 
 extension VolumeStore.Slot {
-    /// Directory and name, for messages.
+    /// Returns the path of the data file, for messages.
     func place(_ configuration: StoreConfiguration) -> String {
         switch self {
         case .open(let volume): "\(volume.paths.directory)/\(volume.paths.name).dat"
@@ -208,10 +209,10 @@ extension VolumeStore.Slot {
 }
 
 extension Volume {
-    /// Opens the files of a volume; blocks, for as long as reading the whole file takes if its
-    /// index must be built.
+    /// Opens a volume.
     ///
-    /// `indexes` are the generations of its index files, newest first, where they are known.
+    /// Blocks, for a full scan if the index must be rebuilt. `indexes` lists the generations of its
+    /// index files, newest first, if known.
     static func open(
         paths: VolumePaths, environment: VolumeEnvironment, diskID: UInt32, diskType: String,
         indexes: [UInt64]? = nil
@@ -245,7 +246,7 @@ extension Volume {
         return (volume, recovery.report)
     }
 
-    /// Creates an empty volume; durable, directory entries included, when it returns.
+    /// Durably creates an empty volume.
     ///
     /// Blocks.
     static func create(
@@ -258,7 +259,7 @@ extension Volume {
         do throws(DiskError) {
             try environment.disk.remove(paths.unfinishedCopyNote)
             try environment.disk.remove(paths.replica)
-            // Under another name, because a crash must not leave a data file without its superblock.
+            // Use a temporary name, so that a crash cannot leave a data file without a superblock.
             let file = try environment.disk.open(paths.incoming, .createOrTruncate)
             do throws(DiskError) {
                 if preallocate > 0 { try file.reserve(at: 0, length: preallocate) }
@@ -284,14 +285,14 @@ extension Volume {
                 paths: paths, environment: environment, diskID: diskID, diskType: diskType
             ).0
         } catch {
-            // no index could be made: leave nothing behind that the next start would serve
+            // Leave no files that the next start would serve.
             try? environment.disk.remove(paths.data)
             try? environment.disk.remove(paths.info)
             throw error
         }
     }
 
-    /// Queues a checkpoint if anything is outside the index.
+    /// Queues a checkpoint if one is needed; otherwise trims the idle volume's preallocation.
     func checkpointIfStale() {
         let (due, isIdle) = state.withLock { state in
             guard !state.checkpointQueued, !state.isClosed else { return (false, false) }

@@ -5,11 +5,11 @@ internal import Synchronization
 
 /// The periodic work of a store.
 ///
-/// The threads hold its parts and not the store, which ends them when it is released.
+/// The threads do not retain the store, so that releasing the store can stop them.
 extension VolumeStore {
     /// Milliseconds between two rounds, unless syncs are due more often.
     private static let tickMilliseconds = 200
-    /// Milliseconds between two looks at the space of a disk.
+    /// Milliseconds between two measurements of free space.
     private static let spaceMilliseconds = 1000
 
     func beginTicking() {
@@ -35,8 +35,8 @@ extension VolumeStore {
         }
     }
 
-    /// For one directory: as often as syncing at intervals asks, syncs; every second, looks at the space of
-    /// the disk; now and then, brings idle indexes up to date.
+    /// Runs one directory's interval syncs, space measurements and checkpoints until the store
+    /// closes.
     private static func tick(
         _ number: Int, _ table: Table, _ space: DirectorySpace, _ configuration: StoreConfiguration
     ) {
@@ -66,7 +66,7 @@ extension VolumeStore {
         }
     }
 
-    /// Notices stalled disks; touches none itself.
+    /// Polls the monitors for stalled disks, without accessing any disk.
     private static func watch(
         _ table: Table, _ monitors: [DiskMonitor?], _ bypass: CacheBypass?, _ logger: Logger
     ) {

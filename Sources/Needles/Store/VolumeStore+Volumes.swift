@@ -4,14 +4,14 @@ internal import Platform
 internal import Synchronization
 
 extension VolumeStore {
-    /// The volume, if it is here and serves.
+    /// Returns the volume if it is open.
     public func volume(_ id: VolumeID) -> Volume? {
         table.state.withLock { state in
             if case .open(let volume)? = state.slots[id] { volume } else { nil }
         }
     }
 
-    /// The volume, or why it does not serve.
+    /// Returns the volume, or the reason why it is unavailable.
     public func lookup(_ id: VolumeID) -> VolumeLookup {
         table.state.withLock { state in
             switch state.slots[id] {
@@ -36,7 +36,7 @@ extension VolumeStore {
         table.state.withLock { $0.slots[id]?.directory }
     }
 
-    /// The volumes that serve, by number.
+    /// The open volumes, sorted by id.
     public var volumes: [Volume] { table.volumes }
 
     /// Creates an empty volume in the directory with most room for it; durable when it returns.
@@ -61,7 +61,7 @@ extension VolumeStore {
         }
     }
 
-    /// Takes the number of a volume that is to come, and chooses a directory with room for `bytes`.
+    /// Reserves the slot of a new volume, in a directory with room for `bytes`.
     func take(
         _ id: VolumeID, collection: String, diskType: String, bytes: UInt64 = 0
     ) throws(NeedleError) -> (directory: Int, VolumeName) {
@@ -81,10 +81,11 @@ extension VolumeStore {
         return (number, name)
     }
 
-    /// Deletes a volume and its files, also one that cannot be used; `onlyEmpty`: not when it holds
-    /// files that were not deleted; `evenUnmounted`: also when it is unmounted.
+    /// Deletes a volume and its files, even if it failed to open.
     ///
-    /// Blocks. When the files cannot be removed the volume serves no more, and can be deleted again.
+    /// Blocks. `onlyEmpty` refuses a volume with live files, and `evenUnmounted` allows an
+    /// unmounted one. If removing the files fails, the volume stays closed and the call can be
+    /// retried.
     public func delete(
         _ id: VolumeID, onlyEmpty: Bool = false, evenUnmounted: Bool = false
     ) throws(NeedleError) {
@@ -92,7 +93,7 @@ extension VolumeStore {
             id, onlyEmpty: onlyEmpty, evenUnmounted: evenUnmounted, keepsDuplicates: onlyEmpty)
     }
 
-    /// Deletes the copy of a volume that serves; a second copy in another directory is opened in its place.
+    /// Deletes the served replica, and opens a duplicate from another directory if there is one.
     ///
     /// Blocks.
     package func deleteReplica(_ id: VolumeID) throws(NeedleError) {
@@ -111,14 +112,14 @@ extension VolumeStore {
             case .deleting?, nil: throw .noVolume(id)
             case .unmounted? where !evenUnmounted: throw .noVolume(id)
             case let slot?:
-                // its number is free when the files are gone, not before
+                // Keep the id reserved until the files are gone.
                 state.slots[id] = .deleting(directory: slot.directory, slot.name)
                 return slot
             }
         }
         if case .open(let volume) = slot { volume.close() }
         do throws(NeedleError) {
-            // older copies first: they would serve at the next start if the newest alone was gone
+            // Remove stale duplicates first, or one could be served after a crash.
             let isDuplicate = table.state.withLock { $0.duplicates[id] != nil }
             for number in configuration.directories.indices
             where !keepsDuplicates && number != slot.directory && space.failures[number] == nil
@@ -151,10 +152,9 @@ extension VolumeStore {
         changed()
     }
 
-    /// Deletes every volume of a collection, also those that cannot be used or are unmounted; returns
-    /// their numbers.
+    /// Deletes all volumes of a collection, including failed and unmounted ones; returns their ids.
     ///
-    /// Blocks. What cannot be deleted does not stop the others; the error names it.
+    /// Blocks. Continues after a failure, and then throws an error that lists the failures.
     public func deleteCollection(_ name: String) throws(NeedleError) -> [VolumeID] {
         let ids = table.state.withLock { state in
             state.slots.filter { $0.value.name.collection.isExactly(name) }.keys.sorted()
@@ -165,7 +165,7 @@ extension VolumeStore {
             do throws(NeedleError) {
                 try delete(id, evenUnmounted: true)
             } catch .noVolume {
-                // somebody else was faster
+                // The volume was deleted concurrently.
             } catch {
                 problems.append("volume \(id): \(error)")
             }
@@ -189,7 +189,7 @@ extension VolumeStore {
 }
 
 extension VolumeStore.Slot {
-    /// Index of the directory the volume lies in.
+    /// The index of the volume's directory.
     var directory: Int {
         switch self {
         case .open(let volume): Int(volume.diskID)
@@ -199,7 +199,7 @@ extension VolumeStore.Slot {
         }
     }
 
-    /// What the volume's files are called.
+    /// The base name of the volume's files.
     var name: VolumeName {
         switch self {
         case .open(let volume): volume.paths.name

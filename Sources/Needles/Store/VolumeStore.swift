@@ -10,9 +10,9 @@ public final class VolumeStore: Sendable {
         case open(Volume)
         case opening(directory: Int, VolumeName)
         case failed(directory: Int, VolumeName, String)
-        /// Its files are being removed.
+        /// The volume's files are being removed.
         case deleting(directory: Int, VolumeName)
-        /// Its files are left alone, at an operator's wish.
+        /// An operator closed the volume; its files remain.
         case unmounted(directory: Int, VolumeName)
     }
 
@@ -20,15 +20,15 @@ public final class VolumeStore: Sendable {
         var slots: [VolumeID: Slot] = [:]
         /// Volumes found at the start that are not open yet.
         var unopened: Set<VolumeID> = []
-        /// Volumes that are being copied here and never were; until they serve they are elsewhere.
+        /// New volumes that are being received; lookups report them as absent.
         var incoming: Set<VolumeID> = []
-        /// Volumes that are being copied here although an older copy serves.
+        /// Open volumes whose replacement is being received.
         var replaced: Set<VolumeID> = []
-        /// Volumes found at the start in a form that only the original serves.
+        /// Volumes found at startup in a form that only SeaweedFS can serve.
         var unserved: [VolumeID: UnservedVolume] = [:]
         /// Volumes of directories that were replaced by empty ones.
         var missing: [VolumeID: MissingVolume] = [:]
-        /// The copies that are not served, of volumes that were found more than once.
+        /// The ignored duplicates of volumes that were found more than once.
         var duplicates: [VolumeID: [DuplicateCopy]] = [:]
         var closedDirectories: Set<String> = []
         var report: [String] = []
@@ -37,17 +37,17 @@ public final class VolumeStore: Sendable {
         var abandoned: [String] = []
     }
 
-    /// What the store's own threads hold of it.
+    /// The state that the store shares with its background threads.
     ///
-    /// Not the store: with weak references to it, each use of it by a request would take a slower
-    /// path.
+    /// They retain this object because a weak reference to the store would slow down its reference
+    /// counting on every request.
     final class Table: Sendable {
         let state = Mutex(State())
         /// Set when closing is over; disks are monitored until then.
         let hasEnded = Atomic(false)
         let changeHandlers = Mutex<[@Sendable () -> Void]>([])
 
-        /// The volumes that serve, in the order of their numbers.
+        /// The open volumes, sorted by id.
         var volumes: [Volume] {
             state.withLock { state in
                 state.slots.values.compactMap {
@@ -56,7 +56,7 @@ public final class VolumeStore: Sendable {
             }.sorted { $0.id < $1.id }
         }
 
-        /// The volumes that serve in one directory, in no order.
+        /// Returns the open volumes of one directory, unordered.
         func volumes(in directory: Int) -> [Volume] {
             state.withLock { state in
                 state.slots.values.compactMap {
@@ -74,7 +74,7 @@ public final class VolumeStore: Sendable {
         }
     }
 
-    /// Threads that open volumes at start.
+    /// The number of threads that open volumes at startup.
     static let openers = 2
 
     let configuration: StoreConfiguration
@@ -83,11 +83,11 @@ public final class VolumeStore: Sendable {
     let inventory: Inventory?
     private let overlay: ReadOnlyOverlay
     let offsets = KnownOffsets()
-    /// What compaction, copies and checks may take together.
+    /// The rate limit shared by compactions, copies and checks.
     public let maintenance: MaintenanceBudget
     let logger: Logger
     let table: Table
-    /// One for each directory, in their order.
+    /// The thread pools, indexed by directory.
     let workers: [DirectoryWorkers]
     private let syncs = SharedDurations()
     let bypass: CacheBypass?
@@ -97,21 +97,21 @@ public final class VolumeStore: Sendable {
     private let locks: Mutex<[DirectoryLock]>
     /// The server's identity, made on the first start and kept in the first directory that can be used.
     public let serverID: String
-    /// One lasting id per directory, in their order; empty for one that cannot be used.
+    /// The persistent id of each directory; empty for an unusable one.
     public let directoryIDs: [String]
-    /// The directories that can be used, in their order; at least one.
+    /// The paths of the usable directories, in configuration order; never empty.
     public let usableDirectories: [String]
 
-    /// How long it took until the disk had what was written, sync by sync.
+    /// The distribution of sync latencies.
     public var syncTimes: Durations { syncs.value }
 
-    /// Bytes a full volume takes, as the configuration or later the master says.
+    /// The size of a full volume in bytes; the master's value replaces the configured one.
     public var volumeSizeLimit: UInt64 {
         get { sizeLimit.load(ordering: .relaxed) }
         set { sizeLimit.store(newValue, ordering: .relaxed) }
     }
 
-    /// Those of ``directoryIDs`` that get no new volumes; the volumes that they have go on as before.
+    /// The ids of directories that accept no new volumes; existing volumes are unaffected.
     public var closedDirectories: Set<String> {
         get { table.state.withLock { $0.closedDirectories } }
         set { table.state.withLock { $0.closedDirectories = newValue } }
@@ -122,9 +122,8 @@ public final class VolumeStore: Sendable {
     /// Blocks, but not longer than ``StoreConfiguration/openWaitSeconds`` for indexes that must be
     /// built.
     ///
-    /// Throws when no directory can be used, or one is in use by another process. One bad directory does
-    /// not stop the others, ``directoryStatuses`` says what is the matter with it; nor does one bad volume:
-    /// ``lookup(_:)``.
+    /// Throws if no directory is usable, or if another process has locked one. Other failures
+    /// affect only one directory or volume; see ``directoryStatuses`` and ``lookup(_:)``.
     public init(_ configuration: StoreConfiguration, logger: Logger) throws(NeedleError) {
         guard !configuration.directories.isEmpty else {
             throw .invalid("a store needs at least one directory")
@@ -180,7 +179,7 @@ public final class VolumeStore: Sendable {
                     .success(
                         try UsableDirectory(directory, configuration.disk, inventory: inventory)))
             } catch {
-                // that process may be another server with the same -dir
+                // This is fatal, because another server may be running with the same `-dir`.
                 if case .inUse = error { throw error }
                 found.append(.failure(error))
                 failures.append(error)
@@ -214,7 +213,7 @@ public final class VolumeStore: Sendable {
         table.hasEnded.store(true, ordering: .relaxed)
     }
 
-    /// Names the directories that lie on another machine's disk.
+    /// Logs a warning for each directory on a network file system.
     private func warnOfNetworks() {
         var seen: Set<String> = []
         for path in configuration.directories.flatMap({ [$0.path, $0.indexPath ?? $0.path] })
@@ -229,7 +228,7 @@ public final class VolumeStore: Sendable {
         return DirectoryProblem.unusable("\(error)")
     }
 
-    /// Makes a directory and those above it.
+    /// Creates a directory and its missing parents.
     static func makeDirectories(_ path: String) throws(NeedleError) {
         try Needles.disk { () throws(DiskError) in try PosixDisk().makeDirectories(path) }
     }
@@ -250,13 +249,13 @@ public final class VolumeStore: Sendable {
 
     func run(opening job: @escaping @Sendable () -> Void) { opener.submit(job) }
 
-    /// Finishes queued writes, brings every index up to date, leaves those of the original, unlocks.
+    /// Completes queued writes, checkpoints, writes SeaweedFS index files and releases the locks.
     ///
     /// Blocks.
     public func close() { _ = handOver() }
 
-    /// Closes the store and returns the volumes that lack an index of the original although it would lose files
-    /// without.
+    /// Closes the store, and returns the volumes in which SeaweedFS would lose files for lack of an
+    /// `.idx` file.
     ///
     /// Blocks.
     public func handOver() -> [VolumeID] {
@@ -296,10 +295,10 @@ public final class VolumeStore: Sendable {
     /// The directories whose volumes ``close()`` left open, because they had stalled.
     package var abandonedDirectories: [String] { table.state.withLock { $0.abandoned } }
 
-    /// Adds a handler that is called after anything a master should hear of at once: a volume
-    /// created, deleted, or turned read-only.
+    /// Adds a handler for changes that the master must learn of promptly.
     ///
-    /// Any thread.
+    /// Examples are a volume being created, deleted or made read-only. The handler runs on any
+    /// thread.
     public func onChange(_ body: @escaping @Sendable () -> Void) {
         table.changeHandlers.withLock { $0.append(body) }
     }

@@ -1,16 +1,17 @@
 internal import Platform
 internal import Synchronization
 
-/// A file that comes to lie beside those of a volume, named as they are, or is one of them.
+/// A file being received that shares a volume's base name, such as `3.notes`.
 ///
-/// Whoever began it finishes it or calls ``abandon()``; what a crash leaves is removed at the next start.
+/// The caller must call ``finish()`` or ``abandon()``. After a crash, the partial file is removed
+/// at the next start.
 public final class IncomingCompanion: Sendable {
     private let disk: any Disk
     private let directory: String
     private let path: String
     private let file: any DiskFile
     private let length = Atomic<UInt64>(0)
-    /// Bytes that were announced; 0 for any number.
+    /// The announced length; 0 if unknown.
     private let expected: UInt64
 
     init(
@@ -46,9 +47,9 @@ public final class IncomingCompanion: Sendable {
         length.store(start + UInt64(bytes.count), ordering: .relaxed)
     }
 
-    /// Puts the file in its place, durably; gives its length.
+    /// Durably renames the file to its final name, and returns its length.
     ///
-    /// Blocks. Refused when more or fewer bytes came than were announced.
+    /// Blocks. Throws if the length differs from the announced one.
     public func finish() throws(NeedleError) -> UInt64 {
         let found = length.load(ordering: .relaxed)
         guard expected == 0 || found == expected else {
@@ -62,20 +63,20 @@ public final class IncomingCompanion: Sendable {
         return found
     }
 
-    /// Removes what came.
+    /// Removes the partial file.
     ///
     /// Blocks.
     public func abandon() { try? disk.remove(path + VolumePaths.incomingSuffix) }
 }
 
 extension Volume {
-    /// Endings of files that a volume consists of, or that the original takes for parts of one.
+    /// The extensions of a volume's own files, including those that only SeaweedFS uses.
     private static let ownEndings: Set<String> = [
         "dat", "idx", "vif", "lmdb", "cpd", "cpx", "cpc", "sdx", "rdb", "ldb", "note",
         "unavailable", "held", "replica", "incoming", "tmp",
     ]
 
-    /// The path of a file beside the volume's own, by its ending; `nil` when it could be one of those.
+    /// Returns the path of a companion file, or `nil` if the extension is invalid or reserved.
     private func companionPath(_ ending: String) -> String? {
         let letters = ending.dropFirst()
         guard ending.hasPrefix("."), (1...32).contains(letters.utf8.count),
@@ -85,9 +86,9 @@ extension Volume {
         return "\(paths.directory)/\(paths.name)\(ending)"
     }
 
-    /// Begins to write a file beside the volume's own, `ending` as in `.notes`; an earlier one is replaced.
+    /// Starts receiving a companion file with an extension such as `.notes`, replacing any old one.
     ///
-    /// Blocks. Refuses endings that the volume's own files have.
+    /// Blocks. Refuses the extensions of the volume's own files.
     public func receiveCompanion(
         _ ending: String, length: UInt64 = 0
     ) throws(NeedleError) -> IncomingCompanion {
@@ -100,7 +101,7 @@ extension Volume {
             path, in: paths.directory, on: environment.disk, length: length)
     }
 
-    /// A file beside the volume's own; `nil` when there is none.
+    /// Opens the companion file with the given extension; returns `nil` if there is none.
     ///
     /// Blocks.
     public func companion(_ ending: String) throws(NeedleError) -> DataSnapshot? {

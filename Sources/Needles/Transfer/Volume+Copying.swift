@@ -2,9 +2,9 @@ internal import Bytes
 internal import Platform
 internal import Synchronization
 
-/// The data file of a volume as it was at one moment, for a copy elsewhere.
+/// A point-in-time view of a data file, for copying a volume.
 ///
-/// Whole records only, and all that readers saw. Neither later changes nor a compaction alter it.
+/// It covers exactly the published records. Later writes and compactions do not affect it.
 public struct DataSnapshot: Sendable {
     /// Bytes of the header that every record begins with.
     public static let headerBytes = RecordHeader.length
@@ -15,7 +15,7 @@ public struct DataSnapshot: Sendable {
     /// Bytes up to the end of the last record.
     public let length: UInt64
 
-    /// Another file that no longer changes.
+    /// Wraps an immutable file other than a data file.
     init(_ file: any DiskFile, length: UInt64) {
         self.file = file
         revision = 0
@@ -28,9 +28,9 @@ public struct DataSnapshot: Sendable {
         self.length = length
     }
 
-    /// The bytes of a range; blocks on the disk.
+    /// Reads exactly `count` bytes, or throws if the file is too short.
     ///
-    /// Throws when the file has fewer.
+    /// Blocks.
     public func read(at offset: UInt64, count: Int) throws(NeedleError) -> [UInt8] {
         let bytes = try readBuffer(file, at: offset, count: count)
         guard bytes.readableBytes == count else {
@@ -50,7 +50,7 @@ extension Volume {
     /// When the last record was appended, in Unix nanoseconds; 0 without any.
     public var lastAppend: UInt64 { state.withLock { $0.counts.lastAppend } }
 
-    /// What a copy inherits of damage with unknown content.
+    /// The record of lost data that a replica copied from this volume inherits.
     package var inheritedGaps: CopyOrigin.Gaps {
         state.withLock {
             CopyOrigin.Gaps(
@@ -58,7 +58,7 @@ extension Volume {
         }
     }
 
-    /// What `.vif` says; `nil` when there is none.
+    /// Returns the content of the `.vif` file, or `nil` if there is none.
     ///
     /// Blocks on the disk.
     public func infoFile() throws(NeedleError) -> [UInt8]? {
@@ -67,7 +67,7 @@ extension Volume {
             try disk { () throws(DiskError) in try environment.disk.readFile(paths.info) })
     }
 
-    /// Returns when every change that was taken before is made, or refused.
+    /// Waits until every queued change has been committed or refused.
     ///
     /// Blocks.
     public func settle() throws(NeedleError) {

@@ -1,39 +1,39 @@
 internal import Platform
 internal import Synchronization
 
-/// Decides which large files are written past the page cache: those of a flood.
+/// Writes large files with direct I/O while the upload rate stays above a limit.
 ///
-/// Finding, filling and writing back pages costs more than all else of a large upload, and pushes out
-/// indexes and what clients read. But a file that went past the cache is read from the disk the first time,
-/// and files are often read soon after they came. So only a rate that no cache holds for long goes past it.
+/// The page cache is the largest cost of a large upload, and filling it evicts indexes and hot
+/// files. But files are often read soon after upload, so the cache is bypassed only at rates at
+/// which it could not keep them for long.
 final class CacheBypass: Sendable {
-    /// Smaller bodies always go through the cache, which gathers them into writes of a size that disks like.
+    /// Smaller bodies always use the page cache, which coalesces them into efficient writes.
     static let leastBytes = 512 << 10
-    /// Bytes above the rate that are a burst and no flood yet.
+    /// The number of bytes by which a burst may exceed the rate and still be cached.
     static let burstBytes = 64 << 20
-    /// Writes under way with which the disk counts as busy; more only wait longer.
+    /// The number of concurrent direct writes at which the disk counts as busy.
     static let busyWrites = 4
 
     private struct State {
-        /// Bytes that came above the rate, as of `time`.
+        /// The bytes received in excess of the rate, as of `time`.
         var excess = 0.0
         var time: ContinuousClock.Instant?
-        /// At most one for each commit thread.
+        /// Reusable buffers, at most one per commit thread.
         var buffers: [DirectBuffer] = []
-        /// Writes that wait for the disk.
+        /// The number of direct writes in progress.
         var writes = 0
     }
 
     private let bytesPerSecond: Double
     private let state = Mutex(State())
 
-    /// `nil` for a rate of 0, which is no limit.
+    /// Returns `nil` for a rate of 0, which means no limit.
     init?(bytesPerSecond: Int) {
         guard bytesPerSecond > 0 else { return nil }
         self.bytesPerSecond = Double(bytesPerSecond)
     }
 
-    /// Counts a body; whether it is to go past the cache.
+    /// Counts a body against the rate, and returns whether it should bypass the cache.
     func takes(_ bytes: Int, now: @autoclosure () -> ContinuousClock.Instant = .now) -> Bool {
         bytes >= CacheBypass.leastBytes && isFlood(adding: bytes, at: now())
     }
@@ -42,16 +42,16 @@ final class CacheBypass: Sendable {
         let burst = Double(CacheBypass.burstBytes)
         return state.withLock { state in
             let allowed = (now - (state.time ?? now)) / .seconds(1) * bytesPerSecond
-            // bounded, so that a long flood is forgotten as soon as a short one
+            // Cap the excess, so that caching resumes promptly even after a long overload.
             state.excess = min(max(0, state.excess - allowed) + Double(bytes), 2 * burst)
             state.time = now
             return state.excess > burst
         }
     }
 
-    /// Writes parts one behind the other; blocks until the disk has taken them.
+    /// Writes `parts` consecutively with direct I/O.
     ///
-    /// What no sync follows does not queue for a busy disk: the cache takes what the disk cannot.
+    /// Blocks. If the disk is busy and no sync follows, writes to the page cache instead.
     func write(
         _ parts: [UnsafeRawBufferPointer], to file: any DiskFile, at offset: UInt64,
         syncFollows: Bool
@@ -70,7 +70,7 @@ final class CacheBypass: Sendable {
         try unsafe file.writeUncached(parts, at: offset, through: buffer)
     }
 
-    /// Gives its memory back if the flood is over.
+    /// Frees the buffers once the rate is back below the limit.
     func rest() {
         if !isFlood(adding: 0, at: .now) { state.withLock { $0.buffers = [] } }
     }

@@ -1,15 +1,15 @@
 internal import Model
 
 extension CommitBatch {
-    /// A needle as the batch leaves it.
+    /// The state of a needle after the batch.
     struct Staged {
         var entry: IndexEntry
         var cookie: UInt32
     }
 
-    /// What the batch changes, by key.
+    /// The staged needles, by key.
     struct Changes {
-        /// Keys that are found sooner by looking at each than in a table; few batches have more.
+        /// The number of keys kept in an array, where search beats hashing; few batches have more.
         private static let listed = 32
 
         private var first: [(key: NeedleKey, needle: Staged)] = []
@@ -37,7 +37,7 @@ extension CommitBatch {
         }
     }
 
-    /// Who is told of the end, and what if it is a good one.
+    /// A staged operation, and the result that it receives if the batch succeeds.
     enum Answer {
         case write(Operation.Write, WriteReceipt)
         case delete(Operation.Delete, UInt32)

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Model
 
-/// What a change finds in its place, and whether it may replace that.
+/// Checks of a change against the existing needle of its key.
 extension CommitBatch {
     /// Size of the largest record that is read to find out whether a write would change it.
     private static let comparedBytes: UInt32 = 256 << 10
@@ -17,13 +17,14 @@ extension CommitBatch {
             return nil
         }
         if entry.summary == nil, !entry.isDeleted, tally?.includes(key) == true {
-            // a summary that cannot be read costs the digest, not the change
+            // An unreadable summary invalidates the digest, but must not fail the change.
             entry.summary = (try? volume.summarizedEntry(key))?.summary
         }
         return (entry, try data.cookie(key, entry))
     }
 
-    /// Whether a cookie is that of a needle; the seal tells where the stored one is damaged.
+    /// Returns whether `cookie` matches the needle, or its seal shows that the stored one is
+    /// damaged.
     func isCookie(
         _ cookie: UInt32, of key: NeedleKey, _ old: (entry: IndexEntry, cookie: UInt32?)
     ) -> Bool {
@@ -31,22 +32,22 @@ extension CommitBatch {
         return staged[key] == nil && data.isCookieDamaged(old.entry, by: stored ^ cookie)
     }
 
-    /// Asks a condition about the needle that is there.
+    /// Throws unless the existing needle satisfies `condition`.
     func check(
         _ condition: NeedleCondition, _ key: NeedleKey, _ entry: IndexEntry?
     ) throws(NeedleError) {
         var needle: StoredNeedle?
         if let entry, !entry.isDeleted, !isExpired(key, entry) {
-            // what this very batch writes cannot be read yet
+            // A needle staged in this batch cannot be read yet, so the caller must retry.
             guard staged[key] == nil else { throw .overloaded(volume.id) }
             needle = try data.read(key, entry)
         }
         guard condition(needle) else { throw .conditionFailed(volume.id, key) }
     }
 
-    /// The receipt of a write that would change nothing.
+    /// Returns a receipt if the write is identical to the stored needle and can be skipped.
     ///
-    /// Volumes with a ttl append again: it starts anew.
+    /// A write with a TTL is never skipped, because it restarts the TTL.
     func unchanged(
         _ write: Operation.Write, _ entry: IndexEntry
     ) throws(NeedleError) -> WriteReceipt? {

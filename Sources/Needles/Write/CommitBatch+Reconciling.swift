@@ -4,12 +4,12 @@ extension CommitBatch {
     /// Nanoseconds by which a kept append time may be ahead of the clock; recovery distrusts later ones.
     private static let keptTimeLead: UInt64 = 3_600_000_000_000
 
-    /// Takes changes into the batch without any of the checks that protect clients from one another.
+    /// Stages changes from another replica, skipping the cookie and read-only checks.
     mutating func stage(reconciled changes: ArraySlice<ReconciledChange>) throws(NeedleError) {
         var lostEnd: UInt64?
         for change in changes {
             let old = try existing(change.key, forWriting: true)
-            // key 0 with cookie 0 would look like unused space
+            // Avoid cookie 0, because with key 0 the record would look like unused space.
             let oldCookie = old?.cookie.flatMap { $0 == 0 ? nil : $0 } ?? Record.replayedCookie
             switch change {
             case .write(let key, let cookie, let content, let stamp):
@@ -33,7 +33,8 @@ extension CommitBatch {
             }
         }
         guard lostEnd == position else { return }
-        // without an index, a damaged last record cannot be told from an unfinished write
+        // A lost record at the end would look like a torn write to an index rebuild, so follow it
+        // with a tombstone that has no effect.
         var unused: NeedleKey = 0
         while try existing(unused)?.entry.isDeleted == false { unused += 1 }
         try appendDelete(unused, cookie: Record.replayedCookie, of: nil)
@@ -41,15 +42,15 @@ extension CommitBatch {
 
     /// The append time that a copied file keeps, so that it expires when its source does.
     ///
-    /// The clock moves it by less than a millisecond, within its second: a backup takes data files that have the
-    /// same append time at the same offset for the same file.
+    /// A jitter of under a millisecond is added within the same second, because backup treats two
+    /// data files as identical if they have the same append time at the same offset.
     private func keptTime(_ stamp: UInt64, of content: NeedleContent) -> UInt64? {
         let now = volume.environment.now()
         guard data.version == 3, content.body.length > 0,
             !content.ttl.isNone || !data.superBlock.ttl.isNone, stamp > 0,
             stamp <= now + CommitBatch.keptTimeLead
         else { return nil }
-        // a prime, for clocks that count microseconds
+        // A prime modulus keeps the jitter varied on clocks with microsecond resolution.
         return stamp + now % min(999_983, 1_000_000_000 - stamp % 1_000_000_000)
     }
 

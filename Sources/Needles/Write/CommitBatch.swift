@@ -4,29 +4,27 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// What one `write` and one `sync` bring to disk.
+/// A group commit: writes and deletes that share one append and one sync.
 ///
-/// Used on the commit thread only.
-///
-/// Nothing of a batch is visible before all of it is as durable as asked; if any part fails, all of
-/// it does.
+/// Only the committing thread uses a batch. It is published once it is as durable as requested, and
+/// a failed append or sync fails all of its operations.
 struct CommitBatch: ~Copyable {
-    /// Bytes in memory after which a batch is closed.
+    /// The number of buffered bytes at which a batch is full.
     static let bytes = 4 << 20
-    /// Bytes of a large body after which the disk begins with them, while the next are copied.
+    /// The chunk size for copying a spool; writeback of a chunk overlaps the next copy.
     private static let writebackBytes: UInt64 = 4 << 20
 
-    /// Memory that a volume keeps for its next batch.
+    /// The largest buffer that is kept for reuse by the next batch.
     private static let keptBytes = 16 << 10
 
     let volume: Volume
     private let generation: Volume.Generation
     private let readOnly: WriteRestrictions.Restriction?
     private let start: UInt64
-    /// Records not written yet, and where they go.
+    /// Encoded records that are yet to be written at `bufferStart`.
     var buffer = ByteBuffer()
     private var bufferStart: UInt64
-    /// Data that belongs between the bytes of `buffer`, each before the index given.
+    /// Bodies that were not copied into `buffer`, with the index at which each belongs.
     private var bodies: [(index: Int, bytes: ByteBuffer)] = []
     private var bodyBytes = 0
     private var isUncached = false
@@ -34,17 +32,18 @@ struct CommitBatch: ~Copyable {
     private(set) var counts: Counts
     private(set) var staged: Changes
     private var answers: [Answer] = []
-    /// What the clock said for the write that is being staged.
+    /// The clock reading for the write that is being staged.
     private var clock: UInt64 = 0
     private var mustSync: Bool
     private var forcesEarlier = false
     private(set) var failure: NeedleError?
-    /// The volume's digest as the batch leaves it; `nil` unless the volume keeps fingerprints.
+    /// The volume's digest after the batch; `nil` unless the volume keeps fingerprints.
     private(set) var tally: DigestTally?
     /// Files that the batch records as lost.
     var lost: [NeedleKey: Recovery.DamagedFile] = [:]
-    /// Whether a record has an old append time or a wrong checksum: the scan after a crash expects neither, so
-    /// it counts as durable only once it is in the index.
+    /// Whether a record has an old append time or a deliberately wrong checksum.
+    ///
+    /// Crash recovery expects neither, so such a record is durable only after a checkpoint.
     var needsCheckpoint = false
 
     init(volume: Volume, count: Int) {
@@ -66,10 +65,10 @@ struct CommitBatch: ~Copyable {
     var data: DataFile { generation.data }
     var position: UInt64 { bufferStart + UInt64(buffer.readableBytes + bodyBytes) }
 
-    /// A time above all earlier ones (`docs/reference/format.md`, append time).
+    /// Returns a strictly increasing append time (`docs/reference/format.md`, append time).
     func nextTime(_ clock: UInt64) -> UInt64 { max(clock, counts.lastAppend + 1) }
 
-    /// Takes an operation into the batch, or answers it when nothing has to be written.
+    /// Adds an operation to the batch, or fails it immediately if it is refused.
     mutating func stage(_ operation: Operation) {
         if let failure { return operation.fail(failure) }
         do throws(NeedleError) {
@@ -95,7 +94,7 @@ struct CommitBatch: ~Copyable {
             if !old.entry.isDeleted, staged[write.key] == nil,
                 let receipt = try unchanged(write, old.entry)
             {
-                // what is there already may have been written without a sync
+                // The existing record may not have been synced yet.
                 forcesEarlier = forcesEarlier || write.forceSync
                 answers.append(.write(write, receipt))
                 return
@@ -109,7 +108,7 @@ struct CommitBatch: ~Copyable {
     }
 
     /// Adds the record of a file, with a new append time unless one is given.
-    /// - Returns: its size field S.
+    /// - Returns: the record's size field.
     mutating func append(
         _ write: Operation.Write, replacing old: IndexEntry?, time kept: UInt64? = nil
     ) throws(NeedleError) -> UInt32 {
@@ -136,7 +135,7 @@ struct CommitBatch: ~Copyable {
     }
 
     /// Adds a record to the buffer.
-    /// - Returns: its size field S and its append time.
+    /// - Returns: the record's size field and append time.
     private mutating func stage(
         _ write: Operation.Write, _ offset: UInt64, _ now: UInt64
     ) throws(NeedleError) -> (size: UInt32, time: UInt64) {
@@ -189,7 +188,7 @@ struct CommitBatch: ~Copyable {
         answers.append(.delete(delete, size))
     }
 
-    /// Adds the record of a delete; without a live entry it has no effect.
+    /// Appends a tombstone, which changes the index only if there is a live entry.
     mutating func appendDelete(
         _ key: NeedleKey, cookie: UInt32, of live: IndexEntry?
     ) throws(NeedleError) {
@@ -228,8 +227,9 @@ struct CommitBatch: ~Copyable {
         lastRecord = offset
     }
 
-    /// Writes a record whose data lies in a spool, after what is buffered.
-    /// - Returns: its size field S and its append time.
+    /// Flushes the buffer, then writes a record whose data is in a spool.
+    ///
+    /// - Returns: the record's size field and append time.
     private mutating func append(
         _ write: Operation.Write, _ spool: Spool, _ offset: UInt64, _ now: UInt64
     ) throws(NeedleError) -> (size: UInt32, time: UInt64) {
@@ -286,9 +286,9 @@ struct CommitBatch: ~Copyable {
         }
     }
 
-    /// The bytes of `buffer` with the bodies between them.
+    /// Returns the bytes of `buffer` interleaved with `bodies`, for a vectored write.
     ///
-    /// The memory stays where it is as long as the batch holds the buffers.
+    /// The pointers are valid while the batch holds the buffers.
     private func gathered() -> [UnsafeRawBufferPointer] {
         unsafe buffer.withUnsafeReadableBytes { around in
             var parts: [UnsafeRawBufferPointer] = unsafe []
@@ -304,8 +304,7 @@ struct CommitBatch: ~Copyable {
         }
     }
 
-    /// After a failed write: the file is cut back to where the batch began, and nothing of it
-    /// happened.
+    /// Rolls back a failed write by truncating the file to the start of the batch.
     @discardableResult
     private mutating func fail(_ error: DiskError) -> NeedleError {
         let reason = NeedleError(error)
@@ -313,7 +312,7 @@ struct CommitBatch: ~Copyable {
         data.runway.forget()
         do throws(DiskError) {
             try data.file.truncate(to: start)
-            // else a power cut could bring the cut bytes back between those of the next batch
+            // Without a sync, a power failure could mix the truncated bytes into the next batch.
             try data.file.sync()
         } catch {
             volume.becomeReadOnly(
@@ -326,7 +325,7 @@ struct CommitBatch: ~Copyable {
         return reason
     }
 
-    /// Writes, syncs, publishes, answers.
+    /// Writes, syncs, publishes and acknowledges the batch, in that order.
     mutating func finish() {
         flush()
         let isChanged = position > start
@@ -339,7 +338,7 @@ struct CommitBatch: ~Copyable {
                     try data.file.sync()
                 }
             } catch {
-                // what the system dropped is unknown: never try again as if nothing had happened
+                // Never retry a failed sync: the kernel may have dropped the dirty pages.
                 failure = NeedleError(error)
                 volume.becomeReadOnly("fsync failed (\(error)); restart after checking the disk")
             }
@@ -354,7 +353,7 @@ struct CommitBatch: ~Copyable {
     }
 
     private func publish() {
-        // each by itself: the closure would copy all of the batch
+        // Capture fields individually, so that the closure does not copy the whole batch.
         let (end, isDirty) = (position, !mustSync)
         let (isDamageChanged, isDigestLost) = volume.state.withLock {
             [staged, lastRecord, counts, tally, lost] state in
@@ -364,12 +363,12 @@ struct CommitBatch: ~Copyable {
             state.lastRecord = lastRecord
             let before = state.counts
             state.counts = counts
-            // not the batch's to change, and it may have changed meanwhile
+            // The batch does not own these fields, and they may have changed concurrently.
             state.counts.damagedBytes = before.damagedBytes
             state.counts.wasRebuiltOverGap = before.wasRebuiltOverGap
             state.counts.gapEnd = before.gapEnd
             state.isDirty = state.isDirty || isDirty
-            // a tally that was reset meanwhile stays so
+            // Do not overwrite a tally that was reset concurrently.
             guard state.tally?.countedThrough != nil else { return (isDamageChanged, false) }
             state.tally = tally
             return (isDamageChanged, tally?.countedThrough == nil)

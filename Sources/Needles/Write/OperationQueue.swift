@@ -3,24 +3,24 @@ internal import Model
 
 /// Writes and deletes that wait for the commit thread.
 struct OperationQueue {
-    /// Operations that may wait; more are refused.
+    /// The maximum number of queued operations.
     static let maximumCount = 16_384
-    /// Bytes in memory that may wait.
+    /// The maximum number of bytes that queued operations hold in memory.
     static let maximumBytes = 64 << 20
-    /// What a write counts for beside its body.
+    /// The bytes charged for a write in addition to its body.
     static let overheadBytes = 256
 
     var operations: [Operation] = []
     var bytes = 0
-    /// Operations among them that may wait for the disk.
+    /// The number of queued operations that may block, and so cannot be committed inline.
     var heavyCount = 0
-    /// A commit thread is working on this volume or about to.
+    /// Whether a thread is draining the queue, or is about to.
     var isScheduled = false
     var isClosed = false
 
     /// Adds an operation if there is room.
     ///
-    /// Exclusive ones always are accepted: the engine makes few of them.
+    /// Exclusive operations are always accepted, because the engine issues few of them.
     mutating func append(_ operation: Operation, isLight: Bool) -> Bool {
         if case .exclusive = operation {
             operations.append(operation)
@@ -37,7 +37,7 @@ struct OperationQueue {
         return true
     }
 
-    /// Takes the writes and deletes that wait.
+    /// Removes and returns the writes and deletes, leaving exclusive operations queued.
     mutating func takeChanges() -> [Operation] {
         let all = takeAll()
         operations = all.filter(\.isExclusive)
@@ -45,11 +45,11 @@ struct OperationQueue {
         return all.filter { !$0.isExclusive }
     }
 
-    /// Takes everything that waits.
+    /// Removes and returns all operations.
     mutating func takeAll() -> [Operation] {
         bytes = 0
         heavyCount = 0
-        // or the look that ends each round would give away the room for the next
+        // Keep the array's capacity when the last poll of a round finds it empty.
         guard !operations.isEmpty else { return [] }
         let taken = operations
         operations = []
@@ -58,15 +58,14 @@ struct OperationQueue {
     }
 }
 
-/// One thing for the commit thread to do; one word.
+/// A unit of work for the commit thread; payloads are boxed so that it fits in one word.
 enum Operation: Sendable {
     case write(Write)
     indirect case delete(Delete)
-    /// Runs with no write under way.
+    /// A closure that runs between batches.
     indirect case exclusive(@Sendable () -> Void)
 
-    /// A class: operations are moved through arrays and batches, and one reference costs less than a
-    /// copy of every field.
+    /// A queued write, which is a class so that moving it between arrays copies only a reference.
     final class Write: Sendable {
         let key: NeedleKey
         let cookie: UInt32
@@ -112,7 +111,7 @@ enum Operation: Sendable {
 
     var isExclusive: Bool { if case .exclusive = self { true } else { false } }
 
-    /// Answers with an error.
+    /// Completes the operation with an error.
     func fail(_ error: NeedleError) {
         switch self {
         case .write(let write): write.completion(.failure(error))

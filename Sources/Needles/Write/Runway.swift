@@ -1,25 +1,23 @@
 internal import Platform
 internal import Synchronization
 
-/// Zeros written behind the last record while small writes are synced one group after the other.
+/// Preallocates zeros after the last record, to speed up a series of small synced batches.
 ///
-/// A sync after an append makes the file system commit the new length and the new blocks to its
-/// journal: more writes, and more waiting, than the records themselves need. A sync after bytes that
-/// lie already in the file were overwritten only writes those. The zeros cost one more write of every
-/// byte, which for groups this small is less than the journal's share.
+/// Syncing an append also commits the new length and blocks to the file system's journal, whereas
+/// syncing an overwrite writes only the data. For small batches, writing every byte twice is
+/// cheaper than the journal commit.
 ///
-/// Zeros behind the last record mean nothing to a reader: recovery passes over them, and the volume
-/// gives them back when writes pause or it is closed.
+/// Recovery skips trailing zeros, and the volume truncates them when it is idle or closed.
 final class Runway: Sendable {
     /// When zeros are written, and how many.
     struct Policy: Sendable {
         /// Bytes of zeros written at once.
         var bytes = 512 << 10
-        /// Small groups in a row after which zeros are worth their while.
+        /// The number of consecutive small batches after which preallocation starts.
         var groupsBefore = 16
     }
 
-    /// Groups of more bytes append as usual: for them the journal's share is small.
+    /// The largest batch that counts as small; above it the journal's cost is negligible.
     static let largestGroup: UInt64 = 64 << 10
 
     private struct State {
@@ -30,10 +28,9 @@ final class Runway: Sendable {
 
     private let state = Mutex(State())
 
-    /// Makes sure that there are zeros for the groups to come, when those before were small.
+    /// Writes more zeros if recent batches were small and the previous zeros are used up.
     ///
-    /// Called on the commit thread when the records of a group lie in the file and the sync is to
-    /// come. Best effort: without zeros the next records are appended.
+    /// Called on the commit thread between a batch's write and its sync. Failures are ignored.
     func extend(_ file: any DiskFile, group: Range<UInt64>, _ policy: Policy) {
         let start = state.withLock { state -> UInt64? in
             guard UInt64(group.count) <= Runway.largestGroup else {
@@ -52,15 +49,14 @@ final class Runway: Sendable {
         do throws(DiskError) {
             try unsafe file.write(zeros.span.bytes, at: start)
         } catch {
-            // what was written of the zeros does no harm; a disk that is full says so to the next
-            // records
+            // Partly written zeros are harmless, and the next batch will report a full disk.
             forget()
         }
     }
 
-    /// The file was cut or is about to be.
+    /// Resets the state when the file is truncated.
     func forget() { state.withLock { $0 = State() } }
 
-    /// Whether there may be zeros behind the last record.
+    /// Whether there may be zeros after the last record.
     var isLaid: Bool { state.withLock { $0.end > 0 } }
 }

@@ -2,9 +2,10 @@ public import Bytes
 internal import Platform
 internal import Synchronization
 
-/// A body being received that is too large for memory: a nameless file in the volume's directory.
+/// An unnamed temporary file in the volume's directory, for an upload too large for memory.
 ///
-/// Blocking; used by one thread at a time. Gone with its last reference, also after a crash.
+/// Calls block, and only one thread may use a spool at a time. The file disappears with its last
+/// reference or with the process.
 public final class Spool: Sendable {
     let file: any DiskFile
     private let closers: WorkerPool
@@ -17,9 +18,8 @@ public final class Spool: Sendable {
     }
 
     deinit {
-        // Freeing the space takes the system 0.07 s for 2 GB, and this may be an event loop, which
-        // must not wait. To close the file there is not enough: if the other thread is done before
-        // this one leaves here, the last reference goes here. So that has nothing left to free.
+        // Freeing 2 GB takes 0.07 s, too long for an event loop. The worker truncates the file
+        // instead of just releasing it, because this thread may still drop the last reference.
         let file = file
         closers.submit { try? file.truncate(to: 0) }
     }
@@ -38,13 +38,13 @@ public final class Spool: Sendable {
         }
     }
 
-    /// Bytes so far.
+    /// The number of bytes appended.
     public var length: UInt64 { progress.withLock { $0.length } }
 
     /// CRC-32C of the bytes so far.
     public var checksum: UInt32 { progress.withLock { $0.checksum } }
 
-    /// Reads back, at most `count` bytes; fewer at the end.
+    /// Reads `count` bytes at `offset`, or fewer at the end of the file.
     ///
     /// Blocks.
     public func read(at offset: UInt64, upTo count: Int) throws(NeedleError) -> ByteBuffer {
@@ -61,7 +61,7 @@ func readBuffer(
     return buffer
 }
 
-/// Reads up to `count` bytes behind what `buffer` has; fewer only at the end of the file.
+/// Appends `count` bytes of the file to `buffer`, or fewer at the end of the file.
 func readAppending(
     _ buffer: inout ByteBuffer, _ file: any DiskFile, at offset: UInt64, count: Int
 ) throws(NeedleError) {
@@ -79,9 +79,9 @@ func readAppending(
     if let failure { throw NeedleError(failure) }
 }
 
-/// Reads `count` bytes behind what `buffer` has, if memory holds all of them.
+/// Appends `count` bytes of the file to `buffer` if all of them are in the page cache.
 ///
-/// `false`, and nothing read, when that would wait for the disk or the file ends before.
+/// Returns `false` and appends nothing if the read would block or the file is too short.
 func readAppendingCached(
     _ buffer: inout ByteBuffer, _ file: any DiskFile, at offset: UInt64, count: Int
 ) throws(NeedleError) -> Bool {

@@ -2,41 +2,39 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// How far a volume has stopped because it is about to go on elsewhere.
+/// How strictly changes are blocked while a volume moves to another server.
 public enum VolumeHold: UInt8, Sendable, Comparable {
-    /// It goes on here.
+    /// Changes are accepted.
     case none
-    /// Who brings changes from clients is to let them wait; whatever comes is made all the same.
+    /// Callers should delay client changes, but the volume still applies any that arrive.
     case waiting
-    /// Nothing changes it, also after a restart.
+    /// Changes are refused, even after a restart.
     case sealed
 
-    /// By how much they stop.
+    /// Orders holds from least to most restrictive.
     public static func < (one: VolumeHold, other: VolumeHold) -> Bool {
         one.rawValue < other.rawValue
     }
 }
 
 extension Volume {
-    /// How far it has stopped.
-    ///
-    /// One load of an atomic.
+    /// The current hold; reading it takes no lock.
     public var hold: VolumeHold { VolumeHold(rawValue: held.load(ordering: .acquiring)) ?? .none }
 
-    /// Asks that changes from clients wait; a volume that is sealed stays so.
+    /// Asks callers to delay client changes; a sealed volume stays sealed.
     public func holdChanges() {
         _ = held.compareExchange(
             expected: VolumeHold.none.rawValue, desired: VolumeHold.waiting.rawValue,
             ordering: .acquiringAndReleasing)
     }
 
-    /// Refuses every change from here on, until ``resume()``; returns when those before are made.
+    /// Refuses all changes until ``resume()``, and waits for earlier ones to finish.
     ///
-    /// Blocks. A mark on disk says so, or a server that was killed would take changes again that are missed
-    /// where the volume goes on.
+    /// Blocks. A marker file persists the seal. Otherwise a restarted server would accept changes
+    /// that the move's target never receives.
     public func seal() throws(NeedleError) {
         try disk { () throws(DiskError) in
-            // a volume on a read-only file system takes no changes anyway
+            // A volume on a read-only file system accepts no changes anyway.
             guard !environment.disk.isReadOnly(at: paths.directory) else { return }
             try VolumeHold.mark(paths, on: environment.disk)
         }
@@ -45,7 +43,7 @@ extension Volume {
         try syncIfDirty()
     }
 
-    /// Puts the mark of ``seal()`` on disk without changing ``hold``: the volume opens sealed the next time.
+    /// Writes the marker file without changing ``hold``, so that the volume next opens sealed.
     ///
     /// Blocks. Does nothing in a directory that cannot be written.
     package func mark() throws(NeedleError) {
@@ -56,13 +54,13 @@ extension Volume {
         }
     }
 
-    /// Takes changes again, but leaves the mark on disk.
+    /// Accepts changes again, but keeps the marker file.
     package func releaseHold() {
         let before = held.exchange(VolumeHold.none.rawValue, ordering: .acquiringAndReleasing)
         if before != VolumeHold.none.rawValue { environment.onChange() }
     }
 
-    /// Takes changes again, and removes the mark.
+    /// Accepts changes again, and removes the marker file.
     ///
     /// Blocks.
     public func resume() throws(NeedleError) {
@@ -75,7 +73,7 @@ extension Volume {
         environment.onChange()
     }
 
-    /// Has the disk everything that was answered, whatever the store's sync mode.
+    /// Syncs all acknowledged changes, regardless of the store's sync mode.
     ///
     /// Blocks.
     public func makeDurable() throws(NeedleError) {
@@ -85,31 +83,31 @@ extension Volume {
 }
 
 extension VolumeHold {
-    /// Puts the mark of a held volume beside its files, durably.
+    /// Durably creates the marker file of a sealed volume.
     static func mark(_ paths: VolumePaths, on disk: any Disk) throws(DiskError) {
         if !disk.exists(paths.held) { try disk.open(paths.held, .createOrTruncate).sync() }
-        // also if it exists: an earlier attempt may have failed here
+        // Sync even if the file existed, because an earlier attempt may have failed here.
         try disk.syncDirectory(paths.directory)
     }
 }
 
-/// Records that were appended to a volume from a place on.
+/// A batch of consecutive records of a data file.
 public struct AppendedRecords: Sendable {
-    /// Where they lie.
+    /// The data file that contains the records.
     public let data: DataSnapshot
-    /// Their places in it, padding included, in the order in which they were appended.
+    /// The byte range of each record, including padding, in append order.
     public let records: [Range<UInt64>]
-    /// Where the next ones begin.
+    /// The offset at which the next batch starts.
     public let end: UInt64
-    /// Whether there are no more for now.
+    /// Whether the batch reaches the current end of the file.
     public let isLast: Bool
 }
 
 extension Volume {
-    /// The whole records from an offset on: some thousand, or as many as lie in 64 MiB.
+    /// Returns the complete records from `offset` on, up to a few thousand or 64 MiB.
     ///
-    /// Blocks. Throws when the volume was compacted since `revision`, as an offset says nothing then, and when
-    /// something there is no record.
+    /// Blocks. Throws if the range is damaged, or if a compaction since `revision` has invalidated
+    /// the offset.
     public func records(
         from offset: UInt64, revision: UInt32
     ) throws(NeedleError) -> AppendedRecords {
@@ -121,7 +119,7 @@ extension Volume {
                 "volume \(id) was compacted since its copy began: expected revision \(revision) and "
                     + "\(offset) bytes, found \(snapshot.revision) and \(end); copy it again")
         }
-        // the last record of a file may lack its padding
+        // The last record of a file may lack its padding.
         let start = min((offset + 7) & ~7, end)
         var cursor = RecordCursor(generation.data, from: start, to: end, of: self)
         let records = try cursor.batch { (step) throws(NeedleError) in

@@ -3,31 +3,30 @@ internal import Platform
 internal import Synchronization
 
 extension Volume {
-    /// Marks the volume read-only, or writable again, at an operator's wish.
+    /// Marks the volume read-only, or writable if `reason` is `nil`.
     ///
-    /// Not remembered over a restart; ``rememberReadOnly(_:canDelete:)`` does that. A volume whose disk
-    /// failed stays as it is.
+    /// Use ``rememberReadOnly(_:canDelete:)`` to persist the mark. Has no effect after a disk
+    /// failure.
     public func setReadOnly(_ reason: String?, canDelete: Bool = true) {
         state.withLock { state in
             guard !state.restrictions.isFaulted else { return }
             guard let reason else { return state.restrictions.makeWritable() }
-            // the operator's newer wish replaces the older
+            // The new mark supersedes the one read from `.vif`.
             state.restrictions[.remembered] = nil
             state.restrictions[.mark] = .init(reason: reason, canDelete: canDelete)
         }
         if reason == nil { acceptDamage() }
-        // its files may be copied from here on
+        // Trim the data file, because a read-only volume may be about to be copied.
         if reason != nil { enqueue(.exclusive { self.giveBackRunway() }) }
         environment.onChange()
     }
 
-    /// Writes into `.vif` whether the volume is read-only after the next start; durable when it
-    /// returns.
+    /// Durably records in `.vif` whether the volume opens read-only.
     ///
-    /// Blocks. Everything else the file says stays. Throws when the file cannot be read or written, and
-    /// when it is no JSON: whatever it was meant to say is not overwritten.
+    /// Blocks. Other fields are preserved. Throws if the file cannot be read or written, and
+    /// refuses to overwrite a file that is not valid JSON.
     public func rememberReadOnly(_ isReadOnly: Bool, canDelete: Bool) throws(NeedleError) {
-        // one at a time: each writes what it read a moment ago
+        // The lock makes this read-modify-write atomic.
         let result = maintenance.withLock { _ in
             Result { () throws(NeedleError) in
                 try VolumeInfoFile.mark(
@@ -37,10 +36,10 @@ extension Volume {
         try result.get()
     }
 
-    /// Takes nothing more, because it is to be deleted; throws, and goes on, when it holds files.
+    /// Refuses further writes in preparation for deletion; throws instead if there are live files.
     ///
-    /// Blocks. What was queued before is written first, and counts; what comes later is refused: no
-    /// write is answered whose file goes with the volume.
+    /// Blocks. Queued writes are committed before the check, so no acknowledged file is deleted
+    /// with the volume.
     func stopIfEmpty() throws(NeedleError) {
         try exclusively { () throws(NeedleError) in
             let files = self.state.withLock { state in
@@ -54,9 +53,9 @@ extension Volume {
         }
     }
 
-    /// Takes nothing more, because it is to be deleted, unless it was written to since `info` was read.
+    /// Refuses further writes in preparation for deletion, unless the size differs from `info`.
     ///
-    /// Blocks, like ``stopIfEmpty()`` and for the same reason. Returns whether it stopped.
+    /// Blocks until queued writes are committed. Returns whether the volume was stopped.
     public func stop(unlessWrittenSince info: VolumeInfo) throws(NeedleError) -> Bool {
         try exclusively { () throws(NeedleError) in
             guard self.info.size == info.size else { return false }

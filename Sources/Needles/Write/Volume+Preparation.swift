@@ -5,27 +5,23 @@ internal import Platform
 internal import Synchronization
 
 extension Volume {
-    /// What must be done before the first change of a volume, kept until then so that opening and
-    /// reading change nothing.
+    /// Work that is deferred until a volume's first change, so that reading modifies nothing.
     struct Preparation: Sendable {
-        /// Length of the data file as found; what lies beyond the last needle is cut off.
+        /// The length of the data file when opened; bytes after the last needle will be truncated.
         var fileLength: UInt64
-        /// The original's index files, which the first change makes stale.
+        /// The SeaweedFS index files that the first change makes stale.
         var staleFiles: [String]
-        /// Whether they may say what the data file does not: they were not written from our index.
+        /// Whether SeaweedFS wrote those files, so that they may hold changes the data file lacks.
         var isForeign: Bool
 
-        /// Whether an index of the original must be read before the first change.
+        /// Whether a SeaweedFS index must be read before the first change.
         var hasForeignIndex: Bool { isForeign && !staleFiles.isEmpty }
     }
 
-    /// Does what ``Preparation`` says, once.
+    /// Performs the pending ``Preparation``, if any, on the commit thread.
     ///
-    /// On the commit thread.
-    ///
-    /// Order: cut bytes are copied aside before they are cut; what only `.idx` knows is written
-    /// into the data file and the index is durable before `.idx` is removed. A crash in between
-    /// repeats the steps.
+    /// A torn tail is saved before it is truncated. Changes recorded only in `.idx` are appended
+    /// and checkpointed before `.idx` is removed. After a crash the steps are repeated.
     func prepareForChange() throws(NeedleError) {
         let (preparation, generation, end) = state.withLock {
             ($0.preparation, $0.generation, $0.end)
@@ -53,7 +49,7 @@ extension Volume {
         state.withLock { $0.preparation = nil }
     }
 
-    /// Copies the bytes behind the last needle aside, unless they are all zeros, and cuts them off.
+    /// Truncates the bytes after the last needle, saving them first unless they are all zeros.
     private func cutTail(
         _ data: DataFile, at end: UInt64, length: UInt64
     ) throws(NeedleError) {
@@ -73,14 +69,14 @@ extension Volume {
         try sync(data)
     }
 
-    /// Whether the record of an empty file says itself that it is none of a delete.
+    /// Returns whether a zero-size record is marked as an empty file rather than a tombstone.
     private func isMarkedEmpty(_ data: DataFile, at offset: UInt64) throws(NeedleError) -> Bool {
         var scanner = RecordScanner(data, from: offset, to: offset + data.length(size: 0))
         guard case .record(let record) = try scanner.next() else { return false }
         return record.isMarkedEmpty
     }
 
-    /// The keys whose last row in `.idx` may say more than the data file, ascending.
+    /// Returns the sorted keys whose last `.idx` row may not be derivable from the data file.
     private func keysOnlyInLegacyIndex(
         _ data: DataFile, end: UInt64
     ) throws(NeedleError) -> [NeedleKey] {
@@ -98,8 +94,9 @@ extension Volume {
         return special.sorted()
     }
 
-    /// Appends marked records for empty files, and delete records for deletes, that only `.idx`
-    /// knows, so that the data file alone says everything.
+    /// Appends records for the empty files and deletes that only `.idx` records.
+    ///
+    /// Afterwards the index can be rebuilt from the data file alone.
     private func writeDownLegacyKnowledge(_ generation: Generation) throws(NeedleError) {
         let data = generation.data
         let end = state.withLock { $0.end }

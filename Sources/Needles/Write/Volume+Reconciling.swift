@@ -12,7 +12,6 @@ package enum ReconciledChange: Sendable {
     /// Records that a file exists, but that no replica can read it: reading it is an error.
     case lost(NeedleKey, fingerprint: UInt64)
 
-    /// The key that it changes.
     package var key: NeedleKey {
         switch self {
         case .write(let key, _, _, _), .delete(let key), .repeatedDelete(let key),
@@ -31,7 +30,7 @@ extension Volume {
         var rest = changes.map(\.withChecksum)[...]
         var needsCheckpoint = false
         repeat {
-            // one batch at a time, so that other writes get their turn
+            // Commit one batch at a time, so that client writes are not starved.
             var (count, bytes) = (0, 0)
             while count < rest.count, bytes < CommitBatch.bytes {
                 bytes += rest[rest.startIndex + count].bytes
@@ -65,12 +64,12 @@ extension Volume {
             _ = try self.commitReconciled([change])
             return true
         }
-        // else recovery would come across the damaged record again
+        // Without a checkpoint, recovery would scan the damaged record again.
         if isReplaced { try checkpoint() }
         return isReplaced
     }
 
-    /// On the commit thread.
+    /// Commits and syncs one batch of changes, on the commit thread.
     /// - Returns: whether a record was written that has to be checkpointed; see ``CommitBatch/needsCheckpoint``.
     private func commitReconciled(
         _ changes: ArraySlice<ReconciledChange>
@@ -94,7 +93,7 @@ extension Volume {
             try staged.get()
             needsCheckpoint = batch.needsCheckpoint
         }
-        // a delete that found nothing to do may rest on one that is not synced yet
+        // A delete that was a no-op may depend on an earlier, unsynced delete.
         if environment.sync != .always { try sync(state.withLock { $0.generation.data }) }
         return needsCheckpoint
     }
@@ -107,7 +106,7 @@ extension ReconciledChange {
         return Int(content.body.length + Volume.recordOverhead)
     }
 
-    /// With the checksum computed, which the commit thread has no time for.
+    /// The change with its checksum precomputed, to keep that work off the commit thread.
     fileprivate var withChecksum: ReconciledChange {
         guard case .write(let key, let cookie, var content, let stamp) = self else { return self }
         content.checksum = content.checksum ?? content.body.checksum

@@ -26,11 +26,10 @@ extension Volume {
                     completion: completion)))
     }
 
-    /// Queues the write of a small needle for a caller that may have more at hand: those that no sync has to
-    /// follow share one call of the system.
+    /// Queues a small write, so that several writes that need no sync can share a system call.
     ///
     /// See ``write(_:cookie:_:forceSync:condition:completion:)``.
-    /// - Returns: whether the caller owes a ``commitGathered()``.
+    /// - Returns: whether the caller must call ``commitGathered()``.
     public func gather(
         _ key: NeedleKey, cookie: UInt32, _ content: consuming NeedleContent,
         completion: @escaping @Sendable (Result<WriteReceipt, NeedleError>) -> Void
@@ -42,7 +41,7 @@ extension Volume {
                 checksum: checksum, forceSync: false,
                 condition: nil, completion: completion))
         let isLight = isLight(operation)
-        // nothing is scheduled, so nobody waits for this caller: whoever commits next takes it along
+        // No commit is scheduled here. The next commit on any thread includes this write.
         if operation.bytesInMemory <= Volume.gatheredLightBytes, isLight,
             queue.withLock({ $0.append(operation, isLight: true) })
         {
@@ -52,7 +51,7 @@ extension Volume {
         return false
     }
 
-    /// Commits what ``gather(_:cookie:_:completion:)`` has queued, unless somebody else does.
+    /// Commits the writes queued by ``gather(_:cookie:_:completion:)``, unless a commit is running.
     public func commitGathered() {
         let isDue = queue.withLock { queue in
             guard !queue.isScheduled, !queue.operations.isEmpty else { return false }
@@ -76,7 +75,7 @@ extension Volume {
                     key: key, cookie: cookie, condition: condition, completion: completion)))
     }
 
-    /// A spool in this volume's directory.
+    /// Creates a spool file in this volume's directory.
     ///
     /// Blocks.
     public func makeSpool() throws(NeedleError) -> Spool {
@@ -113,13 +112,10 @@ extension Volume {
         for operation in queue.withLock({ $0.takeChanges() }) { operation.fail(error) }
     }
 
-    /// Whether an operation is no more than a copy into the system's memory: a new needle that no sync
-    /// has to follow.
+    /// Returns whether an operation is a small write of a new key that needs no sync.
     ///
-    /// Of several connections keys come in another order than they were given out, so a new key need
-    /// not be the largest.
-    ///
-    /// The caller's thread does that sooner than it wakes another.
+    /// Such a write is only a copy into the page cache, which is cheaper than waking a commit
+    /// thread. Keys arrive out of order, so a new key is not always the largest.
     private func isLight(_ operation: Operation) -> Bool {
         guard environment.sync != .always, environment.writesOnCaller,
             case .write(let write) = operation, !write.forceSync,
@@ -138,8 +134,7 @@ extension Volume {
         }
     }
 
-    /// Commits on the caller's thread what is light, for a few rounds or a mebibyte; the rest is the
-    /// commit threads'.
+    /// Commits on the caller's thread for a bounded time, then hands over to a commit thread.
     private func runLightCommits() {
         var bytes = 0
         for _ in 0..<Volume.lightRounds {
@@ -159,9 +154,9 @@ extension Volume {
         environment.committers.submit { self.runCommits() }
     }
 
-    /// Runs `body` on the commit thread with no write under way, and waits for it.
+    /// Runs `body` on the commit thread between two batches, and waits for its result.
     ///
-    /// Not from a commit thread.
+    /// Must not be called from a commit thread.
     func exclusively<R: Sendable>(
         _ body: @escaping @Sendable () throws(NeedleError) -> R
     ) throws(NeedleError) -> R {
@@ -177,9 +172,7 @@ extension Volume {
         return try done.wait().get()
     }
 
-    /// Commits batch after batch until nothing waits.
-    ///
-    /// What arrives during one batch is the next.
+    /// Commits until the queue is empty; operations that arrive during a batch form the next one.
     private func runCommits() {
         while true {
             let operations = queue.withLock { queue in
@@ -202,7 +195,7 @@ extension Volume {
     }
 
     private func commit(_ operations: ArraySlice<Operation>) {
-        // bounded batches, so that the buffer of one is
+        // Split the operations into batches, to bound the size of the write buffer.
         var rest = operations
         while !rest.isEmpty {
             var bytes = 0
@@ -242,7 +235,7 @@ extension Volume {
         checkpointIfDue()
     }
 
-    /// Why nothing can be written at all, not even a delete; `nil` when something can.
+    /// Returns the error that currently prevents both writes and deletes, if any.
     public func refusal() -> NeedleError? {
         if hold == .sealed { return .moving(id) }
         return state.withLock { state in
@@ -257,7 +250,7 @@ extension Volume {
     }
 
     private func refuse(_ operation: Operation, _ error: NeedleError) {
-        // a delete of nothing is answered as such even when nothing could be deleted
+        // An already deleted file is reported as not found, even on a read-only volume.
         if case .delete(let delete) = operation, case .readOnly = error,
             let found = try? locate(delete.key), found.1.isDeleted
         {

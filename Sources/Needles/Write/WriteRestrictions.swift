@@ -2,7 +2,7 @@
 ///
 /// Each cause is set and lifted on its own, so that lifting one never lifts another.
 struct WriteRestrictions: Sendable {
-    /// What restricts writes; of several causes the first is reported.
+    /// The causes of a restriction, in order of reporting priority.
     enum Cause: Sendable, CaseIterable {
         /// The disk failed: nothing may be written until the volume is opened again.
         case fault
@@ -12,15 +12,15 @@ struct WriteRestrictions: Sendable {
         case unwritable
         /// A failed write of SeaweedFS left its `.unavailable` file.
         case unavailable
-        /// An operator's wish: what is here is as good as before.
+        /// An operator marked the volume read-only.
         case mark
-        /// `.vif` says so.
+        /// The `.vif` file marks the volume read-only.
         case remembered
-        /// The index was rebuilt over damage that compaction leaves behind.
+        /// An index rebuild found damage; compaction lifts this restriction.
         case damage
     }
 
-    /// What clients are told, and whether they may still delete.
+    /// The message for clients, and whether they may still delete.
     struct Restriction: Sendable {
         var reason: String
         var canDelete = false
@@ -42,7 +42,7 @@ struct WriteRestrictions: Sendable {
     /// Whether the disk failed.
     var isFaulted: Bool { causes[.fault] != nil }
 
-    /// What keeps even replicas from being made equal; the other causes only keep clients away.
+    /// The restriction that prevents even reconciliation; other causes apply only to clients.
     var againstReconciling: Restriction? {
         first(of: [.fault, .removal, .unwritable, .unavailable])
     }
@@ -50,7 +50,7 @@ struct WriteRestrictions: Sendable {
     /// Whether something other than an operator's mark refuses deletes.
     var isFrozen: Bool { causes.contains { $0.key != .mark && !$0.value.canDelete } }
 
-    /// Lifts what an operator can lift.
+    /// Lifts every restriction that an operator may override.
     mutating func makeWritable() {
         for cause in Cause.allCases where cause != .fault && cause != .unwritable {
             self[cause] = nil

@@ -2,7 +2,7 @@ internal import Glibc
 internal import Platform
 internal import Synchronization
 
-/// Decides how long verified bytes of a data file may be sent from the page cache without another look.
+/// Decides how long verified bytes may be sent from the page cache without verifying them again.
 ///
 /// Linux cannot tell whether a cached page was evicted and read again meanwhile, so verification holds for
 /// a second at most. It ends at once when another program changes the file.
@@ -38,7 +38,7 @@ final class WriteWatch: Sendable {
     }
 
     /// Called before an append, which changes the file's times but no verified byte.
-    /// - Returns: whether ``endOwnWrite()`` is to follow; not when no verification holds.
+    /// - Returns: whether the caller must call ``endOwnWrite()`` after the append.
     func beginOwnWrite() -> Bool {
         let time = latest.load(ordering: .relaxed)
         guard time > 0, WriteWatch.now < time + WriteWatch.lifetime else { return false }
