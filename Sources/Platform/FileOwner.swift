@@ -32,7 +32,7 @@ package struct FileOwner: Sendable, Equatable {
         guard unsafe fstat(descriptor, &status) == 0, status.st_uid == geteuid() else { return }
         let isDirectory = status.st_mode & S_IFMT == S_IFDIR
         guard isDirectory || status.st_nlink == 1 else { return }
-        if fchown(descriptor, user, group) != 0 { _ = fchown(descriptor, uid_t.max, group) }
+        try? changeOwner(of: descriptor, path)
         _ = fchmod(descriptor, isDirectory ? mode | 0o700 : mode & 0o666 | 0o600)
     }
 
@@ -72,13 +72,12 @@ package struct FileOwner: Sendable, Equatable {
 }
 
 extension FileOwner {
-    /// Gives the file at `path` the owner, group and mode of `original`; does nothing if either is missing.
+    /// Gives the file at `path` the owner, group and mode of `source`; does nothing if either is missing.
     ///
     /// An unprivileged process still applies the mode, and the group if it is a member. File
     /// systems without owners or modes are tolerated.
-    package static func copy(from original: String, to path: String) throws(DiskError) {
-        var (wanted, found) = (stat(), stat())
-        guard unsafe stat(original, &wanted) == 0 else { return }
+    package static func copy(from source: String, to path: String) throws(DiskError) {
+        guard let wanted = FileOwner(of: source) else { return }
         // Do not follow links, because the directory may belong to another user.
         let descriptor = retrying { unsafe open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC) }
         guard descriptor >= 0 else {
@@ -86,19 +85,26 @@ extension FileOwner {
             throw DiskError(call: "open", path: path, code: errno)
         }
         defer { close(descriptor) }
-        func check(_ result: CInt, _ call: String) throws(DiskError) {
-            guard result != 0, ![EPERM, EINVAL, EOPNOTSUPP, ENOSYS].contains(errno) else { return }
-            throw DiskError(call: call, path: path, code: errno)
+        var found = stat()
+        try check(unsafe fstat(descriptor, &found), "fstat", path)
+        if found.st_uid != wanted.user || found.st_gid != wanted.group {
+            try wanted.changeOwner(of: descriptor, path)
         }
-        try check(unsafe fstat(descriptor, &found), "fstat")
-        if found.st_uid != wanted.st_uid || found.st_gid != wanted.st_gid,
-            fchown(descriptor, wanted.st_uid, wanted.st_gid) != 0
-        {
-            try check(-1, "fchown")
-            try check(fchown(descriptor, .max, wanted.st_gid), "fchown")
+        if found.st_mode & 0o777 != wanted.mode {
+            try check(fchmod(descriptor, wanted.mode), "fchmod", path)
         }
-        if found.st_mode & 0o777 != wanted.st_mode & 0o777 {
-            try check(fchmod(descriptor, wanted.st_mode & 0o777), "fchmod")
-        }
+    }
+
+    /// Sets the user and group of an open file, or only the group if that is all that is permitted.
+    private func changeOwner(of descriptor: CInt, _ path: String) throws(DiskError) {
+        let result = fchown(descriptor, user, group)
+        try FileOwner.check(result, "fchown", path)
+        if result != 0 { try FileOwner.check(fchown(descriptor, .max, group), "fchown", path) }
+    }
+
+    /// Throws if a call failed for a reason other than missing privilege or file system support.
+    private static func check(_ result: CInt, _ call: String, _ path: String) throws(DiskError) {
+        guard result != 0, ![EPERM, EINVAL, EOPNOTSUPP, ENOSYS].contains(errno) else { return }
+        throw DiskError(call: call, path: path, code: errno)
     }
 }

@@ -80,7 +80,7 @@ final class PosixFile: DiskFile {
         var first = 0
         while unsafe first < vectors.count {
             let count = unsafe vectors.withUnsafeBufferPointer { all in
-                let rest = unsafe all[first...].prefix(PosixFile.partsAtOnce)
+                let rest = unsafe all[first...].prefix(PosixFile.maximumVectors)
                 return retrying {
                     unsafe pwritev(
                         descriptor, UnsafeBufferPointer(rebasing: rest).baseAddress,
@@ -136,7 +136,7 @@ final class PosixFile: DiskFile {
     }
 
     /// The maximum number of buffers per system call (`IOV_MAX`).
-    private static let partsAtOnce = 1024
+    private static let maximumVectors = 1024
 
     var systemDescriptor: CInt? { descriptor }
 
@@ -183,12 +183,12 @@ final class PosixFile: DiskFile {
                 guard [EXDEV, EINVAL, EOPNOTSUPP, ENOSYS, EPERM].contains(errno) else {
                     throw failure("copy_file_range")
                 }
-                return try copyByHand(from: source, at: from, to: to, end: end)
+                return try copyThroughBuffer(from: source, at: from, to: to, end: end)
             }
         }
     }
 
-    private func copyByHand(
+    private func copyThroughBuffer(
         from source: PosixFile, at start: off_t, to target: off_t, end: off_t
     ) throws(DiskError) {
         let piece = 1 << 20

@@ -118,12 +118,12 @@ extension RaftOffline {
     }
 
     private static func makeParents(of directory: String) throws(RaftLogError) {
-        var path = directory.utf8.first == UInt8(ascii: "/") ? "/" : ""
-        for part in PathText.components(directory).dropLast() {
-            path += "\(part)/"
-            guard unsafe mkdir(path, 0o755) == 0 || errno == EEXIST else {
-                throw RaftLogError(DiskError(call: "mkdir", path: path, code: errno))
-            }
+        let root = directory.utf8.first == UInt8(ascii: "/") ? "/" : ""
+        let parent = root + PathText.components(directory).dropLast().joined(separator: "/")
+        do throws(DiskError) {
+            try PosixDisk().makeDirectories(parent)
+        } catch {
+            throw RaftLogError(error)
         }
     }
 
