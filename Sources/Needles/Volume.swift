@@ -65,15 +65,6 @@ public final class Volume: Sendable {
     /// The number of unindexed needles above which writes are refused.
     static let maximumRecentEntries = 1 << 20
 
-    /// The largest body that is committed inline.
-    ///
-    /// The caller has just received the body, so copying it from the CPU cache costs half as much.
-    static let lightBytes = 1 << 20
-    /// The largest inline write that waits to be batched; larger ones would leave the CPU cache.
-    static let gatheredLightBytes = 32 << 10
-    /// The maximum number of inline rounds before a commit thread takes over.
-    static let lightRounds = 16
-
     /// A data file and the index that belongs to it.
     ///
     /// Compaction and repair replace both at once; readers keep the one they began with.
@@ -148,7 +139,7 @@ public final class Volume: Sendable {
     let diskID: UInt32
     let diskType: String
     let state: Mutex<State>
-    let queue = Mutex(OperationQueue())
+    let committer = Committer()
     /// Makes async writers wait while the queue is full.
     let admission = WriteAdmission()
     /// See ``hold``.
@@ -158,14 +149,12 @@ public final class Volume: Sendable {
     let mayListDamage: Atomic<Bool>
     /// See ``scrubStatus``.
     let scrubState = Mutex(ScrubState())
-    /// Memory for the next batch; see ``CommitBatch``.
-    let spare = Mutex(ByteBuffer())
     /// Serializes checkpoints, index repairs and updates of the `.vif` file.
     ///
     /// A thread that holds this lock never waits for the commit thread. Requests wait for it only
     /// if they need a damaged index repaired.
     let maintenance = Mutex(())
-    let compaction = Mutex(CompactionProgress?.none)
+    let compactor = Compactor()
 
     init(
         paths: VolumePaths, environment: VolumeEnvironment, diskID: UInt32, diskType: String,

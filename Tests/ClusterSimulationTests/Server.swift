@@ -133,7 +133,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     func closeIndexes() {
         for volume in volumes.values {
-            volume.compaction.withLock { $0?.target.index.close() }
+            volume.compactor.prepared.withLock { $0?.target.index.close() }
             volume.release()
         }
     }

@@ -251,7 +251,7 @@ extension World {
 
     func makeRoom(on machine: Machine) {
         machine.disk.state.withLock { $0.isFull = false }
-        _ = machine.server?.space.look(at: "", total: 1, free: 1, floor: .bytes(0))
+        _ = machine.server?.space.update(at: "", total: 1, free: 1, floor: .bytes(0))
         machine.server?.statusChanged()
     }
 

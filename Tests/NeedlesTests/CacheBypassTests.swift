@@ -13,7 +13,7 @@ import Testing
         func taken(_ count: Int, of bytes: Int, every pause: Duration) -> Int {
             (0..<count).count { _ in
                 now += pause
-                return bypass.takes(bytes, now: now)
+                return bypass.shouldBypass(bytes, now: now)
             }
         }
         #expect(taken(1000, of: 511 << 10, every: .zero) == 0)
@@ -25,7 +25,7 @@ import Testing
 
     private func flooded(_ bench: Bench) throws -> Volume {
         bench.bypass = CacheBypass(bytesPerSecond: 1)
-        #expect(bench.bypass?.takes(1 << 30) == true)
+        #expect(bench.bypass?.shouldBypass(1 << 30) == true)
         return try bench.create()
     }
 

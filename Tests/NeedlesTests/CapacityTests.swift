@@ -125,7 +125,7 @@ import Testing
         try volume.put(5, [5])
         try volume.put(6, [6])
         try volume.drop(6)
-        #expect(volume.environment.space.look(at: "/d", total: 100, free: 0, floor: .percent(1)))
+        #expect(volume.environment.space.update(at: "/d", total: 100, free: 0, floor: .percent(1)))
         let watermark = volume.state.withLock { $0.watermark }
         try volume.compact()
         #expect(volume.state.withLock { $0.watermark } == watermark, "the old index is not written")

@@ -181,7 +181,7 @@ import Testing
         try volume.compact()
         try volume.put(2, [2])
         volume.abandonWithoutClosing()
-        volume.compaction.withLock { $0 }?.target.index.close()
+        volume.compactor.prepared.withLock { $0 }?.target.index.close()
         #expect(bench.scratch.names.contains("1.cpd"))
         let (again, report) = try bench.open()
         #expect(report.notes.contains("discarded a compaction that had not been committed"))

@@ -54,7 +54,7 @@ import Testing
         let value = [UInt8](repeating: 7, count: 20 << 20)
         try await withThrowingTaskGroup(of: Void.self) { [volume] group in
             for key: UInt64 in 1...5 { group.addTask { try await volume.put(value, at: key) } }
-            while volume.queue.withLock({ $0.operations.count }) < 3 { await Task.yield() }
+            while volume.committer.queuedCount < 3 { await Task.yield() }
             let answer = Completion<NeedleError?>()
             volume.write(9, cookie: 0, NeedleContent(body: .bytes(ByteBuffer(bytes: value)))) {
                 if case .failure(let error) = $0 {
@@ -76,7 +76,7 @@ import Testing
         volume.write(1, cookie: 0, NeedleContent(body: .bytes(body))) { _ in }
         async let receipt = volume.put([2], at: 2)
         // the second operation is the one behind which the put waits
-        while volume.queue.withLock({ $0.operations.count }) < 2 { await Task.yield() }
+        while volume.committer.queuedCount < 2 { await Task.yield() }
         gate.complete(true)
         _ = try await receipt
         #expect(try await volume.value(at: 2) == [2])

@@ -93,11 +93,11 @@ import Testing
         volume.setReadOnly("marked", canDelete: false)
         #expect(volume.isReadOnly && !volume.info.readOnlyCanDelete && !volume.isFrozen)
         let gate = volume.environment.space
-        #expect(gate.look(at: "/d", total: 100, free: 0, floor: .percent(1)))
+        #expect(gate.update(at: "/d", total: 100, free: 0, floor: .percent(1)))
         #expect(volume.info.readOnlyReason == "marked")
         volume.setReadOnly(nil)
         #expect(volume.info.readOnlyReason?.hasPrefix("disk of /d has 0 bytes") == true)
-        #expect(gate.look(at: "/d", total: 100, free: 50, floor: .percent(1)))
+        #expect(gate.update(at: "/d", total: 100, free: 50, floor: .percent(1)))
         #expect(!volume.isReadOnly)
         volume.close()
     }
@@ -105,9 +105,9 @@ import Testing
     @Test("Floors that no disk satisfies are no trap")
     func extremes() {
         let gate = SpaceGate()
-        #expect(gate.look(at: "/d", total: 100, free: 100, floor: .bytes(.max)))
-        #expect(!gate.look(at: "/d", total: .max, free: .max - 1, floor: .percent(100)))
-        #expect(gate.look(at: "/d", total: .max, free: .max, floor: .percent(0.5)))
+        #expect(gate.update(at: "/d", total: 100, free: 100, floor: .bytes(.max)))
+        #expect(!gate.update(at: "/d", total: .max, free: .max - 1, floor: .percent(100)))
+        #expect(gate.update(at: "/d", total: .max, free: .max, floor: .percent(0.5)))
         #expect("\(FreeSpaceFloor.percent(1))" == "1%")
         #expect("\(FreeSpaceFloor.percent(0.5))" == "0.5%")
     }

@@ -98,7 +98,7 @@ extension World {
     }
 
     private var hasRunway: Bool {
-        open?.state.withLock { $0.generation.data.runway.isLaid } ?? false
+        open?.state.withLock { $0.generation.data.runway.hasZeros } ?? false
     }
 
     private func notePhase() {
@@ -127,7 +127,7 @@ extension World {
             expectsDigest = false
         case 92: try failSync()
         case 95 where hasRunway:
-            volume.giveBackRunway()
+            volume.trimPreallocation()
             coverage.runwaysGivenBack += 1
         case 93..<95:
             guard mode != .always else { return try batch() }

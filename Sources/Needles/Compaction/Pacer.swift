@@ -123,7 +123,7 @@ extension Volume {
     ///
     /// Throws if the volume closes, so as not to delay shutdown.
     func pace(_ pacer: inout Pacer, _ bytes: UInt64) throws(NeedleError) {
-        let isClosed = { self.queue.withLock { $0.isClosed } }
+        let isClosed = { self.committer.isClosed }
         pacer.pay(Int(clamping: bytes), unless: isClosed)
         if isClosed() { throw .closed(id) }
     }

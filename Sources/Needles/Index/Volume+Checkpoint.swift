@@ -79,7 +79,7 @@ extension Volume {
     /// Truncates the zeros that preallocation or a crash left after the last record.
     ///
     /// Runs on the commit thread. The zeros are harmless, so a failure is only logged.
-    func giveBackRunway() {
+    func trimPreallocation() {
         let (data, end, mayCut) = state.withLock { state in
             // A SeaweedFS volume stays untouched until its first change.
             let isForeign = state.preparation.map { !$0.staleFiles.isEmpty } ?? false
@@ -145,11 +145,11 @@ extension Volume {
     ///
     /// Blocks.
     func finish() {
-        queue.withLock { $0.isClosed = true }
+        committer.close()
         let finished: Result<Void, NeedleError> = Result { () throws(NeedleError) in
             try exclusively { () throws(NeedleError) in
                 try self.syncIfDirty()
-                self.giveBackRunway()
+                self.trimPreallocation()
             }
             if state.withLock({ $0.needsCheckpoint }) { try checkpoint() }
         }

@@ -106,11 +106,11 @@ extension Volume {
     }
 
     /// Submits a change, and retries while the volume is overloaded.
-    private func commit<Answer: Sendable>(
-        _ submit: (@escaping @Sendable (Result<Answer, NeedleError>) -> Void) -> Void
-    ) async throws(NeedleError) -> Answer {
+    private func commit<Value: Sendable>(
+        _ submit: (@escaping @Sendable (Result<Value, NeedleError>) -> Void) -> Void
+    ) async throws(NeedleError) -> Value {
         while true {
-            let result: Result<Answer, NeedleError> = await withCheckedContinuation { waiter in
+            let result: Result<Value, NeedleError> = await withCheckedContinuation { waiter in
                 submit { waiter.resume(returning: $0) }
             }
             guard case .failure(.overloaded) = result else { return try result.get() }

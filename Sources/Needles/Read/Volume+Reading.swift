@@ -25,7 +25,7 @@ extension Volume {
             return try isReadable(needle, cookie, entry, in: generation.data)
                 ? .found(needle) : .notFound
         } catch {
-            throw noted(error, key, cookie, in: generation.data)
+            throw recordingDamage(error, key, cookie, in: generation.data)
         }
     }
 
@@ -43,12 +43,12 @@ extension Volume {
             let needle = try generation.data.read(key, entry)
             return try isReadable(needle, cookie, entry, in: generation.data) ? needle : nil
         } catch {
-            throw noted(error, key, cookie, in: generation.data)
+            throw recordingDamage(error, key, cookie, in: generation.data)
         }
     }
 
     /// Lists the file as damaged if `error` reports damage, and returns `error`.
-    private func noted(
+    private func recordingDamage(
         _ error: NeedleError, _ key: NeedleKey, _ cookie: UInt32, in data: DataFile
     ) -> NeedleError {
         guard case .damaged(_, let offset, let expected, let found) = error else { return error }

@@ -5,7 +5,7 @@ extension Volume {
     /// The maximum number of index entries sampled for a binary search by append time.
     static let sampledRecords = 16_384
     /// The maximum number of records scanned from the nearest sample.
-    static let recordsNearby = 65_536
+    static let maximumScannedRecords = 65_536
 
     /// Returns the end offset of the record appended at `time`, or `nil` if a quick search misses
     /// it.
@@ -33,7 +33,7 @@ extension Volume {
         }
         let start = low > 0 ? found[low - 1].offset : data.superBlock.firstRecord
         var cursor = RecordCursor(data, from: start, to: end, of: self)
-        for _ in 0..<Volume.recordsNearby {
+        for _ in 0..<Volume.maximumScannedRecords {
             guard case .record(let record) = try cursor.next() else { return nil }
             if record.appendedAt == time { return record.end }
             if record.appendedAt > time, record.offset > start { return nil }

@@ -20,7 +20,7 @@ struct DiskVerifier {
         isStopped: @escaping @Sendable () -> Bool
     ) {
         (self.volume, self.data, self.pacer) = (volume, data, pacer)
-        isOver = { isStopped() || volume.queue.withLock { $0.isClosed } }
+        isOver = { isStopped() || volume.committer.isClosed }
         file = UncachedFile(data.file, end: end, pacer: pacer, isOver: isOver)
         view = DataFile(volume: volume.id, file: file, superBlock: data.superBlock)
     }

@@ -4,7 +4,7 @@ internal import Synchronization
 /// The result of checking a volume.
 public struct ScrubResult: Sendable, Equatable {
     /// The maximum number of problems that are listed; further ones are only counted.
-    static let toldProblems = 100
+    static let maximumListedProblems = 100
 
     /// The number of live files that were checked.
     public var files: UInt64 = 0
@@ -15,7 +15,7 @@ public struct ScrubResult: Sendable, Equatable {
 
     mutating func add(_ problem: String) {
         problemCount += 1
-        if problems.count < ScrubResult.toldProblems { problems.append(problem) }
+        if problems.count < ScrubResult.maximumListedProblems { problems.append(problem) }
     }
 }
 

@@ -25,7 +25,7 @@ final class SpaceGate: Sendable {
     ///
     /// `vacuumBytes` is added to the floor. To avoid flapping, a closed gate reopens only at 10%
     /// above the floor.
-    func look(
+    func update(
         at path: String, total: UInt64, free: UInt64, floor: FreeSpaceFloor,
         vacuumBytes: UInt64? = nil, names: SettingNames = .properties
     ) -> Bool {
@@ -102,7 +102,7 @@ struct DirectorySpace: Sendable {
     }
 
     /// The raw result of measuring a directory.
-    private struct Facts {
+    private struct Sample {
         var total: UInt64 = 0
         var available: UInt64 = 0
         var isReadOnly = false
@@ -113,20 +113,20 @@ struct DirectorySpace: Sendable {
         var missingReserve: UInt64 = 0
     }
 
-    private final class Known: Sendable {
-        /// By directory; facts are `nil` for one that could not be measured.
-        let state: Mutex<(facts: [Facts?], readings: [Reading])>
+    private final class Latest: Sendable {
+        /// Indexed by directory; a sample is `nil` if the directory could not be measured.
+        let state: Mutex<(samples: [Sample?], readings: [Reading])>
 
         init(_ readings: [Reading]) { state = Mutex((readings.map { _ in nil }, readings)) }
     }
 
     /// The minimum number of bytes that may be written between two measurements.
-    private static let leastAllowance: UInt64 = 64 << 10
+    private static let minimumAllowance: UInt64 = 64 << 10
 
     private let configuration: StoreConfiguration
     private let table: VolumeStore.Table
     private let workers: [DirectoryWorkers]
-    private let known: Known
+    private let latest: Latest
     /// The gates, indexed by directory.
     let gates: [SpaceGate]
     /// The startup error of each directory; `nil` for a usable one.
@@ -143,7 +143,8 @@ struct DirectorySpace: Sendable {
         readOnly: Set<Int>, workers: [DirectoryWorkers]
     ) {
         self.workers = workers
-        known = Known(zip(configuration.directories, failures).map { .unusable($0.path, $1 ?? "") })
+        latest = Latest(
+            zip(configuration.directories, failures).map { .unusable($0.path, $1 ?? "") })
         self.configuration = configuration
         self.table = table
         self.failures = failures
@@ -174,7 +175,7 @@ struct DirectorySpace: Sendable {
 
     /// The latest reading of each directory; never blocks.
     var readings: [Reading] {
-        zip(known.state.withLock { $0.readings }, workers).map { reading, workers in
+        zip(latest.state.withLock { $0.readings }, workers).map { reading, workers in
             guard let stall = workers.monitor?.stall else { return reading }
             let old = reading.status
             var stalled = reading
@@ -196,30 +197,30 @@ struct DirectorySpace: Sendable {
     /// Blocks, but touches no other directory.
     func measure(_ number: Int) {
         guard let members = fileSystems.first(where: { $0.contains(number) }) else { return }
-        let found = Result { () throws(DiskError) in try facts(number, of: members) }
-        let isChanged = known.state.withLock { state in
+        let found = Result { () throws(DiskError) in try takeSample(number, of: members) }
+        let isChanged = latest.state.withLock { state in
             switch found {
-            case .success(let facts):
-                state.facts[number] = facts
+            case .success(let sample):
+                state.samples[number] = sample
                 for other in members {
-                    state.facts[other]?.total = facts.total
-                    state.facts[other]?.available = facts.available
+                    state.samples[other]?.total = sample.total
+                    state.samples[other]?.available = sample.available
                 }
             case .failure(let error):
-                state.facts[number] = nil
+                state.samples[number] = nil
                 state.readings[number] = .unusable(
                     configuration.directories[number].path, error.description)
             }
-            let vacuums = members.compactMap { state.facts[$0]?.vacuum }
+            let vacuums = members.compactMap { state.samples[$0]?.vacuum }
             let largest = vacuums.map(\.largest).max() ?? 0
             let vacuumBytes = largest - min(largest, vacuums.reduce(0) { $0 + $1.reserved })
             var isChanged = false
             for other in members {
-                guard let facts = state.facts[other] else { continue }
-                let (reading, flips) = judge(other, facts, vacuumBytes: vacuumBytes)
+                guard let sample = state.samples[other] else { continue }
+                let (reading, flips) = updateGate(other, sample, vacuumBytes: vacuumBytes)
                 // Halve the allowance, because a write both uses space and may raise the floor.
                 gates[other].allow(
-                    max(reading.usable / 2 / UInt64(members.count), Self.leastAllowance))
+                    max(reading.usable / 2 / UInt64(members.count), Self.minimumAllowance))
                 state.readings[other] = reading
                 isChanged = isChanged || flips
             }
@@ -228,46 +229,47 @@ struct DirectorySpace: Sendable {
         if isChanged { table.changed() }
     }
 
-    private func facts(_ number: Int, of members: [Int]) throws(DiskError) -> Facts {
+    private func takeSample(_ number: Int, of members: [Int]) throws(DiskError) -> Sample {
         let (directory, disk) = (configuration.directories[number], workers[number].disk)
-        var facts = Facts()
+        var sample = Sample()
         if members.contains(where: { configuration.directories[$0].keepsRoomToVacuum }) {
             for volume in table.volumes(in: number) {
                 let bytes = volume.compactedBytes
-                facts.vacuum.largest = max(facts.vacuum.largest, bytes)
+                sample.vacuum.largest = max(sample.vacuum.largest, bytes)
                 if volume.state.withLock({ $0.isCompacting }), disk.exists(volume.paths.compaction)
                 {
-                    facts.vacuum.reserved += bytes
+                    sample.vacuum.reserved += bytes
                 }
             }
         }
         let space = try disk.space(at: directory.path)
-        (facts.total, facts.available) = (space.total, space.available)
-        facts.isReadOnly = readOnly.contains(number) || disk.isReadOnly(at: directory.path)
+        (sample.total, sample.available) = (space.total, space.available)
+        sample.isReadOnly = readOnly.contains(number) || disk.isReadOnly(at: directory.path)
         if directory.keepsRoomToVacuum {
-            facts.missingReserve = gates[number].reserve?.missingBytes(of: space.total) ?? 0
+            sample.missingReserve = gates[number].reserve?.missingBytes(of: space.total) ?? 0
         }
-        return facts
+        return sample
     }
 
     /// Sets the gate of a directory; returns its reading, and whether the gate opened or closed.
-    private func judge(_ number: Int, _ facts: Facts, vacuumBytes: UInt64) -> (Reading, Bool) {
+    private func updateGate(_ number: Int, _ sample: Sample, vacuumBytes: UInt64) -> (Reading, Bool)
+    {
         let directory = configuration.directories[number]
         let (path, gate) = (directory.path, gates[number])
         let floor = directory.freeSpaceFloor ?? configuration.freeSpaceFloor
-        let extra = directory.keepsRoomToVacuum ? vacuumBytes + facts.missingReserve : nil
+        let extra = directory.keepsRoomToVacuum ? vacuumBytes + sample.missingReserve : nil
         let flips =
-            facts.isReadOnly
+            sample.isReadOnly
             ? gate.close(
                 "\(path) is on a read-only file system: its volumes serve reads only; make it "
                     + "writable and restart")
-            : gate.look(
-                at: path, total: facts.total, free: facts.available, floor: floor,
+            : gate.update(
+                at: path, total: sample.total, free: sample.available, floor: floor,
                 vacuumBytes: extra, names: configuration.settingNames)
         let status = DirectoryStatus(
-            path: path, all: facts.total, used: facts.total - min(facts.available, facts.total),
-            free: facts.available, problem: gate.reason)
-        return (Reading(status: status, floor: floor.bytes(of: facts.total) + (extra ?? 0)), flips)
+            path: path, all: sample.total, used: sample.total - min(sample.available, sample.total),
+            free: sample.available, problem: gate.reason)
+        return (Reading(status: status, floor: floor.bytes(of: sample.total) + (extra ?? 0)), flips)
     }
 
     /// Returns whether periodic checkpoints may run; they must not consume a released reserve.
@@ -280,7 +282,7 @@ struct DirectorySpace: Sendable {
     ///
     /// Blocks.
     func restoreReserve(_ number: Int) {
-        let status = known.state.withLock { $0.readings[number].status }
+        let status = latest.state.withLock { $0.readings[number].status }
         guard status.problem == nil else { return }
         gates[number].reserve?.allocate(total: status.all, free: status.free)
     }

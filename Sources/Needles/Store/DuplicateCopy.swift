@@ -16,7 +16,8 @@ extension VolumeStore {
         for (number, copies) in Dictionary(grouping: copies, by: \.directory) {
             let files = copies.sorted { $0.name.id < $1.name.id }.map { "\($0.name).dat" }
             problems[ProblemPlace.duplicates(in: configuration.directories[number].path)] =
-                DirectoryProblem.duplicates(files: files.listed(UnservedVolume.namedAtOnce))
+                DirectoryProblem.duplicates(
+                    files: files.listed(UnservedVolume.maximumListedVolumes))
         }
         return problems
     }

@@ -60,10 +60,10 @@ final class Inventory: Sendable {
     func refusal(toCreate path: String) -> String? {
         let wanted = (absolutePath(path) + "/").utf8
         for (directory, own) in zip(configuration.directories, state.withLock { $0.records }) {
-            let told = configuration.recalledDirectories.filter { $0.path == directory.path }
+            let recalled = configuration.recalledDirectories.filter { $0.path == directory.path }
             guard wanted.starts(with: (absolutePath(directory.path) + "/").utf8),
                 !configuration.disk.exists(directory.path),
-                let record = own ?? told.max(by: { $0.time < $1.time }), !record.volumes.isEmpty
+                let record = own ?? recalled.max(by: { $0.time < $1.time }), !record.volumes.isEmpty
             else { continue }
             return
                 "\(directory.path) is missing, and held volumes "

@@ -14,9 +14,9 @@ public struct UnservedVolume: Sendable, Equatable {
     }
 
     /// The maximum number of volumes listed in one message.
-    static let namedAtOnce = 20
+    static let maximumListedVolumes = 20
     /// The maximum number of failure reasons listed in one message.
-    static let failuresAtOnce = 3
+    static let maximumListedFailures = 3
 
     /// The volume id.
     public let id: VolumeID
@@ -71,7 +71,8 @@ extension VolumeStore {
     /// Messages about unsupported volumes, by directory, and failed ones, by `ProblemPlace`.
     public var unservedProblems: [String: String] {
         let unserved = Dictionary(grouping: unservedVolumes, by: \.directory).mapValues {
-            DirectoryProblem.unsupported(volumes: $0.map(\.id).listed(UnservedVolume.namedAtOnce))
+            DirectoryProblem.unsupported(
+                volumes: $0.map(\.id).listed(UnservedVolume.maximumListedVolumes))
         }
         var failed: [String: [VolumeID: String]] = [:]
         table.state.withLock { state in
@@ -83,7 +84,7 @@ extension VolumeStore {
         }
         let reasons = failed.mapValues { volumes in
             volumes.sorted { $0.key < $1.key }.map { DirectoryProblem.unopenable($0, $1) }
-                .listed(UnservedVolume.failuresAtOnce, separator: "; ")
+                .listed(UnservedVolume.maximumListedFailures, separator: "; ")
         }
         return unserved.merging(reasons) { first, _ in first }
     }
@@ -141,7 +142,7 @@ extension VolumeStore {
     private func line(_ volumes: [UnservedVolume], _ what: String) -> String? {
         guard let first = volumes.first else { return nil }
         if volumes.count == 1 { return "volume \(first.id) is not served: \(first.reason)" }
-        let names = volumes.map(\.id).listed(UnservedVolume.namedAtOnce)
+        let names = volumes.map(\.id).listed(UnservedVolume.maximumListedVolumes)
         return
             "volumes \(names) are \(what) and not served; /status lists the recovery steps for each. "
             + "Volume \(first.id): \(first.reason)"

@@ -136,11 +136,6 @@ extension VolumeStore {
 }
 
 extension Volume {
-    /// Whether a compaction is running, as opposed to waiting for its commit.
-    var isCompactingNow: Bool {
-        state.withLock { $0.isCompacting } && compaction.withLock { $0 == nil }
-    }
-
     /// Changes the replication setting and stores it in the `.vif` file.
     ///
     /// Blocks. Passing `nil` restores the setting in the superblock.

@@ -24,11 +24,11 @@ extension VolumeStore {
         }
         space.measureAll()
         noteUnserved(files, served: Set(found.map(\.1.id)))
-        var twins: [VolumeID: [Int]] = [:]
+        var duplicateDirectories: [VolumeID: [Int]] = [:]
         for (number, name) in found {
             table.state.withLock { state in
                 if let other = state.slots[name.id], other.name == name {
-                    twins[name.id, default: [other.directory]].append(number)
+                    duplicateDirectories[name.id, default: [other.directory]].append(number)
                 } else if let other = state.slots[name.id] {
                     state.duplicates[name.id, default: []].append(
                         DuplicateCopy(directory: number, name: name))
@@ -57,7 +57,7 @@ extension VolumeStore {
             let isElsewhere = directory != configuration.directories[number].path
             let hasStrayIndex = isElsewhere && besideData[number]["\(name)"] != nil
             let known: [UInt64]? = hasStrayIndex ? nil : indexes[directory]?["\(name)"] ?? []
-            let places = twins[name.id] ?? [number]
+            let places = duplicateDirectories[name.id] ?? [number]
             run(opening: { self.open(places, name, indexes: known) })
         }
         waitForOpening(since: began)
@@ -297,13 +297,13 @@ extension Volume {
         let (due, isIdle) = state.withLock { state in
             guard !state.checkpointQueued, !state.isClosed else { return (false, false) }
             guard state.needsCheckpoint else {
-                return (false, state.generation.data.runway.isLaid)
+                return (false, state.generation.data.runway.hasZeros)
             }
             state.checkpointQueued = true
             return (true, false)
         }
         if due { queueCheckpoint() }
         guard isIdle else { return }
-        enqueue(.exclusive { self.giveBackRunway() })
+        enqueue(.exclusive { self.trimPreallocation() })
     }
 }

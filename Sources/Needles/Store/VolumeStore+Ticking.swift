@@ -44,16 +44,16 @@ extension VolumeStore {
         if case .interval(let milliseconds) = configuration.sync {
             pause = max(1, min(pause, milliseconds))
         }
-        var (sinceLook, sinceCheckpoint) = (0, 0)
+        var (sinceMeasurement, sinceCheckpoint) = (0, 0)
         while true {
             usleep(UInt32(pause) * 1000)
             guard !table.state.withLock({ $0.isClosed }) else { return }
             if case .interval = configuration.sync {
                 for volume in table.volumes(in: number) { try? volume.syncIfDirty() }
             }
-            sinceLook += pause
-            if sinceLook >= spaceMilliseconds {
-                sinceLook = 0
+            sinceMeasurement += pause
+            if sinceMeasurement >= spaceMilliseconds {
+                sinceMeasurement = 0
                 space.measure(number)
                 space.restoreReserve(number)
             }
@@ -72,12 +72,14 @@ extension VolumeStore {
     ) {
         while !table.hasEnded.load(ordering: .relaxed) {
             usleep(UInt32(tickMilliseconds) * 1000)
-            bypass?.rest()
+            bypass?.releaseIdleBuffers()
             for case (let number, let monitor?) in monitors.enumerated()
             where monitor.check(after: .milliseconds(tickMilliseconds)) {
                 if let stall = monitor.stall {
                     logger.error("\(stall)")
-                    for volume in table.volumes(in: number) { volume.failWaiting(.io(stall)) }
+                    for volume in table.volumes(in: number) {
+                        volume.committer.failWaiting(.io(stall))
+                    }
                 } else {
                     logger.notice("the disk of \(monitor.path) responds again")
                 }

@@ -159,7 +159,7 @@ public final class VolumeStore: Sendable {
             table.state.withLock { $0.report.append(line) }
             logger.error("\(line)")
         }
-        warnOfNetworks()
+        warnAboutNetworkFileSystems()
         openAll(found.map { try? $0.get().files })
         space.measureAll()
         for number in workers.indices { space.restoreReserve(number) }
@@ -214,7 +214,7 @@ public final class VolumeStore: Sendable {
     }
 
     /// Logs a warning for each directory on a network file system.
-    private func warnOfNetworks() {
+    private func warnAboutNetworkFileSystems() {
         var seen: Set<String> = []
         for path in configuration.directories.flatMap({ [$0.path, $0.indexPath ?? $0.path] })
         where seen.insert(path).inserted {

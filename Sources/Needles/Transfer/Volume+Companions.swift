@@ -71,7 +71,7 @@ public final class IncomingCompanion: Sendable {
 
 extension Volume {
     /// The extensions of a volume's own files, including those that only SeaweedFS uses.
-    private static let ownEndings: Set<String> = [
+    private static let reservedExtensions: Set<String> = [
         "dat", "idx", "vif", "lmdb", "cpd", "cpx", "cpc", "sdx", "rdb", "ldb", "note",
         "unavailable", "held", "replica", "incoming", "tmp",
     ]
@@ -81,7 +81,7 @@ extension Volume {
         let letters = ending.dropFirst()
         guard ending.hasPrefix("."), (1...32).contains(letters.utf8.count),
             letters.utf8.allSatisfy({ $0 >= 0x30 && $0 <= 0x39 || $0 >= 0x61 && $0 <= 0x7a }),
-            !Volume.ownEndings.contains(String(letters))
+            !Volume.reservedExtensions.contains(String(letters))
         else { return nil }
         return "\(paths.directory)/\(paths.name)\(ending)"
     }

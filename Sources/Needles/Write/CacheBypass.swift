@@ -8,7 +8,7 @@ internal import Synchronization
 /// which it could not keep them for long.
 final class CacheBypass: Sendable {
     /// Smaller bodies always use the page cache, which coalesces them into efficient writes.
-    static let leastBytes = 512 << 10
+    static let minimumBytes = 512 << 10
     /// The number of bytes by which a burst may exceed the rate and still be cached.
     static let burstBytes = 64 << 20
     /// The number of concurrent direct writes at which the disk counts as busy.
@@ -34,11 +34,12 @@ final class CacheBypass: Sendable {
     }
 
     /// Counts a body against the rate, and returns whether it should bypass the cache.
-    func takes(_ bytes: Int, now: @autoclosure () -> ContinuousClock.Instant = .now) -> Bool {
-        bytes >= CacheBypass.leastBytes && isFlood(adding: bytes, at: now())
+    func shouldBypass(_ bytes: Int, now: @autoclosure () -> ContinuousClock.Instant = .now) -> Bool
+    {
+        bytes >= CacheBypass.minimumBytes && exceedsRate(adding: bytes, at: now())
     }
 
-    private func isFlood(adding bytes: Int, at now: ContinuousClock.Instant) -> Bool {
+    private func exceedsRate(adding bytes: Int, at now: ContinuousClock.Instant) -> Bool {
         let burst = Double(CacheBypass.burstBytes)
         return state.withLock { state in
             let allowed = (now - (state.time ?? now)) / .seconds(1) * bytesPerSecond
@@ -71,7 +72,7 @@ final class CacheBypass: Sendable {
     }
 
     /// Frees the buffers once the rate is back below the limit.
-    func rest() {
-        if !isFlood(adding: 0, at: .now) { state.withLock { $0.buffers = [] } }
+    func releaseIdleBuffers() {
+        if !exceedsRate(adding: 0, at: .now) { state.withLock { $0.buffers = [] } }
     }
 }

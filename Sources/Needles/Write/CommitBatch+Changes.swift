@@ -10,12 +10,12 @@ extension CommitBatch {
     /// The staged needles, by key.
     struct Changes {
         /// The number of keys kept in an array, where search beats hashing; few batches have more.
-        private static let listed = 32
+        private static let linearSearchLimit = 32
 
         private var first: [(key: NeedleKey, needle: Staged)] = []
         private var others: [NeedleKey: Staged] = [:]
 
-        init(capacity: Int) { first.reserveCapacity(min(capacity, Changes.listed)) }
+        init(capacity: Int) { first.reserveCapacity(min(capacity, Changes.linearSearchLimit)) }
 
         subscript(key: NeedleKey) -> Staged? {
             first.first { $0.key == key }?.needle ?? others[key]
@@ -24,7 +24,7 @@ extension CommitBatch {
         mutating func set(_ key: NeedleKey, _ needle: Staged) {
             if let place = first.firstIndex(where: { $0.key == key }) {
                 first[place].needle = needle
-            } else if first.count < Changes.listed {
+            } else if first.count < Changes.linearSearchLimit {
                 first.append((key, needle))
             } else {
                 others[key] = needle
@@ -38,11 +38,11 @@ extension CommitBatch {
     }
 
     /// A staged operation, and the result that it receives if the batch succeeds.
-    enum Answer {
+    enum PendingOperation {
         case write(Operation.Write, WriteReceipt)
         case delete(Operation.Delete, UInt32)
 
-        func give(_ failure: NeedleError?) {
+        func complete(_ failure: NeedleError?) {
             switch self {
             case .write(let write, let receipt):
                 write.completion(failure.map { .failure($0) } ?? .success(receipt))

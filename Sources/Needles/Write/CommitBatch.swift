@@ -15,7 +15,7 @@ struct CommitBatch: ~Copyable {
     private static let writebackBytes: UInt64 = 4 << 20
 
     /// The largest buffer that is kept for reuse by the next batch.
-    private static let keptBytes = 16 << 10
+    private static let maximumSpareBytes = 16 << 10
 
     let volume: Volume
     private let generation: Volume.Generation
@@ -31,11 +31,11 @@ struct CommitBatch: ~Copyable {
     private var lastRecord: UInt64
     private(set) var counts: Counts
     private(set) var staged: Changes
-    private var answers: [Answer] = []
+    private var pending: [PendingOperation] = []
     /// The clock reading for the write that is being staged.
     private var clock: UInt64 = 0
     private var mustSync: Bool
-    private var forcesEarlier = false
+    private var mustSyncEarlierWrites = false
     private(set) var failure: NeedleError?
     /// The volume's digest after the batch; `nil` unless the volume keeps fingerprints.
     private(set) var tally: DigestTally?
@@ -55,10 +55,10 @@ struct CommitBatch: ~Copyable {
         bufferStart = start
         mustSync = volume.environment.sync == .always
         var spare = ByteBuffer()
-        volume.spare.withLock { swap(&$0, &spare) }
+        volume.committer.spareBuffer.withLock { swap(&$0, &spare) }
         spare.clear()
         buffer = spare
-        answers.reserveCapacity(count)
+        pending.reserveCapacity(count)
         staged = Changes(capacity: count)
     }
 
@@ -95,8 +95,8 @@ struct CommitBatch: ~Copyable {
                 let receipt = try unchanged(write, old.entry)
             {
                 // The existing record may not have been synced yet.
-                forcesEarlier = forcesEarlier || write.forceSync
-                answers.append(.write(write, receipt))
+                mustSyncEarlierWrites = mustSyncEarlierWrites || write.forceSync
+                pending.append(.write(write, receipt))
                 return
             }
         }
@@ -104,7 +104,7 @@ struct CommitBatch: ~Copyable {
         mustSync = mustSync || write.forceSync
         let receipt = WriteReceipt(
             recordSize: size, checksum: write.checksum, isUnchanged: false)
-        answers.append(.write(write, receipt))
+        pending.append(.write(write, receipt))
     }
 
     /// Adds the record of a file, with a new append time unless one is given.
@@ -185,7 +185,7 @@ struct CommitBatch: ~Copyable {
             size = needle.recordSize
         }
         try appendDelete(delete.key, cookie: delete.cookie, of: old.entry)
-        answers.append(.delete(delete, size))
+        pending.append(.delete(delete, size))
     }
 
     /// Appends a tombstone, which changes the index only if there is a live entry.
@@ -329,7 +329,7 @@ struct CommitBatch: ~Copyable {
     mutating func finish() {
         flush()
         let isChanged = position > start
-        if failure == nil, isChanged && mustSync || forcesEarlier {
+        if failure == nil, isChanged && mustSync || mustSyncEarlierWrites {
             if isChanged {
                 data.runway.extend(data.file, group: start..<position, volume.environment.runway)
             }
@@ -344,12 +344,12 @@ struct CommitBatch: ~Copyable {
             }
         }
         if failure == nil, isChanged { publish() }
-        if buffer.capacity <= CommitBatch.keptBytes {
+        if buffer.capacity <= CommitBatch.maximumSpareBytes {
             var spare = ByteBuffer()
             swap(&spare, &buffer)
-            volume.spare.withLock { $0 = spare }
+            volume.committer.spareBuffer.withLock { $0 = spare }
         }
-        for answer in answers { answer.give(failure) }
+        for operation in pending { operation.complete(failure) }
     }
 
     private func publish() {

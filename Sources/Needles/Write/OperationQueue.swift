@@ -13,7 +13,7 @@ struct OperationQueue {
     var operations: [Operation] = []
     var bytes = 0
     /// The number of queued operations that may block, and so cannot be committed inline.
-    var heavyCount = 0
+    var blockingCount = 0
     /// Whether a thread is draining the queue, or is about to.
     var isScheduled = false
     var isClosed = false
@@ -21,10 +21,10 @@ struct OperationQueue {
     /// Adds an operation if there is room.
     ///
     /// Exclusive operations are always accepted, because the engine issues few of them.
-    mutating func append(_ operation: Operation, isLight: Bool) -> Bool {
+    mutating func append(_ operation: Operation, isInline: Bool) -> Bool {
         if case .exclusive = operation {
             operations.append(operation)
-            heavyCount += 1
+            blockingCount += 1
             return true
         }
         guard !isClosed, operations.count < OperationQueue.maximumCount,
@@ -32,7 +32,7 @@ struct OperationQueue {
                 || operations.isEmpty
         else { return false }
         bytes += operation.bytesInMemory
-        if !isLight { heavyCount += 1 }
+        if !isInline { blockingCount += 1 }
         operations.append(operation)
         return true
     }
@@ -41,14 +41,14 @@ struct OperationQueue {
     mutating func takeChanges() -> [Operation] {
         let all = takeAll()
         operations = all.filter(\.isExclusive)
-        heavyCount = operations.count
+        blockingCount = operations.count
         return all.filter { !$0.isExclusive }
     }
 
     /// Removes and returns all operations.
     mutating func takeAll() -> [Operation] {
         bytes = 0
-        heavyCount = 0
+        blockingCount = 0
         // Keep the array's capacity when the last poll of a round finds it empty.
         guard !operations.isEmpty else { return [] }
         let taken = operations

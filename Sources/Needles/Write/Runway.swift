@@ -58,5 +58,5 @@ final class Runway: Sendable {
     func forget() { state.withLock { $0 = State() } }
 
     /// Whether there may be zeros after the last record.
-    var isLaid: Bool { state.withLock { $0.end > 0 } }
+    var hasZeros: Bool { state.withLock { $0.end > 0 } }
 }

@@ -17,7 +17,7 @@ extension Volume {
         }
         if reason == nil { acceptDamage() }
         // Trim the data file, because a read-only volume may be about to be copied.
-        if reason != nil { enqueue(.exclusive { self.giveBackRunway() }) }
+        if reason != nil { enqueue(.exclusive { self.trimPreallocation() }) }
         environment.onChange()
     }
 

@@ -28,11 +28,11 @@ extension Volume {
         }
         guard let preparation else { return }
         if preparation.fileLength > end {
-            try cutTail(generation.data, at: end, length: preparation.fileLength)
+            try truncateTail(generation.data, at: end, length: preparation.fileLength)
         }
         if !preparation.staleFiles.isEmpty {
             if preparation.isForeign {
-                try writeDownLegacyKnowledge(generation)
+                try appendIndexOnlyChanges(generation)
                 try checkpoint()
             }
             try disk { () throws(DiskError) in
@@ -50,7 +50,7 @@ extension Volume {
     }
 
     /// Truncates the bytes after the last needle, saving them first unless they are all zeros.
-    private func cutTail(
+    private func truncateTail(
         _ data: DataFile, at end: UInt64, length: UInt64
     ) throws(NeedleError) {
         if try !data.isZero(from: end, to: length) {
@@ -97,7 +97,7 @@ extension Volume {
     /// Appends records for the empty files and deletes that only `.idx` records.
     ///
     /// Afterwards the index can be rebuilt from the data file alone.
-    private func writeDownLegacyKnowledge(_ generation: Generation) throws(NeedleError) {
+    private func appendIndexOnlyChanges(_ generation: Generation) throws(NeedleError) {
         let data = generation.data
         let end = state.withLock { $0.end }
         let special = try keysOnlyInLegacyIndex(data, end: end)

@@ -74,7 +74,7 @@ extension Volume {
     private func commitReconciled(
         _ changes: ArraySlice<ReconciledChange>
     ) throws(NeedleError) -> Bool {
-        if queue.withLock({ $0.isClosed }) { throw .closed(id) }
+        if committer.isClosed { throw .closed(id) }
         let restrictions = state.withLock { $0.restrictions }
         if let refusal = restrictions.againstReconciling, restrictions.isFaulted || !changes.isEmpty
         {

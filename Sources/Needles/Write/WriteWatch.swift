@@ -27,14 +27,14 @@ final class WriteWatch: Sendable {
     /// Called before bytes are read to be verified.
     /// - Returns: the time to pass to ``isFresh(_:)`` later.
     func beginVerifying() -> UInt64 {
-        let time = max(look(), WriteWatch.now)
+        let time = max(checkForChanges(), WriteWatch.now)
         latest.store(time, ordering: .relaxed)
         return time
     }
 
     /// Whether a verification that began at a time still holds.
     func isFresh(_ time: UInt64) -> Bool {
-        WriteWatch.now < time + WriteWatch.lifetime && time >= look()
+        WriteWatch.now < time + WriteWatch.lifetime && time >= checkForChanges()
     }
 
     /// Called before an append, which changes the file's times but no verified byte.
@@ -42,7 +42,7 @@ final class WriteWatch: Sendable {
     func beginOwnWrite() -> Bool {
         let time = latest.load(ordering: .relaxed)
         guard time > 0, WriteWatch.now < time + WriteWatch.lifetime else { return false }
-        _ = look()
+        _ = checkForChanges()
         return true
     }
 
@@ -52,7 +52,7 @@ final class WriteWatch: Sendable {
     }
 
     /// Voids earlier verifications if the file was changed; returns the time from which they are valid.
-    private func look() -> UInt64 {
+    private func checkForChanges() -> UInt64 {
         let changed = changeTime
         return state.withLock { state in
             if state.changed != changed {

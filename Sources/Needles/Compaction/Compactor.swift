@@ -1,0 +1,282 @@
+internal import Bytes
+internal import Model
+internal import Platform
+internal import Synchronization
+
+/// Compacts one volume while it serves requests.
+///
+/// ``prepare(for:)`` copies the live needles to a new data file and index. ``commit(for:)`` copies
+/// the records appended meanwhile, and pauses writes briefly to switch files. The volume's
+/// `isCompacting` flag admits one compaction at a time.
+struct Compactor: ~Copyable, Sendable {
+    /// The backlog in bytes that is small enough to copy while writes are paused.
+    private static let switchBytes: UInt64 = 256 << 10
+    /// The maximum number of catch-up rounds, in case writes outpace the copy.
+    private static let catchUpRounds = 8
+
+    /// The compaction that waits to be committed or discarded.
+    let prepared = Mutex(CompactionProgress?.none)
+
+    /// Copies the live needles, and keeps the result in ``prepared``.
+    func prepare(for volume: Volume) throws(NeedleError) {
+        try volume.state.withLock { state throws(NeedleError) in
+            guard !state.isClosed else { throw .closed(volume.id) }
+            guard !state.isCompacting else {
+                throw .invalid("volume \(volume.id) is already being compacted")
+            }
+            state.isCompacting = true
+        }
+        do throws(NeedleError) {
+            volume.environment.space.makeRoom(for: volume.compactedBytes)
+            try volume.exclusively { () throws(NeedleError) in try volume.prepareForChange() }
+            // On a full disk, do not spend the last bytes on an index that will be replaced.
+            let isFull = volume.environment.space.reason != nil
+            if !isFull { try volume.checkpoint() }
+            let progress: CompactionProgress
+            do throws(NeedleError) {
+                progress = try copyLiveNeedles(withUnindexed: isFull, for: volume)
+            } catch .index(_, let reason) {
+                try volume.repairIndex(reason)
+                progress = try copyLiveNeedles(withUnindexed: isFull, for: volume)
+            }
+            prepared.withLock { $0 = progress }
+        } catch {
+            abandon(nil, for: volume)
+            throw error
+        }
+    }
+
+    /// Switches to the prepared copy, and returns how long writes were paused, in nanoseconds.
+    func commit(for volume: Volume) throws(NeedleError) -> UInt64 {
+        guard let progress = prepared.withLock({ $0.take() }) else {
+            throw .invalid("volume \(volume.id) has no compaction to commit")
+        }
+        do throws(NeedleError) {
+            let waited = try catchUpAndSwitch(progress, for: volume)
+            volume.state.withLock { $0.isCompacting = false }
+            volume.environment.onChange()
+            return waited
+        } catch {
+            if progress.isSwitched {
+                volume.state.withLock { $0.isCompacting = false }
+            } else {
+                abandon(progress, for: volume)
+            }
+            throw error
+        }
+    }
+
+    func discard(for volume: Volume) {
+        if let progress = prepared.withLock({ $0.take() }) { abandon(progress, for: volume) }
+    }
+
+    private func abandon(_ progress: CompactionProgress?, for volume: Volume) {
+        if let progress {
+            progress.target.index.close()
+            volume.paths.removeIndex(progress.target.number)
+        }
+        try? volume.environment.disk.remove(volume.paths.compaction)
+        volume.state.withLock { $0.isCompacting = false }
+    }
+
+    /// Copies the indexed live needles and, if `withUnindexed` is set, the unindexed ones too.
+    private func copyLiveNeedles(withUnindexed: Bool, for volume: Volume) throws(NeedleError)
+        -> CompactionProgress
+    {
+        let (source, from, unindexed) = volume.state.withLock {
+            withUnindexed
+                ? ($0.generation, $0.end, $0.unindexed) : ($0.generation, $0.watermark, RecentMap())
+        }
+        var superBlock = source.data.superBlock
+        superBlock.revision &+= 1
+        superBlock.extraLength = 0
+        let number = volume.takeGenerationNumber()
+        let live = volume.state.withLock { $0.end - min($0.counts.deletedBytes, $0.end) }
+        let (file, block) = try createTargetFile(superBlock, live, for: volume)
+        let target = DataFile(volume: volume.id, file: file, superBlock: block)
+        volume.observeDamage(in: target)
+        let index = try NeedleIndex(volume: volume.id, path: volume.paths.index(number))
+        var copier = makeCopier(from: source.data, to: target, index: index, for: volume)
+        let now = volume.environment.now() / 1_000_000_000
+        do throws(NeedleError) {
+            let entries = try source.index.statistics().entries
+            var seen = 0
+            try source.index.forEach { (key, entry) throws(NeedleError) in
+                seen += 1
+                guard let entry else {
+                    throw .index(volume.id, "the entry of needle \(hex(key)) has a wrong checksum")
+                }
+                // Records at or after `from` are copied by the catch-up rounds.
+                if !entry.isDeleted, entry.offset < from, unindexed[key] == nil {
+                    try copier.copyLive(key, entry, now: now)
+                }
+            }
+            // LMDB pages have no checksums, so a damaged branch page could hide entries.
+            guard seen >= entries else {
+                throw .index(volume.id, "expected \(entries) entries, found \(seen)")
+            }
+            for (key, entry) in unindexed.ascending where !entry.isDeleted {
+                try copier.copyLive(key, entry, now: now)
+            }
+            try copier.finishLive(now: now)
+            try disk { () throws(DiskError) in
+                for ending in ["", "-lock"] {
+                    try FileOwner.copy(
+                        from: source.index.path + ending, to: index.path + ending)
+                }
+                try file.sync()
+            }
+        } catch {
+            index.close()
+            volume.paths.removeIndex(number)
+            throw error
+        }
+        return CompactionProgress(
+            source: source, target: Volume.Generation(number: number, data: target, index: index),
+            copier: copier, copied: from)
+    }
+
+    private func makeCopier(
+        from source: DataFile, to target: DataFile, index: NeedleIndex, for volume: Volume
+    ) -> CompactionCopier {
+        var copier = CompactionCopier(
+            source: source, target: target, index: index, pacer: volume.makePacer(),
+            summaries: { key in
+                guard volume.state.withLock({ $0.tally != nil }) else { return nil }
+                return (try? volume.summarizedEntry(key))?.summary
+            }, isOver: { volume.committer.isClosed })
+        copier.matchesIndex = { needle, entry in
+            volume.matchesIndex(needle.id, entry, in: source, source.summary(of: needle))
+        }
+        if volume.state.withLock({ $0.tally != nil }) { copier.builder.digest = Digest() }
+        return copier
+    }
+
+    private func createTargetFile(
+        _ superBlock: SuperBlock, _ bytes: UInt64, for volume: Volume
+    ) throws(NeedleError) -> (any DiskFile, SuperBlock) {
+        let file = try disk { () throws(DiskError) in
+            let space = try volume.environment.disk.space(at: volume.paths.directory)
+            guard space.available > bytes else {
+                throw DiskError(
+                    call: "compaction needs \(bytes) bytes", path: volume.paths.compaction,
+                    code: DiskError.deviceFull)
+            }
+            let file = try volume.environment.disk.open(volume.paths.compaction, .createOrTruncate)
+            try FileOwner.copy(from: volume.paths.data, to: volume.paths.compaction)
+            try file.reserve(at: 0, length: bytes)
+            try unsafe file.write(superBlock.bytes.span.bytes, at: 0)
+            return file
+        }
+        return (file, superBlock)
+    }
+
+    /// Copies the records appended since the last round.
+    private func catchUp(
+        _ progress: CompactionProgress, to end: UInt64, for volume: Volume
+    ) throws(NeedleError) {
+        var cursor = RecordCursor(progress.source.data, from: progress.copied, to: end)
+        while let step = try cursor.next() {
+            if case .damage(let damage) = step, case .sealed(let frame) = damage.kind,
+                try progress.copier.copyLost(frame, at: damage.range.lowerBound)
+            {
+                continue
+            }
+            try progress.copier.copyLater(step.sealedRecord(in: volume.id))
+        }
+        try progress.copier.flush()
+        progress.copied = end
+    }
+
+    private func catchUpAndSwitch(_ progress: CompactionProgress, for volume: Volume)
+        throws(NeedleError) -> UInt64
+    {
+        let target = progress.target
+        for _ in 0..<Self.catchUpRounds {
+            let end = volume.state.withLock { $0.end }
+            if end - progress.copied < Self.switchBytes { break }
+            try catchUp(progress, to: end, for: volume)
+            try progress.copier.builder.flush(nil)
+            try disk { () throws(DiskError) in try target.data.file.sync() }
+        }
+        // Do all slow work now, before writes are paused.
+        try progress.copier.flush()
+        if volume.digest != nil { try progress.copier.catchUpSummaries() }
+        try progress.copier.builder.flush(nil)
+        let copied = progress.copier.end
+        try disk { () throws(DiskError) in
+            // Release the unused part of the reservation.
+            try target.data.file.truncate(to: copied)
+            try target.data.file.sync()
+        }
+        return try volume.exclusively { () throws(NeedleError) in
+            let began = ContinuousClock.now
+            try volume.compactor.switchOver(progress, for: volume)
+            return UInt64((ContinuousClock.now - began) / .nanoseconds(1))
+        }
+    }
+
+    /// Copies the last records and replaces the data file, while writes are paused.
+    ///
+    /// The rename is the commit point: recovery uses the old file and index before it, and the new
+    /// ones after it.
+    private func switchOver(_ progress: CompactionProgress, for volume: Volume) throws(NeedleError)
+    {
+        let target = progress.target
+        // The index files written at shutdown describe the current data file, so keep it.
+        if volume.committer.isClosed { throw .closed(volume.id) }
+        let end = volume.state.withLock { $0.end }
+        try catchUp(progress, to: end, for: volume)
+        try disk { () throws(DiskError) in try target.data.file.sync() }
+        var counts = progress.copier.builder.counts
+        counts.maxKey = max(counts.maxKey, volume.state.withLock { $0.counts.maxKey })
+        counts.lastAppend = max(counts.lastAppend, volume.state.withLock { $0.counts.lastAppend })
+        // Dropping a gap does not recover its content, so the loss stays on record.
+        counts.damagedBytes = volume.state.withLock { $0.counts.damagedBytes }
+        counts.wasRebuiltOverGap = volume.isIncomplete
+        // Records are now in key order, so any of them may predate the gap.
+        counts.gapEnd =
+            volume.state.withLock { $0.counts.doubtfulEnd } > 0 ? progress.copier.end : 0
+        if volume.digest != nil { try progress.copier.catchUpSummaries() }
+        progress.copier.builder.counts = counts
+        var mark = try progress.copier.builder.checkpoint(at: progress.copier.end)
+        mark.isComplete = true
+        let damaged = try progress.copier.stillDamaged()
+        try progress.copier.builder.flush(mark, damaged: damaged)
+        let tally = progress.copier.builder.digest.map(DigestTally.init(complete:))
+        try disk { () throws(DiskError) in
+            try volume.environment.disk.rename(volume.paths.compaction, to: volume.paths.data)
+        }
+        let final = mark
+        let replaced = volume.state.withLock { state in
+            let replaced = state.generation.number
+            state.generation = target
+            state.recent = RecentMap()
+            state.sealed = nil
+            state.largestIndexedKey = final.counts.maxKey
+            state.end = final.watermark
+            state.watermark = final.watermark
+            state.lastRecord = final.lastRecord
+            state.counts = final.counts
+            state.isDirty = false
+            state.isDamaged = false
+            state.damagedFiles = damaged
+            state.savedDamage = damaged.mapValues(\.offset)
+            if let tally { state.tally = tally } else { state.resetTally() }
+            state.restrictions[.damage] = nil
+            return replaced
+        }
+        progress.isSwitched = true
+        // If the rename is not durable, the next start may find the old data file. So after a
+        // failed sync, keep the old index and acknowledge no more writes.
+        do throws(DiskError) {
+            try volume.environment.disk.syncDirectory(volume.paths.directory)
+        } catch {
+            volume.becomeReadOnly(
+                "the compaction commit could not be synced (\(error)); restart after checking the "
+                    + "disk")
+            throw NeedleError(error)
+        }
+        volume.paths.removeIndex(replaced)
+    }
+}

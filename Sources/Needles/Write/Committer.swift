@@ -1,0 +1,202 @@
+internal import Bytes
+internal import Model
+internal import Platform
+internal import Synchronization
+
+/// Queues the operations of one volume, and commits them in batches on one thread at a time.
+///
+/// The thread that sets `isScheduled` drains the queue, or hands that duty to a commit thread.
+/// Writes that need no sync may be committed *inline*, on the caller's thread. The volume owns its
+/// committer and passes itself to each call, which avoids a reference cycle.
+struct Committer: ~Copyable, Sendable {
+    /// The largest body that is committed inline.
+    ///
+    /// The caller has just received the body, so copying it from the CPU cache costs half as much.
+    private static let maximumInlineBytes = 1 << 20
+    /// The largest inline write that waits to be batched; larger ones would leave the CPU cache.
+    private static let maximumGatheredBytes = 32 << 10
+    /// The maximum number of inline rounds before a commit thread takes over.
+    private static let maximumInlineRounds = 16
+
+    private let queue = Mutex(OperationQueue())
+    /// The buffer that one ``CommitBatch`` leaves for the next to reuse.
+    let spareBuffer = Mutex(ByteBuffer())
+
+    /// Whether the volume is closing; long-running maintenance polls this to stop early.
+    var isClosed: Bool { queue.withLock { $0.isClosed } }
+
+    var queuedCount: Int { queue.withLock { $0.operations.count } }
+
+    /// Refuses further writes and deletes; queued and exclusive operations still run.
+    func close() { queue.withLock { $0.isClosed = true } }
+
+    /// Queues a write, and returns whether the caller must call ``commitGathered(for:)``.
+    func gather(_ operation: Operation, for volume: Volume) -> Bool {
+        let isInline = canCommitInline(operation, for: volume)
+        // No commit is scheduled here. The next commit on any thread includes this write.
+        if operation.bytesInMemory <= Self.maximumGatheredBytes, isInline,
+            queue.withLock({ $0.append(operation, isInline: true) })
+        {
+            return true
+        }
+        enqueue(operation, isInline: isInline, for: volume)
+        return false
+    }
+
+    /// Commits the gathered writes, unless another thread is draining the queue.
+    func commitGathered(for volume: Volume) {
+        let isDue = queue.withLock { queue in
+            guard !queue.isScheduled, !queue.operations.isEmpty else { return false }
+            queue.isScheduled = true
+            return true
+        }
+        if isDue { drainInline(for: volume) }
+    }
+
+    /// Queues an operation and starts a commit, or fails the operation if it is refused.
+    func enqueue(_ operation: Operation, for volume: Volume) {
+        enqueue(operation, isInline: canCommitInline(operation, for: volume), for: volume)
+    }
+
+    private func enqueue(_ operation: Operation, isInline: Bool, for volume: Volume) {
+        if let stall = volume.environment.monitor?.stall, !operation.isExclusive {
+            return operation.fail(.io(stall))
+        }
+        let (accepted, schedule, isClosed) = queue.withLock { queue in
+            guard queue.append(operation, isInline: isInline) else {
+                return (false, false, queue.isClosed)
+            }
+            defer { queue.isScheduled = true }
+            return (true, !queue.isScheduled, false)
+        }
+        guard accepted else {
+            return operation.fail(isClosed ? .closed(volume.id) : .overloaded(volume.id))
+        }
+        guard schedule else { return }
+        if isInline {
+            drainInline(for: volume)
+        } else {
+            volume.environment.committers.submit { volume.committer.drain(for: volume) }
+        }
+    }
+
+    /// Fails the writes and deletes that no commit thread has taken yet.
+    func failWaiting(_ error: NeedleError) {
+        for operation in queue.withLock({ $0.takeChanges() }) { operation.fail(error) }
+    }
+
+    /// Returns whether an operation is a small write of a new key that needs no sync.
+    ///
+    /// Such a write is only a copy into the page cache, which is cheaper than waking a commit
+    /// thread. Keys arrive out of order, so a new key is not always the largest.
+    private func canCommitInline(_ operation: Operation, for volume: Volume) -> Bool {
+        guard volume.environment.sync != .always, volume.environment.writesOnCaller,
+            case .write(let write) = operation, !write.forceSync,
+            !write.isUncached, case .bytes(let bytes) = write.content.body,
+            bytes.readableBytes <= Self.maximumInlineBytes
+        else { return false }
+        let (isReady, isLargest) = volume.state.withLock { state in
+            (state.preparation == nil, write.key > state.counts.maxKey)
+        }
+        guard isReady, !isLargest else { return isReady }
+        guard volume.isInMemory(write.key) else { return false }
+        do {
+            return try volume.locate(write.key, forWriting: true) == nil
+        } catch {
+            return false
+        }
+    }
+
+    /// Commits on the caller's thread for a few rounds, then hands over to a commit thread.
+    private func drainInline(for volume: Volume) {
+        var bytes = 0
+        for _ in 0..<Self.maximumInlineRounds {
+            let operations = queue.withLock { queue -> [Operation]? in
+                guard queue.blockingCount == 0,
+                    bytes < Self.maximumInlineBytes || queue.operations.isEmpty
+                else { return nil }
+                bytes += queue.bytes
+                let taken = queue.takeAll()
+                if taken.isEmpty { queue.isScheduled = false }
+                return taken
+            }
+            guard let operations else { break }
+            guard !operations.isEmpty else { return }
+            commit(operations[...], for: volume)
+        }
+        volume.environment.committers.submit { volume.committer.drain(for: volume) }
+    }
+
+    /// Commits until the queue is empty; operations that arrive during a batch form the next one.
+    private func drain(for volume: Volume) {
+        while true {
+            let operations = queue.withLock { queue in
+                let taken = queue.takeAll()
+                if taken.isEmpty { queue.isScheduled = false }
+                return taken
+            }
+            guard !operations.isEmpty else { return }
+            var rest = operations[...]
+            while !rest.isEmpty {
+                let batch = rest.prefix { !$0.isExclusive }
+                if batch.isEmpty, case .exclusive(let body)? = rest.popFirst() {
+                    body()
+                } else {
+                    commit(batch, for: volume)
+                    rest = rest.dropFirst(batch.count)
+                }
+            }
+        }
+    }
+
+    private func commit(_ operations: ArraySlice<Operation>, for volume: Volume) {
+        // Split the operations into batches, to bound the size of the write buffer.
+        var rest = operations
+        while !rest.isEmpty {
+            var bytes = 0
+            let part = rest.prefix { operation in
+                defer { bytes += operation.bytesInMemory }
+                return bytes < CommitBatch.bytes
+            }
+            commitBatch(part, for: volume)
+            rest = rest.dropFirst(part.count)
+        }
+    }
+
+    private func commitBatch(_ operations: ArraySlice<Operation>, for volume: Volume) {
+        if let error = volume.refusal() {
+            for operation in operations { refuse(operation, error, for: volume) }
+            return
+        }
+        var (bytes, hasDeletes) = (UInt64(operations.count) * Volume.recordOverhead, false)
+        for operation in operations {
+            guard case .write(let write) = operation else {
+                hasDeletes = true
+                continue
+            }
+            bytes += write.content.body.length
+        }
+        if hasDeletes { volume.environment.space.makeRoom(for: 0) }
+        do throws(NeedleError) {
+            try volume.prepareForChange()
+        } catch {
+            for operation in operations { operation.fail(error) }
+            return
+        }
+        var batch = CommitBatch(volume: volume, count: operations.count)
+        for operation in operations { batch.stage(operation) }
+        batch.finish()
+        volume.environment.space.spend(bytes)
+        volume.checkpointIfDue()
+    }
+
+    private func refuse(_ operation: Operation, _ error: NeedleError, for volume: Volume) {
+        // An already deleted file is reported as not found, even on a read-only volume.
+        if case .delete(let delete) = operation, case .readOnly = error,
+            let found = try? volume.locate(delete.key), found.1.isDeleted
+        {
+            return operation.fail(.notFound(volume.id, delete.key))
+        }
+        operation.fail(error)
+    }
+}
