@@ -12,7 +12,7 @@ import Sockets
 struct FanOut: Sendable {
     private typealias Outcome = Distribution<Mutation.Receipt>.Outcome
 
-    let change: Submission
+    let change: ReplicatedWrite
     /// Ended once, when the change is over and its hint is durable.
     let admission: Admission
 

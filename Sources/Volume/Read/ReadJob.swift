@@ -1,0 +1,273 @@
+import Bytes
+import HTTPServer
+import Images
+import Model
+import Needles
+import Platform
+import Replication
+import Sockets
+
+/// One GET or HEAD of a file, from the lookup in the local replica to the response.
+///
+/// Its methods run on the event loop of the exchange, and hand blocking work to ``pool``.
+struct ReadJob: Sendable {
+    let request: HTTPRequest
+    /// The parsed options of the request.
+    var ask: ReadRequest
+    let exchange: Exchange
+    let fileID: FileID
+    let context: ReadContext
+    /// The directory of the local replica, if there is one.
+    var directory = 0
+
+    /// Whether the local replica is known to be current, so that a file that it lacks does not exist.
+    var isConfirmed = true
+
+    /// The same read from a replica that may be stale.
+    var unconfirmed: ReadJob {
+        var job = self
+        job.isConfirmed = false
+        return job
+    }
+
+    /// The threads that may wait for the disk of the local replica.
+    var pool: WorkerPool { context.directories.all[directory].disk }
+
+    /// Whether deleted files are shown.
+    var includesDeleted: Bool { ask.query?.includesDeleted ?? false }
+
+    /// Answers from the local replica.
+    func read(_ volume: Volume) {
+        if let isOutdated = volume.mayBeOutdatedCached(fileID.key) {
+            return read(volume, mayBeOutdated: isOutdated)
+        }
+        exchange.loop.run({ volume.mayBeOutdated(fileID.key) }, on: pool) { result in
+            switch result {
+            case .success(let isOutdated): read(volume, mayBeOutdated: isOutdated)
+            case .failure(let error): fail(error)
+            }
+        }
+    }
+
+    private func read(_ volume: Volume, mayBeOutdated: Bool) {
+        let (key, cookie) = (fileID.key, fileID.cookie)
+        guard !mayBeOutdated else {
+            let answer = ReadAnswer.failure(500, message: volume.gapRefusal + "\n")
+            if !ReadElsewhere.tryOthers(self, else: answer) { send(answer) }
+            return
+        }
+        do {
+            switch try volume.readCached(key, cookie: cookie, includeDeleted: includesDeleted) {
+            case .found(let needle): answer(needle)
+            case .notFound: notFound(volume)
+            case .wouldBlock:
+                onReadThread(in: volume) {
+                    try volume.read(key, cookie: cookie, includeDeleted: includesDeleted)
+                }
+            }
+        } catch {
+            fail(error)
+        }
+    }
+
+    /// Answers with a file that was found on the event loop.
+    func answer(_ needle: StoredNeedle) {
+        if let wanted = ask.query?.resize { return resize(needle, wanted) }
+        do {
+            if let answer = try plan(needle, mayBlock: false) {
+                deliver(answer)
+            } else {
+                onReadThread(in: nil) { needle }
+            }
+        } catch {
+            fail(error)
+        }
+    }
+
+    /// Reads and plans on a thread that may block, then answers.
+    func onReadThread(
+        in volume: Volume?, _ read: @escaping @Sendable () throws -> StoredNeedle?
+    ) {
+        guard ask.query?.resize == nil else {
+            return exchange.loop.run(read, on: pool) { result in
+                switch result {
+                case .success(let needle?): answer(needle)
+                case .success(nil): notFound(volume)
+                case .failure(let error): fail(error)
+                }
+            }
+        }
+        let work = { @Sendable () throws -> ReadAnswer? in
+            guard let needle = try read() else { return nil }
+            return try plan(needle, mayBlock: true) ?? .failure(500)
+        }
+        exchange.loop.run(work, on: pool) { result in
+            switch result {
+            case .success(let answer?): deliver(answer)
+            case .success(nil): notFound(volume)
+            case .failure(let error): fail(error)
+            }
+        }
+    }
+
+    /// Answers 404, unless this replica may be stale, or may have missed the file in compatibility mode:
+    /// then another one may have it.
+    func notFound(_ volume: Volume?) {
+        guard isConfirmed else { return send(.unavailable) }
+        guard let volume, volume.replication.copies > 1,
+            context.replicas.members(of: volume) == nil,
+            (try? volume.isKnown(fileID.key)) != true,
+            ReadElsewhere.tryOthers(self, else: .failure(404))
+        else { return send(.failure(404)) }
+    }
+
+    private func plan(_ needle: StoredNeedle, mayBlock: Bool) throws -> ReadAnswer? {
+        var ask = ask
+        if needle.isCompressed { ask.codings = AcceptedCodings(request) }
+        return try ReadPlan.answer(for: needle, id: fileID, ask, mayBlock: mayBlock)
+    }
+
+    /// Sends a response, first sniffing the content type if the file has none.
+    func deliver(_ answer: ReadAnswer) {
+        guard answer.needsSniff, case .content(let content, _) = answer.body else {
+            return transmit(answer)
+        }
+        let reader = content.makeReader(context, pool: pool, on: exchange.loop)
+        let count = Int(min(content.length, UInt64(ContentType.sniffBytes)))
+        reader.read(at: 0, count: count) { result in
+            var answer = answer
+            switch result {
+            case .success(let bytes):
+                answer.contentType = .text(ContentType.sniff(bytes.readableBytesUInt8Span))
+                transmit(answer)
+            case .failure(let error as ChunkError): refuse(answer, error)
+            case .failure(let error): fail(error)
+            }
+        }
+    }
+
+    private func transmit(_ answer: ReadAnswer) {
+        switch answer.body {
+        case _ where ask.isHead: send(answer)
+        case .none, .bytes: send(answer)
+        case .content(.file(let file), let range): verify(file, [range]) { send(answer) }
+        case .parts(.file(let file), let parts, _):
+            let ranges = parts.compactMap {
+                if case .content(let range) = $0 { range } else { nil }
+            }
+            verify(file, ranges) { prefetch(answer, .file(file), parts) }
+        case .content(let content, let range): begin(answer, content, [.content(range)])
+        case .parts(let content, let parts, _): begin(answer, content, parts)
+        }
+    }
+
+    /// Verifies the first bytes that will be sent, while corruption can still be reported by status.
+    private func verify(_ file: FileBody, _ ranges: [ByteRange], then: @escaping () -> Void) {
+        var left = StoredSlices.verifiedAhead
+        var stale: [ByteRange] = []
+        for range in ranges {
+            let length = min(range.length, left)
+            left -= length
+            guard !file.isVerified(at: range.start, count: Int(length)) else { continue }
+            stale.append(ByteRange(start: range.start, length: length))
+        }
+        guard !stale.isEmpty else { return then() }
+        let work = { @Sendable [stale] in
+            for range in stale { try file.verify(at: range.start, count: Int(range.length)) }
+        }
+        exchange.loop.run(work, on: pool) { result in
+            if case .failure(let error) = result { fail(error) } else { then() }
+        }
+    }
+
+    /// Checks that all chunks of the response exist.
+    ///
+    /// Once the head is sent, a missing chunk can only abort the connection.
+    private func begin(_ answer: ReadAnswer, _ content: ReadContent, _ parts: [ReadPart]) {
+        guard case .chunks(let manifest) = content else {
+            return prefetch(answer, content, parts)
+        }
+        let ranges = parts.compactMap { if case .content(let range) = $0 { range } else { nil } }
+        context.chunks.firstMissing(of: manifest.chunks(in: ranges), on: exchange.loop) { missing in
+            if let missing {
+                refuse(answer, missing)
+            } else {
+                prefetch(answer, content, parts)
+            }
+        }
+    }
+
+    /// Answers that a chunk cannot be read.
+    func refuse(_ answer: ReadAnswer, _ error: ChunkError) {
+        context.failures.report(fileID, error)
+        var answer = answer
+        answer.become(500, message: "\(error)\n")
+        send(answer)
+    }
+
+    /// Reads ahead, so that a missing chunk is an error and not a broken connection.
+    private func prefetch(
+        _ answer: ReadAnswer, _ content: ReadContent, _ parts: [ReadPart]
+    ) {
+        let stream = makeStream(content, parts)
+        stream.prefetch { result in
+            switch result {
+            case .success: send(answer, stream)
+            case .failure(let error as ChunkError): refuse(answer, error)
+            case .failure(let error): fail(error)
+            }
+        }
+    }
+
+    /// Sends an answer; `stream` is its body when that comes in pieces.
+    func send(_ answer: ReadAnswer, _ stream: ReadStream? = nil) {
+        exchange.respond(answer.status, body: makeBody(answer, stream)) { headers in
+            answer.write(&headers, server: context.serverHeader, hasOrigin: ask.hasOrigin)
+        }
+    }
+
+    private func makeBody(_ answer: ReadAnswer, _ stream: ReadStream?) -> ResponseBody {
+        switch answer.body {
+        case .none: return .none
+        case .content(_, let range) where ask.isHead: return .omitted(length: range.length)
+        case .bytes(let bytes):
+            return bytes.readableBytes > 0 ? .bytes(bytes) : .empty
+        case .content(.file(let file), let range) where file.source != nil:
+            let source = StoredSlices(file, range, pool: pool, on: exchange.loop) {
+                [context, fileID] in context.failures.report(fileID, $0)
+            }
+            if let whole = source.whole { return .file(whole) }
+            return .slices(length: range.length, source: source)
+        case .content(let content, let range):
+            let stream = stream ?? makeStream(content, [.content(range)])
+            return .stream(length: range.length, source: stream)
+        case .parts(let content, let parts, let length):
+            return .stream(length: length, source: stream ?? makeStream(content, parts))
+        }
+    }
+
+    private func makeStream(_ content: ReadContent, _ parts: [ReadPart]) -> ReadStream {
+        ReadStream(parts, from: content.makeReader(context, pool: pool, on: exchange.loop))
+    }
+
+    /// Answers that the file cannot be read.
+    ///
+    /// Clients learn the reason only of faults in a manifest.
+    func fail(_ error: any Error) {
+        // The volume has moved away since the read began.
+        if case .closed? = error as? NeedleError, context.store.volume(fileID.volume) == nil {
+            return ReadElsewhere.serve(request, exchange, fileID: fileID, context: context)
+        }
+        if let busy = error as? PoolBusy {
+            var answer = ReadAnswer.failure(503, message: "\(busy)\n")
+            answer.extras = ReadAnswer.unavailable.extras
+            if !ReadElsewhere.tryOthers(self, else: answer) { send(answer) }
+            return
+        }
+        context.failures.report(fileID, error)
+        let message = (error as? ChunkManifestError).map { "\($0)\n" } ?? ""
+        let answer = ReadAnswer.failure(500, message: message)
+        if error is NeedleError, ReadElsewhere.tryOthers(self, else: answer) { return }
+        send(answer)
+    }
+}
