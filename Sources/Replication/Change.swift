@@ -22,11 +22,13 @@ package protocol Change: Sendable {
         isRepeated: Bool, _ completion: @escaping @Sendable (Result<Receipt, NeedleError>) -> Void)
     /// Has the member at `peer` (`host:port`) make it, within a time limit.
     func send(
-        to peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+        to peer: String, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     )
     /// Asks the member at `peer` whether it would take a change with this stamp, and changes nothing.
     func probe(
-        _ peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void)
+        _ peer: String, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void)
 }
 
 /// What orders a change between members.
@@ -40,45 +42,6 @@ package struct ChangeStamp: Sendable, Hashable {
         self.epoch = epoch
         self.version = version
     }
-}
-
-/// What came of sending a change to another member.
-package enum PeerReply: Sendable, Hashable {
-    /// It is durable there.
-    case applied
-    /// The member has a change of that key with this version, which is no lower.
-    case outrun(UInt64)
-    /// The member is not active in that epoch, or lacks the volume.
-    case wrongEpoch
-    /// The member changed nothing, and would refuse again: a wrong cookie, a read-only replica.
-    case refused(String)
-    /// No answer came, or the member failed halfway: it may or may not have the change.
-    case failed(String)
-}
-
-/// What came of a change that another member coordinates.
-package enum ReceivedChange<Receipt: Sendable>: Sendable {
-    case applied(Receipt)
-    case outrun(UInt64)
-    case wrongEpoch
-    case failed(NeedleError)
-}
-
-/// What a client is to be told of its change.
-package enum ChangeOutcome<Receipt: Sendable>: Sendable {
-    /// Every member has it.
-    case acknowledged(Receipt)
-    /// The local replica refused it, or failed.
-    case failed(NeedleError)
-    /// Other members refused it, or too few are up. It may still take effect.
-    case notReplicated(String)
-    /// It waited too long; the client should try again. It may still take effect.
-    case unavailable(String)
-    /// This replica is no member, or was closed. Pass the change on to one of these servers, or, if there is
-    /// none, to wherever the volume is now.
-    case elsewhere([String])
-    /// The volume is in compatibility mode: the caller replicates the change, then ends the admission.
-    case compatibility(Admission)
 }
 
 /// Permission to change a replica.

@@ -14,7 +14,7 @@ final class Coordination<C: Change>: Sendable {
         case alone, compatibility
         case replicate(epoch: UInt64, peers: [String], first: String?)
         case wait(generation: UInt64)
-        case end(Outcome)
+        case fail(ChangeError)
     }
 
     private struct Progress {
@@ -31,8 +31,8 @@ final class Coordination<C: Change>: Sendable {
         var triedAt: UInt64 = 0
 
         var pending = 0
-        var local: ReceivedChange<C.Receipt>?
-        var replies: [(peer: String, reply: PeerReply)] = []
+        var local: Outcome?
+        var replies: [(peer: String, reply: ChangeOutcome<Void>)] = []
     }
 
     /// How long after a member has refused a change it is asked before the others.
@@ -44,6 +44,7 @@ final class Coordination<C: Change>: Sendable {
     private let host: ReplicaHost
     private let replica: Replica
     private let change: C
+    private let inCompatibilityMode: @Sendable (Admission) -> Void
     private let completion: @Sendable (Outcome) -> Void
     private let progress = Mutex(Progress())
 
@@ -51,11 +52,13 @@ final class Coordination<C: Change>: Sendable {
 
     init(
         _ host: ReplicaHost, _ replica: Replica, _ change: C,
+        inCompatibilityMode: @escaping @Sendable (Admission) -> Void,
         _ completion: @escaping @Sendable (Outcome) -> Void
     ) {
         self.host = host
         self.replica = replica
         self.change = change
+        self.inCompatibilityMode = inCompatibilityMode
         self.completion = completion
     }
 
@@ -66,12 +69,11 @@ final class Coordination<C: Change>: Sendable {
         case .alone:
             change.apply(isRepeated: progress.withLock { $0.isRepeated }) { [self] result in
                 replica.leave()
-                switch result {
-                case .success(let receipt): finish(.acknowledged(receipt))
-                case .failure(let error): finish(.failed(error))
-                }
+                finish(result.mapError(ChangeError.local))
             }
-        case .compatibility: finish(.compatibility(Admission(replica: replica)))
+        case .compatibility:
+            release()
+            inCompatibilityMode(Admission(replica: replica))
         case .replicate(let epoch, let peers, let first):
             if progress.withLock({ $0.hasTurn }) {
                 return replicate(in: epoch, to: peers, first: first)
@@ -80,7 +82,7 @@ final class Coordination<C: Change>: Sendable {
                 progress.withLock { $0.hasTurn = true }
                 start()
             }
-            if !isQueued { finish(.failed(.overloaded(ref.volume))) }
+            if !isQueued { finish(.failure(.local(.overloaded(ref.volume)))) }
         case .wait(let generation):
             // Waiting with the turn would make the changes behind it wait one timeout each.
             leaveTurn()
@@ -88,7 +90,7 @@ final class Coordination<C: Change>: Sendable {
                 start()
             }
             if !waits { giveUp("is waiting for the masters to reconcile its replicas") }
-        case .end(let outcome): finish(outcome)
+        case .fail(let error): finish(.failure(error))
         }
     }
 
@@ -113,8 +115,10 @@ final class Coordination<C: Change>: Sendable {
             default: break
             }
             if let standby = state.standby {
-                if !standby.isMember { return .end(.elsewhere(standby.witnesses)) }
-                if !standby.reason.isEmpty { return .end(.notReplicated(standby.reason)) }
+                if !standby.isMember {
+                    return .fail(.notMember(replica.volume.id, members: standby.witnesses))
+                }
+                if !standby.reason.isEmpty { return .fail(.replicas(standby.reason)) }
             }
             return .wait(generation: state.generation)
         }
@@ -138,9 +142,9 @@ final class Coordination<C: Change>: Sendable {
             return apply(stamp, isRepeated: isRepeated, with: peers)
         }
         change.send(to: first, stamp) { [self] reply in
-            if case .refused(let reason) = reply {
+            if case .failure(.refused(let reason)) = reply {
                 noteRefusal(by: first)
-                return finish(.notReplicated("\(first): \(reason)"))
+                return finish(.failure(.replicas("\(first): \(reason)")))
             }
             count(1, epoch) { $0.replies.append((first, reply)) }
             apply(stamp, isRepeated: isRepeated, with: peers.filter { $0 != first })
@@ -156,7 +160,7 @@ final class Coordination<C: Change>: Sendable {
                     return progress.replies
                 }
                 guard replies.count == peers.count else { return }
-                var tally = Tally(ReceivedChange<C.Receipt>?.none, replies)
+                var tally = Tally(Outcome?.none, replies)
                 tally.mayHaveEffect = false
                 // The client of a read-only volume is told so by the local replica.
                 if replica.volume.isReadOnly { tally.refuser = nil }
@@ -180,7 +184,7 @@ final class Coordination<C: Change>: Sendable {
         host.apply(change.key, stamp, to: replica, apply) { [self] result in
             var parts = 1
             if isConditional {
-                if case .applied = result { send(stamp, to: peers) } else { parts += peers.count }
+                if case .success = result { send(stamp, to: peers) } else { parts += peers.count }
             }
             count(parts, stamp.epoch) { $0.local = result }
         }
@@ -202,10 +206,13 @@ final class Coordination<C: Change>: Sendable {
             return progress.pending == 0 ? progress : nil
         }
         guard let all, let local = all.local else { return }
-        if case .applied(let receipt) = local, all.replies.allSatisfy({ $0.reply == .applied }) {
+        let allApplied = all.replies.allSatisfy {
+            if case .success = $0.reply { true } else { false }
+        }
+        if case .success = local, allApplied {
             progress.withLock { $0.partialEpoch = nil }
             replica.confirmedAt.store(all.triedAt, ordering: .relaxed)
-            return finish(.acknowledged(receipt))
+            return finish(local)
         }
         recover(Tally(local, all.replies), in: epoch)
     }
@@ -221,12 +228,12 @@ final class Coordination<C: Change>: Sendable {
         if let newest = tally.newest { host.versions.withLock { $0.learn(newest) } }
         if let error = tally.localError {
             // A newer change replaced the earlier try here, and replaces it everywhere or ends the epoch itself.
-            if case .conditionFailed = error { progress.withLock { $0.partialEpoch = nil } }
-            return finish(.failed(error))
+            if case .local(.conditionFailed) = error { progress.withLock { $0.partialEpoch = nil } }
+            return finish(.failure(error))
         }
         if let peer = tally.refuser {
             if tally.mayHaveEffect { noteRefusal(by: peer) }
-            return finish(.notReplicated(tally.text))
+            return finish(.failure(.replicas(tally.text)))
         }
         if tally.endsEpoch { suspend(epoch) }
         guard host.environment.now < deadline() else {
@@ -254,7 +261,7 @@ final class Coordination<C: Change>: Sendable {
     private func giveUp(_ what: String) {
         let failure = progress.withLock { $0.lastFailure }
         let cause = failure.isEmpty ? "" : " (\(failure))"
-        finish(.unavailable("volume \(ref.volume) \(what)\(cause): try again"))
+        finish(.failure(.busy("volume \(ref.volume) \(what)\(cause): try again")))
     }
 
     private func leaveTurn() {
@@ -271,9 +278,14 @@ final class Coordination<C: Change>: Sendable {
         host.coordinated.leave(ref, host.environment)
     }
 
-    private func finish(_ outcome: Outcome) {
+    /// Suspends the epoch if only some members may have the change, then unblocks the key.
+    private func release() {
         if let epoch = progress.withLock({ $0.partialEpoch }) { suspend(epoch) }
         leaveTurn()
+    }
+
+    private func finish(_ outcome: Outcome) {
+        release()
         completion(outcome)
     }
 }
@@ -288,35 +300,39 @@ private struct Tally {
     var refuser: String?
     /// The members that refused it or did not answer.
     var failedPeers: [String] = []
-    var localError: NeedleError?
+    var localError: ChangeError?
     /// The version that the next try has to exceed.
     var newest: UInt64?
     var text = ""
 
     /// `local` is `nil` for a probe.
-    init<Receipt>(_ local: ReceivedChange<Receipt>?, _ replies: [(peer: String, reply: PeerReply)])
-    {
+    init<Receipt>(
+        _ local: ChangeOutcome<Receipt>?, _ replies: [(peer: String, reply: ChangeOutcome<Void>)]
+    ) {
         switch local {
         case nil: break
-        case .applied: mayHaveEffect = true
-        case .outrun(let version): newest = version
-        case .wrongEpoch: endsEpoch = true
-        case .failed(let error): (localError, mayHaveEffect) = (error, !error.isRefusal)
+        case .success: mayHaveEffect = true
+        case .failure(.outrun(let version)): newest = version
+        case .failure(.wrongEpoch): endsEpoch = true
+        case .failure(.local(let error)) where error.isRefusal: localError = .local(error)
+        case .failure(let error): (localError, mayHaveEffect) = (error, true)
         }
         var lines: [String] = []
         for (peer, reply) in replies {
             switch reply {
-            case .applied: mayHaveEffect = true
-            // A request that was sent twice gets this reply too, after it has taken effect.
-            case .outrun(let version): (newest, mayHaveEffect) = (max(newest ?? 0, version), true)
-            case .wrongEpoch:
+            case .success: mayHaveEffect = true
+            // A request that was sent twice can get either of these replies after it took effect.
+            case .failure(.overloaded): mayHaveEffect = true
+            case .failure(.outrun(let version)):
+                (newest, mayHaveEffect) = (max(newest ?? 0, version), true)
+            case .failure(.wrongEpoch):
                 endsEpoch = true
                 lines.append("\(peer): its replica is not active")
-            case .refused(let reason):
+            case .failure(.refused(let reason)):
                 refuser = peer
                 failedPeers.append(peer)
                 lines.append("\(peer): \(reason)")
-            case .failed(let reason):
+            case .failure(let reason):
                 (mayHaveEffect, endsEpoch) = (true, true)
                 failedPeers.append(peer)
                 lines.append("\(peer): \(reason)")

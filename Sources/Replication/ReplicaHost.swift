@@ -149,16 +149,21 @@ package final class ReplicaHost: Sendable {
 
     /// Makes a client's change on every member.
     ///
-    /// `completion` is called once, on any thread.
+    /// Exactly one of the closures is called, once, on any thread. After `inCompatibilityMode` the caller
+    /// replicates the change itself and then ends the admission.
     package func submit<C: Change>(
         _ change: C, to volume: Volume,
-        _ completion: @escaping @Sendable (ChangeOutcome<C.Receipt>) -> Void
+        inCompatibilityMode: @escaping @Sendable (Admission) -> Void,
+        completion: @escaping @Sendable (ChangeOutcome<C.Receipt>) -> Void
     ) {
-        guard let replica = replica(volume) else { return completion(.elsewhere([])) }
-        Coordination(self, replica, change, completion).start()
+        guard let replica = replica(volume) else {
+            return completion(.failure(.notMember(volume.id, members: [])))
+        }
+        Coordination(self, replica, change, inCompatibilityMode: inCompatibilityMode, completion)
+            .start()
     }
 
-    /// Admits a change of a volume that has one replica; `nil` if it has to go through ``submit(_:to:_:)``.
+    /// Admits a change of a volume that has one replica; `nil` if it has to go through `submit`.
     package func admitAlone(_ volume: Volume) -> Admission? {
         guard let replica = replica(volume) else { return nil }
         let isAdmitted = replica.state.withLock { state in
@@ -204,9 +209,11 @@ package final class ReplicaHost: Sendable {
         apply:
             @escaping @Sendable (@escaping @Sendable (Result<Receipt, NeedleError>) -> Void) ->
             Void,
-        _ completion: @escaping @Sendable (ReceivedChange<Receipt>) -> Void
+        _ completion: @escaping @Sendable (ChangeOutcome<Receipt>) -> Void
     ) {
-        guard let replica = replica(volume) else { return completion(.wrongEpoch) }
+        guard let replica = replica(volume) else {
+            return completion(.failure(.wrongEpoch(volume.id)))
+        }
         awaitActivation(of: replica, in: stamp.epoch, until: nil) { [self] in
             self.apply(key, stamp, to: replica, apply, completion)
         }
@@ -235,7 +242,7 @@ package final class ReplicaHost: Sendable {
         _ apply:
             @escaping @Sendable (@escaping @Sendable (Result<Receipt, NeedleError>) -> Void) ->
             Void,
-        _ completion: @escaping @Sendable (ReceivedChange<Receipt>) -> Void
+        _ completion: @escaping @Sendable (ChangeOutcome<Receipt>) -> Void
     ) {
         let ref = KeyRef(volume: replica.volume.id, key: key)
         let isQueued = applying.enter(ref) { [self] in
@@ -246,23 +253,18 @@ package final class ReplicaHost: Sendable {
                 state.admitted += 1
                 return true
             }
-            let finish = { @Sendable (result: ReceivedChange<Receipt>) in
+            let finish = { @Sendable (result: ChangeOutcome<Receipt>) in
                 if isAdmitted { replica.leave() }
                 self.applying.leave(ref, self.environment)
                 completion(result)
             }
-            guard isAdmitted else { return finish(.wrongEpoch) }
+            guard isAdmitted else { return finish(.failure(.wrongEpoch(ref.volume))) }
             if let newest = versions.withLock({ $0.accept(stamp.version, of: ref) }) {
-                return finish(.outrun(newest))
+                return finish(.failure(.outrun(newest)))
             }
-            apply { result in
-                switch result {
-                case .success(let receipt): finish(.applied(receipt))
-                case .failure(let error): finish(.failed(error))
-                }
-            }
+            apply { finish($0.mapError(ChangeError.local)) }
         }
-        if !isQueued { completion(.failed(.overloaded(ref.volume))) }
+        if !isQueued { completion(.failure(.local(.overloaded(ref.volume)))) }
     }
 
     // MARK: Reads

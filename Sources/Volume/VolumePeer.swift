@@ -26,7 +26,7 @@ public struct VolumePeer: VolumeServerPeer {
     public func deleteVolume(_ id: VolumeID) async throws(PeerError) {
         // before it is gone: what waits for it is passed on at once
         let isMoving = service.store.volume(id)?.hold == .sealed
-        service.copies.holders.forget(id, hasLeft: isMoving)
+        service.locationCache.forget(id, hasLeft: isMoving)
         try await run(for: id) { store in try store.delete(id) }
     }
 

@@ -43,10 +43,10 @@ struct VolumeRoutes: RequestHandler {
         guard service.authorize(.write, request, exchange) else { return }
         switch target {
         case .file(let id, _, _) where request.hasHeader(MemberMessage.epochHeader):
-            service.receiveFromMember(request, exchange, id)
+            service.writeHandler.receiveFromMember(request, exchange, id)
         case .file(let id, _, isCommaForm: true):
-            if !service.uploadDirectly(request, exchange, id) {
-                service.upload(request, exchange, id)
+            if !service.writeHandler.uploadDirectly(request, exchange, id) {
+                service.writeHandler.upload(request, exchange, id)
             }
         case .bad(let error): service.respond(exchange, to: request, 400, error: error.description)
         case .file:
@@ -64,8 +64,8 @@ struct VolumeRoutes: RequestHandler {
         guard service.authorize(.write, request, exchange) else { return }
         switch target {
         case .file(let id, _, _) where request.hasHeader(MemberMessage.epochHeader):
-            service.receiveFromMember(request, exchange, id)
-        case .file(let id, _, _): service.delete(request, exchange, id)
+            service.writeHandler.receiveFromMember(request, exchange, id)
+        case .file(let id, _, _): service.writeHandler.delete(request, exchange, id)
         case .bad(let error): service.respond(exchange, to: request, 400, error: error.description)
         case .other: service.respond(exchange, to: request, 400, error: request.pathError)
         }

@@ -27,8 +27,13 @@ public final class VolumeService: Sendable {
     let loops: Loops
     /// The master, when there is one.
     let master: (any MasterPeer)?
-    /// What keeps copies on other servers equal.
-    let copies: Copies
+    let locationCache: LocationCache
+    let peers: PeerClient
+    let compatibility: CompatibilityReplicator
+    let writePath: WritePath
+    let writeHandler: WriteHandler
+    let instruments = Instruments()
+    private let address: OwnAddress
     /// The gate in front of every volume: changes, directives and reads between replicas pass through it.
     let replicas: ReplicaHost
     private let replicaEnvironment: ServerEnvironment
@@ -42,27 +47,21 @@ public final class VolumeService: Sendable {
     let counters = Counters()
     /// The value of the `Server` header.
     let serverHeader: String
-    /// The header lines that all direct answers to uploads begin with.
-    let directLines: [UInt8]
     /// What reads need.
     let reads: ReadContext
     let state = Mutex(RunState())
 
     /// What changes while the service runs.
     struct RunState {
-        var address = ""
         var server: HTTPServer?
         var publicServer: HTTPServer?
         var reporter: Reporter?
-        var replayer: HintReplayer?
         var scrub: BackgroundScrub?
         var isStopping = false
         /// Volumes are being checked for damage.
         var isScrubbing = false
         /// Health checks fail: no more clients are to be sent here.
         var isDraining = false
-        /// The newest terms in which leaders moved volumes.
-        var holdTerms: [VolumeID: (term: UInt64, since: ContinuousClock.Instant)] = [:]
         /// When volumes were deleted because their TTL had run out, unix seconds.
         var expired: [VolumeID: UInt64] = [:]
         var volumeSizeLimit: UInt64 = 0
@@ -88,15 +87,14 @@ public final class VolumeService: Sendable {
                 settings.stallTimeout = configuration.stallTimeout
                 return try VolumeStore(settings, logger: logger)
             }
-            let copies: Copies
+            let hintLog: HintLog
             let serverState: ServerState
             do {
                 serverState = try await adminPool.run { try ServerState(configuration.store) }
-                copies = try await adminPool.run {
-                    try Copies(
-                        directories: store.writableDirectories,
-                        disk: configuration.store.disk, loops: loops, pool: adminPool,
-                        master: master, logger: logger)
+                hintLog = try await adminPool.run {
+                    try HintLog.open(
+                        inFirstOf: store.writableDirectories, disk: configuration.store.disk,
+                        pool: adminPool, logger: logger)
                 }
             } catch {
                 try? await adminPool.run { store.close() }
@@ -106,7 +104,7 @@ public final class VolumeService: Sendable {
                 all: DirectoryQueues.all(of: store, configuration), shared: adminPool, store: store)
             let service = VolumeService(
                 configuration, store: store, directories: directories,
-                loops: loops, master: master, copies: copies, serverState: serverState,
+                loops: loops, master: master, hintLog: hintLog, serverState: serverState,
                 events: events, logger: logger)
             do {
                 try await service.bind()
@@ -118,7 +116,7 @@ public final class VolumeService: Sendable {
             service.replicaEnvironment.observe { service.reportSoon() }
             store.maintenance.giveWay { [counters = service.counters] in counters.requests }
             service.beginReports()
-            service.beginReplay()
+            service.compatibility.replayer.start()
             service.beginScrub()
             return service
         } catch {
@@ -133,7 +131,7 @@ public final class VolumeService: Sendable {
     private init(
         _ configuration: VolumeConfiguration, store: VolumeStore, directories: Directories,
         loops: Loops, master: (any MasterPeer)?,
-        copies: Copies, serverState: ServerState, events: EventLog,
+        hintLog: HintLog, serverState: ServerState, events: EventLog,
         logger: Logger
     ) {
         self.configuration = configuration
@@ -141,33 +139,46 @@ public final class VolumeService: Sendable {
         self.directories = directories
         self.loops = loops
         self.master = master
-        self.copies = copies
-        copies.instruments.isEnabled.store(configuration.isMeasured, ordering: .relaxed)
+        let address = OwnAddress()
+        self.address = address
+        locationCache = LocationCache(master: master, ownAddress: { address.url })
+        peers = PeerClient(loops: loops, access: configuration.access, directories: directories)
+        instruments.isEnabled.store(configuration.isMeasured, ordering: .relaxed)
         self.serverState = serverState
         self.logger = logger
         self.events = events
         serverHeader = "SeaweedFS Volume \(configuration.version)"
-        directLines = Array(
-            """
-            Content-Type: application/json\r\nServer: \(serverHeader)\r\n\
-            X-Content-Type-Options: nosniff\r\n
-            """.utf8)
         replicaEnvironment = ServerEnvironment(
-            store: store, copies: copies, directories: directories, loops: loops,
-            access: configuration.access)
+            store: store, hintLog: hintLog, locationCache: locationCache, directories: directories,
+            loops: loops, peers: peers)
         replicas = ReplicaHost(
             replicaEnvironment, masters: master == nil ? .withoutCatalog : .unknown)
         let elsewhere = ElsewhereReader(
-            copies: copies, access: configuration.access)
+            client: peers.http, locationCache: locationCache, instruments: instruments,
+            access: configuration.access)
         reads = ReadContext(
             store: store, replicas: replicas, directories: directories,
             readMode: ReadMode(rawValue: configuration.readMode.rawValue) ?? .local,
-            serverHeader: serverHeader, holders: master == nil ? nil : copies.holders,
+            serverHeader: serverHeader, holders: master == nil ? nil : locationCache,
             logger: logger,
             chunks: LocalChunkFetcher(
                 store: store, replicas: replicas, directories: directories,
                 remote: master == nil ? nil : elsewhere),
             forwarder: elsewhere, imageWorkers: configuration.imageWorkers)
+        compatibility = CompatibilityReplicator(
+            hintLog: hintLog, directories: directories, replicas: replicas,
+            locationCache: locationCache, peers: peers, address: address, instruments: instruments,
+            replaySeconds: configuration.mendSeconds, logger: logger)
+        let forwarder = ChangeForwarder(
+            store: store, locationCache: locationCache, peers: peers, address: address,
+            hasMaster: master != nil)
+        writePath = WritePath(
+            store: store, directories: directories, replicas: replicas,
+            compatibility: compatibility, forwarder: forwarder, peers: peers,
+            instruments: instruments)
+        writeHandler = WriteHandler(
+            path: writePath, configuration: configuration, counters: counters, images: reads.images,
+            serverHeader: serverHeader)
     }
 
     private func bind() async throws {
@@ -176,11 +187,8 @@ public final class VolumeService: Sendable {
             limits: configuration.limits, logger: logger, namesAnswers: true,
             isMeasured: configuration.isMeasured, tls: .volumeHTTP,
             handler: VolumeRoutes(service: self))
-        state.withLock {
-            $0.server = server
-            $0.address = configuration.address(port: server.port)
-        }
-        copies.setAddress(url)
+        state.withLock { $0.server = server }
+        address.url = configuration.address(port: server.port)
         guard let publicPort = configuration.publicPort, publicPort != server.port else { return }
         do {
             let server = try await HTTPServer.start(
@@ -209,15 +217,14 @@ public final class VolumeService: Sendable {
         replicaEnvironment.observe(nil)
         replicas.stopWaiting()
         parts.reporter?.stop()
-        parts.replayer?.cancel()
+        compatibility.replayer.cancel()
         await master?.disconnected(store.serverID)
         await parts.publicServer?.shutdown(grace: grace)
         await parts.server?.shutdown(grace: grace)
-        copies.client.shutdown()
+        peers.http.shutdown()
         await replicaEnvironment.channels.close()
         let (store, all) = (store, directories.all)
-        await unlessStalled(all) { [replayer = parts.replayer] in await replayer?.finish() }
-        state.withLock { $0.replayer = nil }
+        await unlessStalled(all) { [compatibility] in await compatibility.replayer.finish() }
         await unlessStalled(all) { [scrub = parts.scrub] in
             await scrub?.stop()
             await scrub?.pool.end()
@@ -236,7 +243,7 @@ public final class VolumeService: Sendable {
     public var port: Int { state.withLock { $0.server?.port } ?? configuration.port }
 
     /// `host:port` as peers reach this server.
-    public var url: String { state.withLock { $0.address } }
+    public var url: String { address.url }
 
     /// `host:port` as clients reach this server.
     public var publicURL: String {
@@ -252,6 +259,12 @@ public final class VolumeService: Sendable {
     /// Serves volumes that were put into its directories while it ran; one line for each.
     public func loadNewVolumes() async throws -> [String] {
         try await directories.shared.run { [store] in try store.mountNew() }
+    }
+
+    /// Pauses, seals or resumes a volume that is being moved; see ``WritePause``.
+    func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64) async throws(PeerError) {
+        let server = state.withLock { $0.server }
+        try await compatibility.pause.hold(id, step, term: term, server: server)
     }
 
     /// Whether health checks are answered with success.

@@ -170,8 +170,12 @@ extension World {
         return status
     }
 
-    func planted(_ reply: PeerReply) -> PeerReply {
-        if plant == .allAnswers, case .failed = reply { .applied } else { reply }
+    func planted(_ reply: ChangeOutcome<Void>) -> ChangeOutcome<Void> {
+        if plant == .allAnswers, case .failure(.indeterminate) = reply {
+            .success(())
+        } else {
+            reply
+        }
     }
 
     func planted(_ stamp: ChangeStamp, of operation: Operation, at server: Server) -> ChangeStamp {

@@ -35,39 +35,46 @@ struct ClientChange: Change {
     }
 
     func send(
-        to peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+        to peer: String, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
         wasSent.value = true
         request(peer, stamp, isProbe: false, completion)
     }
 
     func probe(
-        _ peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+        _ peer: String, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
-        guard server.world.plant != .probe else { return completion(.applied) }
+        guard server.world.plant != .probe else { return completion(.success(())) }
         request(peer, stamp, isProbe: true, completion)
     }
 
     private func request(
         _ peer: String, _ stamp: ChangeStamp, isProbe: Bool,
-        _ completion: @escaping @Sendable (PeerReply) -> Void
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
         let (world, isAnswered) = (server.world, Box(false))
-        let answer: Answer<PeerReply> = { [server] result in
+        let answer: Answer<ChangeOutcome<Void>> = { [server] result in
             guard !isAnswered.value else { return }
             isAnswered.value = true
-            let reply = world.planted((try? result.get()) ?? .failed("no answer"))
+            let reply = world.planted((try? result.get()) ?? .failure(.indeterminate("no answer")))
             server.after(.zero) { completion(reply) }
         }
-        guard server.isAlive else { return answer(.success(.failed("killed"))) }
-        let timer = Box(world.timeline.after(3 * second) { answer(.success(.failed("timeout"))) })
+        guard server.isAlive else { return answer(.success(.failure(.indeterminate("killed")))) }
+        let timer = Box(
+            world.timeline.after(3 * second) {
+                answer(.success(.failure(.indeterminate("timeout"))))
+            })
         world.request(
             from: server.machine.number, to: world.machine(at: peer),
-            { [operation, sender = server.machine] (member, reply: @escaping Answer<PeerReply>) in
+            {
+                [operation, sender = server.machine]
+                (member, reply: @escaping Answer<ChangeOutcome<Void>>) in
                 guard sender.hasWrongKey == member.machine.hasWrongKey else {
                     let history = world.oracle.volumes[operation.volume]
                     if history?.refusedSince == nil { history?.refusedSince = world.now }
-                    return reply(.success(.refused("wrong jwt")))
+                    return reply(.success(.failure(.refused("wrong jwt"))))
                 }
                 member.receive(
                     operation, world.planted(stamp, of: operation, at: member), isProbe: isProbe,
@@ -118,22 +125,25 @@ extension Server {
 
     func receive(
         _ operation: Operation, _ stamp: ChangeStamp, isProbe: Bool,
-        _ reply: @escaping Answer<PeerReply>
+        _ reply: @escaping Answer<ChangeOutcome<Void>>
     ) {
-        guard let volume = volumes[operation.volume] else { return reply(.success(.wrongEpoch)) }
+        guard let volume = volumes[operation.volume] else {
+            return reply(.success(.failure(.wrongEpoch(operation.volume))))
+        }
         if world.plant == .stopAtFence, !isProbe, status(volume.id)?.phase == .fenced {
-            return apply(operation, to: volume) { _ in reply(.success(.applied)) }
+            return apply(operation, to: volume) { _ in reply(.success(.success(()))) }
         }
         host.receive(NeedleKey(operation.key + 1), stamp, in: volume) { done in
             guard isProbe else { return self.apply(operation, to: volume, done) }
             done(volume.refusal().map { .failure($0) } ?? .success(()))
-        } _: { (result: ReceivedChange<Void>) in
+        } _: { (result: ChangeOutcome<Void>) in
             switch result {
-            case .applied: reply(.success(.applied))
-            case .outrun(let version): reply(.success(.outrun(version)))
-            case .wrongEpoch, .failed(.closed), .failed(.moving): reply(.success(.wrongEpoch))
-            case .failed(let error):
-                reply(.success(error.isRefusal ? .refused("\(error)") : .failed("\(error)")))
+            case .failure(.local(.closed)), .failure(.local(.moving)):
+                reply(.success(.failure(.wrongEpoch(volume.id))))
+            case .failure(.local(let error)):
+                let text = "\(error)"
+                reply(.success(.failure(error.isRefusal ? .refused(text) : .indeterminate(text))))
+            default: reply(.success(result))
             }
         }
     }
@@ -216,12 +226,13 @@ extension World {
             givesUp: completion == nil && operation.number.isMultiple(of: 8))
         let (peer, epoch) = (server.longDeadPeer(of: volume), server.status(id)?.epoch)
         tell("\(server.name) coordinates \(operation.text)")
-        server.host.submit(change, to: volume) { [self] outcome in
+        server.host.submit(change, to: volume) { [self] admission in
+            if server.isAlive { fanOut(change, admission) }
+        } completion: { [self] outcome in
             guard server.isAlive else { return }
             tell("\(server.name): \(operation.text) ends: \(outcome)".prefix(200).description)
-            if case .compatibility(let admission) = outcome { return fanOut(change, admission) }
             oracle.end(operation)
-            guard case .acknowledged = outcome else {
+            guard case .success = outcome else {
                 coverage.count("failed changes")
                 if let peer, peer.server == nil, peer.endedAt < operation.began,
                     server.status(id)?.epoch == epoch

@@ -67,12 +67,14 @@ struct HostChangeTests {
         }
     }
 
-    @Test("a change that failed here ends the epoch if a member may have got it twice")
-    func sentTwice() async throws {
+    @Test(
+        "a change that failed here ends the epoch if a member may have got it twice",
+        arguments: [ChangeError.outrun(1), .overloaded])
+    func sentTwice(reply: ChangeError) async throws {
         try await HostNetwork.run(2) { network in
             try await network.activate(1)
             network[0].isFull.withLock { $0 = true }
-            network[1].interception.withLock { $0 = .outrun(1) }
+            network[1].interception.withLock { $0 = reply }
             let result = network.put("a", through: 0)
             network.advance()
             #expect(result.kind == "failed" && network[0].status.phase == .suspended)
@@ -83,7 +85,7 @@ struct HostChangeTests {
     func repeated() async throws {
         try await HostNetwork.run(3) { network in
             try await network.activate(1)
-            network[2].interception.withLock { $0 = .failed("down") }
+            network[2].interception.withLock { $0 = .indeterminate("down") }
             let result = network.put("a", through: 0, ifAbsent: true)
             network.advance()
             #expect(result.kind.isEmpty && network[0].status.phase == .suspended)

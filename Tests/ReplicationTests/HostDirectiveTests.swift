@@ -42,7 +42,7 @@ struct HostDirectiveTests {
     func suspended() async throws {
         try await HostNetwork.run(2) { network in
             try await network.activate(1)
-            network[1].interception.withLock { $0 = .failed("down") }
+            network[1].interception.withLock { $0 = .indeterminate("down") }
             network.put("a", through: 0)
             network.advance()
             #expect(await refusal { try await network[0].activate(1, peers: [1]) } == .stale)
@@ -74,7 +74,7 @@ struct HostDirectiveTests {
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask {
                     try await node.perform(1, Self.fence)
-                    fence.outcomes.withLock { $0.append(.acknowledged(())) }
+                    fence.outcomes.withLock { $0.append(.success(())) }
                 }
                 while node.status.phase != .fenced { await Task.yield() }
                 try await Task.sleep(for: .milliseconds(50))

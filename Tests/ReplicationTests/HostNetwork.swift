@@ -93,8 +93,10 @@ final class HostNetwork: Sendable {
         let change = HostChange(
             network: self, node: node, key: key, text: text, isConditional: ifAbsent,
             end: timeout.map { now + $0 })
-        node.host.submit(change, to: node.volume) { outcome in
-            if case .compatibility(let admission) = outcome { admission.end() }
+        node.host.submit(change, to: node.volume) { admission in
+            admission.end()
+            result.outcomes.withLock { $0.append(nil) }
+        } completion: { outcome in
             result.outcomes.withLock { $0.append(outcome) }
         }
         return result
@@ -105,20 +107,22 @@ final class HostNetwork: Sendable {
 }
 
 final class HostResult: Sendable {
-    let outcomes = Mutex<[ChangeOutcome<Void>]>([])
+    /// `nil` stands for a change that was handed back in compatibility mode.
+    let outcomes = Mutex<[ChangeOutcome<Void>?]>([])
 
     /// The kinds of its outcomes: empty while it is under way.
     var kind: String {
         outcomes.withLock { outcomes in
             outcomes.map { outcome -> String in
                 switch outcome {
-                case .acknowledged: "acknowledged"
-                case .failed(.conditionFailed): "conditionFailed"
-                case .failed: "failed"
-                case .notReplicated: "notReplicated"
-                case .unavailable: "unavailable"
-                case .elsewhere(let members): "elsewhere\(members)"
-                case .compatibility: "compatibility"
+                case .success: "acknowledged"
+                case .failure(.local(.conditionFailed)): "conditionFailed"
+                case .failure(.local): "failed"
+                case .failure(.replicas): "notReplicated"
+                case .failure(.busy): "unavailable"
+                case .failure(.notMember(_, let members)): "elsewhere\(members)"
+                case .failure(let error): "\(error)"
+                case nil: "compatibility"
                 }
             }.joined(separator: " ")
         }
@@ -134,7 +138,7 @@ final class HostNode: Sendable {
     let diskDelay = Mutex(Duration.zero)
     let isFull = Mutex(false)
     /// What senders hear instead of reaching it.
-    let interception = Mutex<PeerReply?>(nil)
+    let interception = Mutex<ChangeError?>(nil)
 
     init(_ environment: HostEnvironment, rememberedVersions: Int) throws {
         self.environment = environment
@@ -188,32 +192,32 @@ private struct HostChange: Change {
     }
 
     func send(
-        to peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+        to peer: String, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
         let target = network[Int(peer) ?? 0]
         let copy = HostChange(
             network: network, node: target, key: key, text: text, isConditional: false)
         network.soon {
-            if let reply = target.interception.withLock({ $0 }) { return completion(reply) }
+            if let error = target.interception.withLock({ $0 }) {
+                return completion(.failure(error))
+            }
             target.host.receive(key, stamp, in: target.volume) {
                 copy.apply(isRepeated: false, $0)
-            } _: { (result: ReceivedChange<Void>) in
-                let reply: PeerReply =
-                    switch result {
-                    case .applied: .applied
-                    case .outrun(let version): .outrun(version)
-                    case .wrongEpoch: .wrongEpoch
-                    case .failed(let error): .failed("\(error)")
-                    }
+            } _: { (result: ChangeOutcome<Void>) in
+                let reply = result.mapError { error -> ChangeError in
+                    if case .local = error { .indeterminate("\(error)") } else { error }
+                }
                 network.soon { completion(reply) }
             }
         }
     }
 
     func probe(
-        _ peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+        _ peer: String, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
-        network.soon { completion(.applied) }
+        network.soon { completion(.success(())) }
     }
 }
 

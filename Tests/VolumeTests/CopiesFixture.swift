@@ -156,7 +156,7 @@ final class CopiesFixture {
     func settled(_ indexes: [Int]? = nil, seconds: Int = 20) async -> Bool {
         let indexes = indexes ?? Array(servers.indices)
         for _ in 0..<seconds * 50 {
-            if indexes.allSatisfy({ servers[$0].service.copies.hintLog.hints.isEmpty }) {
+            if indexes.allSatisfy({ servers[$0].service.compatibility.hintLog.hints.isEmpty }) {
                 return true
             }
             try? await Task.sleep(nanoseconds: 20_000_000)

@@ -15,18 +15,18 @@ struct CopiesHintTests {
             $0.mendSeconds = 3600
         } _: { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
-            let hintLog = cluster[0].service.copies.hintLog
+            let hintLog = cluster[0].service.compatibility.hintLog
             let count = HintReplayer.roundLimit + 9
             for key in 1...count {
                 hintLog.owe(FileID(volume: 3, key: NeedleKey(key), cookie: 1)) {}
             }
             #expect(hintLog.hintCount == count)
-            await cluster[0].service.state.withLock { $0.replayer }?.payLast(3)
+            await cluster[0].service.compatibility.replayer.payLast(3)
             #expect(hintLog.hintCount == 0)
             // nobody can be reached: it ends all the same
             await cluster.stop(1)
             hintLog.owe(FileID(volume: 3, key: 1, cookie: 1)) {}
-            await cluster[0].service.state.withLock { $0.replayer }?.payLast(3)
+            await cluster[0].service.compatibility.replayer.payLast(3)
             #expect(hintLog.hintCount == 1)
         }
     }
@@ -47,8 +47,8 @@ struct CopiesHintTests {
                 let answer = try await cluster[0].post("/\(id)?type=replicate&ttl=1h", [1])
                 #expect(answer.status == 201)
                 replicas.follow(.catalog(authority: 1))
-                cluster[0].service.copies.hintLog.owe(id) {}
-                await cluster[0].service.state.withLock { $0.replayer }?.payLast(3)
+                cluster[0].service.compatibility.hintLog.owe(id) {}
+                await cluster[0].service.compatibility.replayer.payLast(3)
             } while replicas.masters != .catalog(authority: 1)
             let times = try (0..<2).map {
                 try cluster[$0].service.store.volume(3)?.read(id.key, cookie: id.cookie)?

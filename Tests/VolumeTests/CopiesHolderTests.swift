@@ -33,7 +33,7 @@ struct CopiesHolderTests {
                     #expect(failed.status == 500)
                     #expect(failed.text.contains("failed to write to replicas for volume 3"))
                     #expect(failed.text.contains(address))
-                    #expect(cluster[0].service.copies.hintLog.hints.count == 1)
+                    #expect(cluster[0].service.compatibility.hintLog.hints.count == 1)
                 }
             }
         }
@@ -71,7 +71,7 @@ struct CopiesHolderTests {
                     "/3,01637037d6", [UInt8](repeating: 1, count: size))
                 #expect(failed.status == 500)
             }
-            #expect(cluster[0].service.copies.hintLog.hints.count == 1)
+            #expect(cluster[0].service.compatibility.hintLog.hints.count == 1)
         }
         await broken.close()
     }
@@ -143,16 +143,9 @@ struct CopiesHolderTests {
         defer { try? FileManager.default.removeItem(atPath: base) }
         let pool = WorkerPool(name: "test", count: 1)
         let logger = Logger.silent
-        func open() throws -> Copies {
-            try Copies(
-                directories: directories, disk: PosixDisk(),
-                loops: .shared, pool: pool, master: nil,
-                logger: logger)
-        }
         func run(_ body: (HintLog) async throws -> Void) async throws {
-            let copies = try open()
-            try await body(copies.hintLog)
-            copies.client.shutdown()
+            try await body(
+                HintLog.open(inFirstOf: directories, disk: PosixDisk(), pool: pool, logger: logger))
         }
         let ids = (1...3).map { FileID(volume: 3, key: NeedleKey($0), cookie: 9) }
         func owe(_ id: FileID, _ hintLog: HintLog) async {

@@ -73,7 +73,7 @@ struct CopiesWriteTests {
                 }
             }
             for server in cluster.servers {
-                #expect(server.service.copies.hintLog.hints.isEmpty)
+                #expect(server.service.compatibility.hintLog.hints.isEmpty)
             }
         }
     }
@@ -163,11 +163,11 @@ struct CopiesWriteTests {
             #expect(failed.text.contains("failed to write to replicas for volume 3"))
             // An overwrite counts too: the old bytes there must go.
             #expect(try await cluster[0].post("/3,01637037d6", [3]).status == 500)
-            #expect(cluster[0].service.copies.hintLog.hints.count == 2)
+            #expect(cluster[0].service.compatibility.hintLog.hints.count == 2)
             // What is owed outlives the process.
             await cluster.stop(0)
             try await cluster.restart(0)
-            #expect(cluster[0].service.copies.hintLog.hints.count == 2)
+            #expect(cluster[0].service.compatibility.hintLog.hints.count == 2)
             try await cluster.restart(1)
             #expect(await cluster.settled())
             for id in ["3,01637037d6", "3,02637037d6"] {
@@ -176,7 +176,7 @@ struct CopiesWriteTests {
             }
             await cluster.stop(0)
             try await cluster.restart(0)
-            #expect(cluster[0].service.copies.hintLog.hints.isEmpty)
+            #expect(cluster[0].service.compatibility.hintLog.hints.isEmpty)
         }
     }
 
@@ -199,7 +199,7 @@ struct CopiesWriteTests {
             #expect(try cluster.stored(1, "3,02637037d6") != nil)
             #expect(await cluster.settled())
             #expect(try cluster.stored(1, "3,02637037d6") == nil)
-            #expect(cluster[0].service.copies.hintLog.hints.isEmpty)
+            #expect(cluster[0].service.compatibility.hintLog.hints.isEmpty)
         }
     }
 
@@ -213,8 +213,8 @@ struct CopiesWriteTests {
             #expect(other.text.contains("mismatching cookie"))
             let delete = try await cluster[1].send("DELETE", "/3,01deadbeef")
             #expect(delete.status == 400)
-            #expect(cluster[0].service.copies.hintLog.hints.isEmpty)
-            #expect(cluster[1].service.copies.hintLog.hints.isEmpty)
+            #expect(cluster[0].service.compatibility.hintLog.hints.isEmpty)
+            #expect(cluster[1].service.compatibility.hintLog.hints.isEmpty)
             #expect(try cluster.stored(1, "3,01637037d6")?.data == [1])
         }
     }

@@ -44,7 +44,7 @@ struct ReplicaSafetyTests {
             #expect(try await cluster[0].post(Self.path, [1]).status == 201)
             #expect(try await replicate("PUT", to: cluster[1], version: version) == 201)
             if change == "hint" {
-                cluster[0].service.copies.hintLog.owe(try FileID(Self.id)) {}
+                cluster[0].service.compatibility.hintLog.owe(try FileID(Self.id)) {}
             } else {
                 #expect(try await cluster[0].send(change, Self.path, body: [1]).status < 300)
             }
@@ -104,13 +104,14 @@ struct ReplicaSafetyTests {
                 let service = cluster[0].service
                 #expect(try await replicate("PUT", to: cluster[0], version: 1) == 201)
                 cluster.master.set(3, [service.url, address])
-                _ = await service.copies.holders.find(3, copies: 2)
+                _ = await service.locationCache.find(3, copies: 2)
                 cluster.master.set(3, [service.url])
                 try await Task.sleep(for: LocationCache.doubtTime)
                 _ = try await cluster[0].send("DELETE", Self.path)
                 // on a slow machine the cached replicas expire first, and nothing is deleted
                 #expect(
-                    try service.copies.hintLog.hintCount == 1 || cluster.stored(0, Self.id) != nil)
+                    try service.compatibility.hintLog.hintCount == 1
+                        || cluster.stored(0, Self.id) != nil)
             }
         }
     }

@@ -1,3 +1,4 @@
+import Replication
 import Foundation
 import Model
 import Needles
@@ -86,7 +87,8 @@ import Wire
         try await run(timeout: .seconds(2)) { server, stalled in
             let store = server.service.store
             _ = await master.report { $0.directoryProblems[stalled] != nil }
-            let outcome = await server.service.submit(Mutation(.check, try FileID("4,01637037d6")))
+            let outcome = await server.service.writePath.submit(
+                Mutation(.check, try FileID("4,01637037d6")))
             guard case .failure(.busy(let reason)) = outcome else {
                 Issue.record("a manifest would lose its chunks after \(outcome)")
                 return

@@ -47,7 +47,7 @@ private final class ChunkInquiry {
             return
         }
         running += 1
-        reader.copies.holders.find(chunk.volume, copies: 1, on: loop) { [self] result in
+        reader.locationCache.find(chunk.volume, copies: 1, on: loop) { [self] result in
             switch result {
             case .success(let holders):
                 let missing = ChunkError(status: 404, fileID: chunk)
@@ -66,7 +66,7 @@ private final class ChunkInquiry {
         let chunk = error.fileID
         guard let holder = holders.first else {
             guard let all, error.status != 404 else { return end(error) }
-            return reader.copies.holders.find(chunk.volume, besides: all, on: loop) { [self] in
+            return reader.locationCache.find(chunk.volume, besides: all, on: loop) { [self] in
                 ask($0[...], of: nil, else: error)
             }
         }
@@ -81,7 +81,7 @@ private final class ChunkInquiry {
                 "HEAD", "/\(chunk)?proxied=true", to: holder, headers: headers))
         request.isHead = true
         request.timeout = CopyMessage.timeout
-        reader.copies.client.send(request, on: loop) { [self] result in
+        reader.client.send(request, on: loop) { [self] result in
             let rest = holders.dropFirst()
             switch result {
             case .success(let answer) where answer.status == 404: ask(rest, of: all, else: error)

@@ -1,3 +1,4 @@
+import Replication
 import Bytes
 import Model
 import Needles
@@ -25,13 +26,13 @@ protocol ChunkResolver: Sendable {
 
 /// Deletes chunks here and on other servers.
 struct ChunksAnywhere: ChunkResolver {
-    let service: VolumeService
+    let path: WritePath
 
     func delete(_ chunk: FileID) async throws(ChunkDeletionError) {
-        switch await service.submit(Mutation(.delete, chunk)) {
+        switch await path.submit(Mutation(.delete, chunk)) {
         case .success: return
         case .failure(.local(.noVolume)):
-            let place = service.master == nil ? "not on this server" : "on no server"
+            let place = path.forwarder.hasMaster ? "on no server" : "not on this server"
             throw .chunk("chunk \(chunk): volume \(chunk.volume) is \(place)")
         case .failure(let error): throw .chunk("chunk \(chunk): \(error)")
         }

@@ -1,4 +1,3 @@
-import Log
 import Model
 
 /// What changed in volumes that other servers copy from here.
@@ -85,35 +84,5 @@ struct CopiedVolumes {
             copies[volume, default: [:]][address] = copy
         }
         return finding
-    }
-}
-
-extension Copies {
-    /// A server asks for data of a volume; one that does not say who it is gets no more than that.
-    func beginCopy(_ volume: VolumeID, to address: String) {
-        guard !address.isEmpty else { return }
-        hintLog.withCopied { $0.begin(volume, to: address) }
-    }
-
-    /// It has the data, or gave up.
-    func endCopy(_ volume: VolumeID, to address: String) {
-        hintLog.withCopied { $0.end(volume, to: address, now: .now) }
-    }
-
-    /// Asks who holds a volume that is being copied, and owes new holders what they may lack.
-    func meetHolders(of volume: VolumeID, _ logger: Logger) async {
-        guard hintLog.withCopied({ $0.volumes.contains(volume) }) else { return }
-        holders.doubt(volume)
-        guard case .success(let found) = await holders.find(volume, copies: 1) else { return }
-        let finding = hintLog.withCopied { $0.meet(found, of: volume, now: .now) }
-        for id in finding.files { hintLog.owe(id) {} }
-        for address in finding.incomplete {
-            logger.error(
-                """
-                volume \(volume): more than \(CopiedVolumes.fileLimit) files changed while \
-                \(address) copied it, so the copy may be incomplete: delete it there, mark the \
-                volume read only and copy it again
-                """)
-        }
     }
 }

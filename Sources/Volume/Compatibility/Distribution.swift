@@ -42,7 +42,7 @@ final class Distribution<Local: Sendable> {
     /// Holders that lead a change of the same file which goes first.
     private var preceding = 0
     private let id: FileID
-    private let copies: Copies
+    private let replicator: CompatibilityReplicator
     private let turn: Turn
     private let completion: (Outcome) -> Void
 
@@ -51,12 +51,12 @@ final class Distribution<Local: Sendable> {
 
     /// A change of a file on `holders` others; `completion` is called on the loop.
     init(
-        _ id: FileID, _ copies: Copies, holders: Int, _ turn: Turn,
+        _ id: FileID, _ replicator: CompatibilityReplicator, holders: Int, _ turn: Turn,
         completion: @escaping (Outcome) -> Void
     ) {
         remaining = holders + 1
         self.id = id
-        self.copies = copies
+        self.replicator = replicator
         self.turn = turn
         self.completion = completion
     }
@@ -85,7 +85,7 @@ final class Distribution<Local: Sendable> {
         problem problemOf: @escaping (ClientAnswer) -> String?
     ) {
         let message = request()
-        copies.client.send(message, on: loop) { [self] result in
+        replicator.peers.http.send(message, on: loop) { [self] result in
             observer?(result, message.address)
             switch result {
             case .success(let answer):
@@ -93,9 +93,9 @@ final class Distribution<Local: Sendable> {
                     if LegacyError.isConcurrentChange(problem) {
                         if let newest = ChangeVersions.newest(in: answer) {
                             // it has a newer change: this one is told anew, as the newest
-                            copies.hintLog.learn(id, newest)
+                            replicator.hintLog.learn(id, newest)
                             preceding += 1
-                        } else if message.address < copies.ownAddress {
+                        } else if message.address < replicator.address.url {
                             preceding += 1
                         } else if preceding == 0, ContinuousClock.now < turn.until {
                             let next = min(pause * 2, Turn.longestPause / 2)

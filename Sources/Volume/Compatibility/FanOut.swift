@@ -12,23 +12,21 @@ import Sockets
 struct FanOut: Sendable {
     private typealias Outcome = Distribution<Mutation.Receipt>.Outcome
 
+    let replicator: CompatibilityReplicator
     let change: ReplicatedWrite
     /// Ended once, when the change is over and its hint is durable.
     let admission: Admission
+    let completion: @Sendable (Mutation.Outcome) -> Void
 
-    private var copies: Copies { change.service.copies }
+    private var hintLog: HintLog { replicator.hintLog }
+    private var locationCache: LocationCache { replicator.locationCache }
     private var id: FileID { change.mutation.id }
 
-    func start() {
-        let count = change.volume.replication.copies
-        guard count > 1 else {
-            return change.service.applyAlone(change.mutation, to: change.volume, admission) {
-                change.finish($0)
-            }
-        }
-        copies.holders.find(id.volume, copies: count, on: change.loop) { result in
+    func start(replicaCount count: Int) {
+        locationCache.find(id.volume, copies: count, on: change.loop) { result in
             switch (result, change.mutation.kind) {
-            case (.success, _) where copies.holders.isLeftOut(id.volume): leaveToOthers()
+            case (.success, _) where locationCache.isLeftOut(id.volume):
+                finish(.failure(.notMember(id.volume, members: [])))
             case (.success, .check):
                 change.apply(isRepeated: false) { finish($0.mapError(ChangeError.local)) }
             case (.success(let replicas), _): lock(replicas, Turn())
@@ -41,17 +39,8 @@ struct FanOut: Sendable {
         }
     }
 
-    /// The master names other replicas and not this one.
-    private func leaveToOthers() {
-        guard change.mutation.hops == 0 else {
-            return finish(.failure(.notMember(id.volume, members: [])))
-        }
-        admission.end()
-        change.forward(to: [])
-    }
-
     private func lock(_ replicas: [String], _ turn: Turn) {
-        let begin = copies.hintLog.begin(id) { slot in
+        let begin = hintLog.begin(id) { slot in
             change.loop.execute { send(to: replicas, slot, turn) }
         }
         switch begin {
@@ -64,22 +53,22 @@ struct FanOut: Sendable {
     private func send(to known: [String], _ slot: Int, _ turn: Turn) {
         // It may have waited for an earlier change of the file. What an earlier try began has a hint.
         if change.isAbandoned {
-            copies.hintLog.end(id, slot)
+            hintLog.end(id, slot)
             return finish(.failure(ChangeClient.refusal))
         }
-        let replicas = copies.holders.newest(id.volume, since: known)
+        let replicas = locationCache.newest(id.volume, since: known)
         let (mutation, loop) = (change.mutation, change.loop)
-        let pool = change.service.directories[change.volume].disk
+        let pool = replicator.directories[change.volume].disk
         let distribution = Distribution<Mutation.Receipt>(
-            id, copies, holders: replicas.count, turn
+            id, replicator, holders: replicas.count, turn
         ) { outcome in
             guard turn.mustRepeat(outcome) else { return unlock(slot, outcome, replicas) }
-            copies.hintLog.giveWay(id, slot, turn, on: loop) { lock(replicas, turn.next) }
+            hintLog.giveWay(id, slot, turn, on: loop) { lock(replicas, turn.next) }
         }
         distribution.observer = { change.note($0, from: $1) }
         let message = ReplicaRequest(
-            id, file: CopyMessage(mutation), version: copies.hintLog.newVersion(id))
-        let token = change.service.changeToken(id)
+            id, file: CopyMessage(mutation), version: hintLog.newVersion(id))
+        let token = replicator.peers.writeToken(id)
         distribution.start(isConditional: mutation.conditions != nil) { finish in
             change.apply(isRepeated: false, loop.returning(finish))
         } others: {
@@ -94,14 +83,14 @@ struct FanOut: Sendable {
     }
 
     private func unlock(_ slot: Int, _ outcome: Outcome, _ replicas: [String]) {
-        if !outcome.failures.isEmpty { copies.holders.doubt(id.volume) }
+        if !outcome.failures.isEmpty { locationCache.doubt(id.volume) }
         let result = result(of: outcome)
         let end = { @Sendable in
-            copies.hintLog.end(id, slot)
+            hintLog.end(id, slot)
             finish(result)
         }
         needsHint(outcome, replicas) { needsHint in
-            if needsHint { copies.hintLog.owe(id, done: end) } else { end() }
+            if needsHint { hintLog.owe(id, done: end) } else { end() }
         }
     }
 
@@ -115,8 +104,8 @@ struct FanOut: Sendable {
         guard !outcome.needsHint, (try? outcome.local.get())?.deletedSize != nil,
             outcome.answers.contains(where: { $0.status == 404 })
         else { return then(outcome.needsHint) }
-        copies.holders.doubt(id.volume)
-        copies.holders.find(id.volume, copies: replicas.count + 1, on: change.loop) { found in
+        locationCache.doubt(id.volume)
+        locationCache.find(id.volume, copies: replicas.count + 1, on: change.loop) { found in
             then((try? found.get()).map { Set($0) } != Set(replicas))
         }
     }
@@ -139,6 +128,6 @@ struct FanOut: Sendable {
     /// Called on any thread.
     private func finish(_ outcome: Mutation.Outcome) {
         admission.end()
-        change.finish(outcome)
+        completion(outcome)
     }
 }

@@ -118,6 +118,26 @@ final class HintLog: Sendable {
         self.state = Mutex(state)
     }
 
+    /// Opens the log in the first of `directories` that can store it.
+    ///
+    /// Blocks.
+    static func open(
+        inFirstOf directories: [String], disk: any Disk, pool: WorkerPool, logger: Logger
+    ) throws -> HintLog {
+        var rest = directories[...]
+        while true {
+            let directory = rest.removeFirst()
+            do {
+                return try HintLog(
+                    in: directory, others: directories.filter { $0 != directory }, disk: disk,
+                    pool: pool, logger: logger)
+            } catch {
+                guard !rest.isEmpty else { throw error }
+                logger.error("cannot store hints in \(directory): \(error)")
+            }
+        }
+    }
+
     // MARK: Changes under way
 
     /// What came of asking to begin.

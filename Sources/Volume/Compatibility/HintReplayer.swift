@@ -32,7 +32,12 @@ final class HintReplayer: Sendable {
         var quietUntil: ContinuousClock.Instant
     }
 
-    private let service: VolumeService
+    let hintLog: HintLog
+    private let directories: Directories
+    private let replicas: ReplicaHost
+    private let locationCache: LocationCache
+    private let peers: PeerClient
+    private let logger: Logger
     private let began = WallClock.seconds
     private let beganAt = ContinuousClock.now
     /// Since when volumes with hints have not been here.
@@ -42,8 +47,16 @@ final class HintReplayer: Sendable {
     private let task = Mutex<Task<Void, Never>?>(nil)
 
     /// A replayer that looks for hints every `seconds`.
-    init(_ service: VolumeService, every seconds: Double) {
-        self.service = service
+    init(
+        hintLog: HintLog, directories: Directories, replicas: ReplicaHost,
+        locationCache: LocationCache, peers: PeerClient, logger: Logger, every seconds: Double
+    ) {
+        self.hintLog = hintLog
+        self.directories = directories
+        self.replicas = replicas
+        self.locationCache = locationCache
+        self.peers = peers
+        self.logger = logger
         firstPause = seconds
     }
 
@@ -54,8 +67,8 @@ final class HintReplayer: Sendable {
             while !Task.isCancelled {
                 try? await Task.sleep(nanoseconds: pause)
                 guard !Task.isCancelled else { return }
-                for volume in service.copies.hintLog.withCopied({ $0.volumes }) {
-                    await service.copies.meetHolders(of: volume, service.logger)
+                for volume in hintLog.withCopied({ $0.volumes }) {
+                    await meetHolders(of: volume)
                 }
                 await payAll()
             }
@@ -81,9 +94,9 @@ final class HintReplayer: Sendable {
         let now = ContinuousClock.now
         let paused = pauses.withLock { $0 }
         let isSettled =
-            service.replicas.masters != .withoutCatalog
+            replicas.masters != .withoutCatalog
             || now - beganAt >= .seconds(HintReplayer.oldSeconds)
-        let due = service.copies.hintLog.hints.filter { hint, since in
+        let due = hintLog.hints.filter { hint, since in
             (isSettled || since + HintReplayer.oldSeconds > began)
                 && paused[hint.volume].map { $0.until <= now } ?? true
         }
@@ -93,19 +106,20 @@ final class HintReplayer: Sendable {
             guard !Task.isCancelled else { return }
             let problem = await pay(hints.map { ($0.key, $0.value) }, of: volume)
             settle(volume, problem)
-            let paid = service.copies.hintLog.hints
+            let paid = hintLog.hints
             let count = hints.count { paid[$0.key] == nil }
             guard count > 0 else { continue }
-            service.logger.info("volume \(volume): replicas of \(count) files are in sync again")
+            logger.info("volume \(volume): replicas of \(count) files are in sync again")
         }
     }
 
     /// Tries to pay what is owed for a volume that is about to be deleted here: afterwards nobody could.
     func payLast(_ volume: VolumeID) async {
-        await service.copies.meetHolders(of: volume, service.logger)
+        guard task.withLock({ $0 != nil }) else { return }
+        await meetHolders(of: volume)
         var before = Int.max
         while true {
-            let hints = service.copies.hintLog.hints.filter { $0.key.volume == volume }
+            let hints = hintLog.hints.filter { $0.key.volume == volume }
             // a file that is being changed right now is not paid: no use in waiting for it for ever
             guard !hints.isEmpty, hints.count < before else { return }
             before = hints.count
@@ -135,7 +149,7 @@ final class HintReplayer: Sendable {
             return (next, quiet != nil)
         }
         guard !problem.isExpected, !isQuiet else { return }
-        service.logger.warning(
+        logger.warning(
             """
             volume \(volume): hint replay failed, retrying within \(seconds) s: \(problem.text)
             """)
@@ -155,16 +169,15 @@ final class HintReplayer: Sendable {
 
     /// Pays hints of one volume; what went wrong, or `nil`.
     private func pay(_ hints: [(Hint, UInt64)], of volume: VolumeID) async -> Problem? {
-        let hintLog = service.copies.hintLog
-        guard let local = service.store.volume(volume) else {
+        guard let local = directories.store.volume(volume) else {
             let since = absentSince.withLock {
                 $0[volume] = $0[volume] ?? .now
                 return $0[volume] ?? .now
             }
             let isOverdue = ContinuousClock.now - since > .seconds(HintReplayer.absentSeconds)
-            if isOverdue, case .absent = service.store.lookup(volume) {
+            if isOverdue, case .absent = directories.store.lookup(volume) {
                 for (hint, _) in hints {
-                    service.logger.error(
+                    logger.error(
                         "\(hint.fileID): hint not replayed, its volume is not on this server")
                 }
                 hintLog.dropHints(of: volume)
@@ -172,7 +185,7 @@ final class HintReplayer: Sendable {
             return Problem(text: "the volume is not served here", isWaiting: true, isExpected: true)
         }
         absentSince.withLock { $0[volume] = nil }
-        switch (service.replicas.masters, service.replicas.phase(of: local)) {
+        switch (replicas.masters, replicas.phase(of: local)) {
         case (.withoutCatalog, _), (_, .compatibility): break
         // There is no other replica, or the masters have reconciled them.
         case (.catalog, .single), (.catalog, .active):
@@ -184,7 +197,7 @@ final class HintReplayer: Sendable {
         guard !local.isFrozen else { return Problem(text: "the volume is read only here") }
         let copies = local.replication.copies
         let holders: [String]
-        switch await service.copies.holders.find(volume, copies: max(copies, 2)) {
+        switch await locationCache.find(volume, copies: max(copies, 2)) {
         case .success(let found): holders = found
         case .failure where copies == 1:
             hintLog.dropHints(of: volume)
@@ -193,7 +206,7 @@ final class HintReplayer: Sendable {
             return Problem(text: error.message(for: volume, copies: copies), isWaiting: true)
         }
         // what the others have may be newer than what is here
-        guard !service.copies.holders.isLeftOut(volume) else {
+        guard !locationCache.isLeftOut(volume) else {
             return Problem(
                 text: "the master has excluded this replica", isWaiting: true, isExpected: true)
         }
@@ -212,14 +225,13 @@ final class HintReplayer: Sendable {
     }
 
     private func pay(_ hint: Hint, _ volume: Volume, _ holders: [String]) async -> Problem? {
-        let hintLog = service.copies.hintLog
-        guard let admission = service.replicas.admitHints(of: volume) else {
+        guard let admission = replicas.admitHints(of: volume) else {
             return HintReplayer.inactive
         }
         defer { admission.end() }
         guard let slot = hintLog.beginReplay(hint) else { return nil }
         let problem = await makeEqual(hint, volume, holders)
-        if problem != nil { service.copies.holders.doubt(hint.volume) }
+        if problem != nil { locationCache.doubt(hint.volume) }
         hintLog.endReplay(hint, slot, isEqual: problem == nil)
         return problem
     }
@@ -230,7 +242,7 @@ final class HintReplayer: Sendable {
         let needle: StoredNeedle?
         do {
             // The hints of other directories are replayed after this one.
-            needle = try await service.directories[volume].read {
+            needle = try await directories[volume].read {
                 try volume.read(id.key, cookie: id.cookie)
             }
         } catch {
@@ -241,7 +253,7 @@ final class HintReplayer: Sendable {
         let expires = needle?.ttl.isNone == false || !volume.info.ttl.isNone
         let message = ReplicaRequest(
             id, file: needle.map { CopyMessage($0, id: id) },
-            version: service.copies.hintLog.newVersion(id),
+            version: hintLog.newVersion(id),
             appendedAt: expires ? needle?.appendedAtNanoseconds : nil)
         var problem: Problem?
         // one replica that fails must not keep the others from being repaired
@@ -257,29 +269,35 @@ final class HintReplayer: Sendable {
     private func replay(
         _ message: ReplicaRequest, isDelete: Bool, to holder: String
     ) async -> Problem? {
-        let token = service.changeToken(message.id)
-        let pool = service.directories.pool(\.disk, of: message.id.volume)
-        switch await service.call({ message.request(to: holder, token, pool, on: $0) }) {
+        switch await peers.send(message, to: holder) {
         case .failure(let error): return Problem(text: error.description, isWaiting: true)
         // A file with another cookie is another file.
         case .success(let answer) where isDelete && answer.status == 400: return nil
         case .success(let answer):
             // The next round then sends a higher version.
             if let newest = ChangeVersions.newest(in: answer) {
-                service.copies.hintLog.learn(message.id, newest)
+                hintLog.learn(message.id, newest)
             }
             return message.problem(answer).map {
                 Problem(text: "\(holder): \($0)", isExpected: LegacyError.isConcurrentChange($0))
             }
         }
     }
-}
 
-extension VolumeService {
-    /// Starts to pay hints in the background.
-    func beginReplay() {
-        let replayer = HintReplayer(self, every: configuration.mendSeconds)
-        state.withLock { $0.replayer = replayer }
-        replayer.start()
+    /// Looks up a volume that is being copied, and records hints for the changes that new replicas may lack.
+    private func meetHolders(of volume: VolumeID) async {
+        guard hintLog.withCopied({ $0.volumes.contains(volume) }) else { return }
+        locationCache.doubt(volume)
+        guard case .success(let found) = await locationCache.find(volume, copies: 1) else { return }
+        let finding = hintLog.withCopied { $0.meet(found, of: volume, now: .now) }
+        for id in finding.files { hintLog.owe(id) {} }
+        for address in finding.incomplete {
+            logger.error(
+                """
+                volume \(volume): more than \(CopiedVolumes.fileLimit) files changed while \
+                \(address) copied it, so the copy may be incomplete: delete it there, mark the \
+                volume read only and copy it again
+                """)
+        }
     }
 }

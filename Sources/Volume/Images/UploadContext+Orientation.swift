@@ -14,7 +14,7 @@ extension UploadContext {
     ///
     /// A filer records the size of each chunk, and a chunk may be only the beginning of a file.
     func needsOrientation(_ upload: PreparedUpload, _ part: MultipartHeaders) -> Bool {
-        service.configuration.fixesOrientation && !head.isReplicate && !head.isChunkManifest
+        handler.configuration.fixesOrientation && !head.isReplicate && !head.isChunkManifest
             && !upload.content.isCompressed && !part.hasIdempotencyKey
             && UploadRules.isJPEG(name: upload.sentName, mime: upload.sentMime)
     }
@@ -23,9 +23,9 @@ extension UploadContext {
     ///
     /// Called on the event loop.
     func writeUpright(_ upload: PreparedUpload, for client: ChangeClient) {
-        guard let images = service.reads.images else { return write(upload, for: client) }
+        guard let images = handler.images else { return write(upload, for: client) }
         let (loop, pool, body) = (
-            exchange.loop, service.directories[volume].disk, upload.content.body
+            exchange.loop, handler.directories[volume].disk, upload.content.body
         )
         let source = ImageSource(head.fileID, length: body.length, on: loop) {
             switch body {
@@ -36,12 +36,12 @@ extension UploadContext {
         let finish = loop.returning { [self] (outcome: ImageOutcome) in
             switch outcome {
             case .changed(let image)
-            where image.bytes.readableBytes <= service.configuration.fileSizeLimit:
+            where image.bytes.readableBytes <= handler.configuration.fileSizeLimit:
                 write(PreparedUpload(upload, replacingBody: image.bytes), for: client)
             case .changed, .unchanged, .failed: write(upload, for: client)
             case .unreadable(let error): fail(error as? NeedleError ?? .closed(volume.id))
             case .busy:
-                service.respond(
+                handler.respond(
                     exchange, to: request, 503,
                     error: "too many images are waiting to be processed, try again", retryAfter: 1)
                 release()

@@ -138,18 +138,16 @@ final class Instruments: Sendable {
     }
 }
 
-extension VolumeService {
-    var instruments: Instruments { copies.instruments }
-
-    /// Makes a change in the local replica alone, and measures it.
+extension Mutation {
+    /// Applies the change to the local replica, and times it if it is a put.
     func apply(
-        _ mutation: Mutation, to volume: Volume, isRepeated: Bool = false,
-        _ completion: @escaping @Sendable (Result<Mutation.Receipt, NeedleError>) -> Void
+        to volume: Volume, isRepeated: Bool = false, measuredBy instruments: Instruments,
+        _ completion: @escaping @Sendable (Result<Receipt, NeedleError>) -> Void
     ) {
-        guard mutation.isPut, let start = instruments.begin(instruments.localWrites) else {
-            return mutation.apply(to: volume, isRepeated: isRepeated, completion)
+        guard isPut, let start = instruments.begin(instruments.localWrites) else {
+            return apply(to: volume, isRepeated: isRepeated, completion)
         }
-        mutation.apply(to: volume, isRepeated: isRepeated) { [instruments] result in
+        apply(to: volume, isRepeated: isRepeated) { result in
             instruments.endLocalWrite(start, result)
             completion(result)
         }

@@ -126,7 +126,7 @@ extension VolumeService {
                 $0.add(["phase": "\(phase)"], phases.count { $0 == phase })
             }
         }
-        let hints = copies.hintLog.hints
+        let hints = compatibility.hintLog.hints
         text.gauge(
             "weed_files_owed",
             "Files that may differ between replicas and await repair (pending hints)."

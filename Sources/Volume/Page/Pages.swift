@@ -59,7 +59,7 @@ extension VolumeService {
         case .memory: statistics(request, exchange, "Memory") { self.memory(&$0) }
         case .counters: statistics(request, exchange, "Counters") { self.counts(&$0) }
         case .tls: statistics(request, exchange, "TLS") { TLSStatus().write(to: &$0) }
-        case .batchDelete: batchDelete(request, exchange)
+        case .batchDelete: writeHandler.batchDelete(request, exchange)
         case .deleted: listDeleted(request, exchange)
         case .undelete: undelete(request, exchange)
         }
@@ -147,7 +147,7 @@ extension VolumeService {
             $0.field("Writes", counters.writes.load(ordering: .relaxed))
             $0.field("Deletes", counters.deletes.load(ordering: .relaxed))
             $0.field("Failures", counters.failures.load(ordering: .relaxed))
-            $0.field("OwedCopies", copies.hintLog.hintCount)
+            $0.field("OwedCopies", compatibility.hintLog.hintCount)
         }
     }
 

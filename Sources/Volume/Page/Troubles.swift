@@ -176,7 +176,7 @@ extension VolumeService {
     }
 
     private var owedCopies: Trouble? {
-        let count = copies.hintLog.hintCount
+        let count = compatibility.hintLog.hintCount
         guard count > 0 else { return nil }
         return Trouble(
             .atRisk, "\(Quantity.count(count, "file")) may differ between replicas",

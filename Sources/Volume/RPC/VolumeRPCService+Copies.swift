@@ -51,8 +51,8 @@ extension VolumeRPCService {
                 service.replicas.masters == .unknown
                 || service.replicas.role(of: volume) == .compatibility
             let receiver = needsHints ? request.holder : ""
-            service.copies.beginCopy(id, to: receiver)
-            defer { service.copies.endCopy(id, to: receiver) }
+            service.compatibility.beginCopy(id, to: receiver)
+            defer { service.compatibility.endCopy(id, to: receiver) }
             let start = request.startOffset
             // no budget for what was appended meanwhile: a slow copy would never catch up
             var pacer = Pacer(start == 0 ? service.store.maintenance : nil)

@@ -55,13 +55,15 @@ extension VolumeRPCService {
             } catch {
                 throw DeleteRefusal(status: 400, text: "\(error)")
             }
-            if await service.changesGoOn(id.volume), service.store.volume(id.volume) == nil {
+            if await service.compatibility.pause.changesGoOn(id.volume),
+                service.store.volume(id.volume) == nil
+            {
                 throw DeleteRefusal(
                     status: 500,
                     text: "volume \(id.volume) has just moved to another server; try again later")
             }
             guard let volume = service.store.volume(id.volume) else {
-                let absence = await service.confirmedAbsence(of: id.volume)
+                let absence = await service.writePath.forwarder.confirmedAbsence(of: id.volume)
                 let isAbsent = if case .local = absence { true } else { false }
                 throw DeleteRefusal(
                     status: isAbsent && !skipsCookie ? 404 : 500, text: "\(absence)")
@@ -106,7 +108,7 @@ extension VolumeRPCService {
             throw DeleteRefusal(status: 400, text: LegacyError.wrongCookie)
         }
         guard !file.isManifest else {
-            throw DeleteRefusal(status: 406, text: VolumeService.manifestInBatch)
+            throw DeleteRefusal(status: 406, text: WriteHandler.manifestInBatch)
         }
         return file
     }
@@ -121,7 +123,7 @@ extension VolumeRPCService {
     private func delete(_ asked: FileID, _ volume: Volume, skipsCookie: Bool) async throws -> UInt32
     {
         let client = ChangeClient()
-        let staleness = await service.awaitCurrent(asked, in: volume)
+        let staleness = await service.writePath.awaitCurrent(asked, in: volume)
         let file = try await find(asked, volume, skipsCookie: skipsCookie)
         if Task.isCancelled { throw refusal(ChangeClient.refusal) }
         switch staleness {
@@ -139,8 +141,8 @@ extension VolumeRPCService {
         // Other releases would also delete the chunks of a manifest.
         let outcome =
             file.isKnown && !file.isManifest
-            ? await service.deleteThroughFirstReplica(mutation, volume)
-            : await service.submit(mutation)
+            ? await service.writePath.deleteThroughFirstReplica(mutation, volume)
+            : await service.writePath.submit(mutation)
         guard let size = try outcome.mapError(refusal).get().deletedSize else {
             // SeaweedFS clients send the batch to every replica; being second is no error
             throw notFound(id, isError: !skipsCookie && !file.isKnown)

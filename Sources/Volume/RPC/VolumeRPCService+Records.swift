@@ -117,7 +117,9 @@ extension VolumeRPCService {
         {
             mutation.origin = .tool
         }
-        guard case .failure(let error) = await service.submit(mutation) else { return .init() }
+        guard case .failure(let error) = await service.writePath.submit(mutation) else {
+            return .init()
+        }
         let status =
             if case .local(let error) = error {
                 VolumeRPCService.status(error)

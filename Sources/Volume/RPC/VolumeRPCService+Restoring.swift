@@ -1,3 +1,4 @@
+import Replication
 import HTTPClient
 import Model
 import Needles
@@ -32,7 +33,7 @@ extension VolumeRPCService {
             mutation.conditions?.ifNoneMatch = "*"
         }
         mutation.forcesSync = true
-        switch await service.submit(mutation) {
+        switch await service.writePath.submit(mutation) {
         case .success: return .init()
         case .failure(.local(.conditionFailed)): return .with { $0.exists = true }
         case .failure(.forwarded(_, let answer)) where answer.status == 412:

@@ -101,7 +101,7 @@ extension VolumeRPCService {
                 replicas.configured(volume)
             }
             // the cached replicas may include one that was just deleted
-            service.copies.holders.forget(id)
+            service.locationCache.forget(id)
         } catch let error as RPCError {
             var text = head + error.message
             // whoever looks for the original's words finds them

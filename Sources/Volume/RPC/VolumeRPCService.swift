@@ -191,8 +191,8 @@ extension VolumeRPCService {
     {
         let isMoving = service.store.volume(id)?.hold == .sealed
         // before it is gone: what waits for it is passed on at once
-        if isMoving { service.copies.holders.forget(id, hasLeft: true) }
-        if !mustBeEmpty { await service.state.withLock { $0.replayer }?.payLast(id) }
+        if isMoving { service.locationCache.forget(id, hasLeft: true) }
+        if !mustBeEmpty { await service.compatibility.replayer.payLast(id) }
         try await run(on: admin(id)) { store in
             if case .failed(let reason) = store.lookup(id) {
                 guard !mustBeEmpty else {
@@ -209,7 +209,7 @@ extension VolumeRPCService {
             if keepsDuplicate, !mustBeEmpty { return try store.deleteReplica(id) }
             try store.delete(id, onlyEmpty: mustBeEmpty)
         }
-        if !isMoving { service.copies.holders.forget(id) }
+        if !isMoving { service.locationCache.forget(id) }
     }
 
     /// Deletes every volume of a collection; of an unknown one, none.

@@ -11,7 +11,9 @@ import Synchronization
 
 /// Reads files and chunks from the servers that hold them.
 struct ElsewhereReader: ReadForwarder, ChunkFetcher {
-    let copies: Copies
+    let client: HTTPClient
+    let locationCache: LocationCache
+    let instruments: Instruments
     let access: AccessControl
     /// Chunks that need not be asked for again.
     let seen = ChunksSeen()
@@ -21,17 +23,17 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
         otherwise: @escaping (ReadMisses) -> Void
     ) {
-        copies.instruments.handlers.add("proxyReadRequest")
-        ReadForward(copies, request, exchange, fileID.volume, locations, otherwise).tryNext()
+        instruments.handlers.add("proxyReadRequest")
+        ReadForward(self, request, exchange, fileID.volume, locations, otherwise).tryNext()
     }
 
     func forwardBriefly(
         _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
         otherwise: @escaping (ReadMisses) -> Void
     ) {
-        copies.instruments.handlers.add("proxyReadRequest")
+        instruments.handlers.add("proxyReadRequest")
         let forward = ReadForward(
-            copies, request, exchange, fileID.volume, silentPeers.others(of: locations), otherwise)
+            self, request, exchange, fileID.volume, silentPeers.others(of: locations), otherwise)
         forward.silentPeers = silentPeers
         forward.tryNext()
     }
@@ -48,7 +50,7 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
         of chunk: FileID, at holders: [String], on loop: Loop, fallback: ChunkOpener? = nil
     ) -> any ContentReader {
         RemoteChunk(
-            chunk, holders: holders.shuffled(), copies, token: token(chunk), on: loop,
+            chunk, holders: holders.shuffled(), self, token: token(chunk), on: loop,
             fallback: fallback)
     }
 
@@ -56,7 +58,7 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
         _ chunk: FileID, on loop: Loop,
         then: @escaping (Result<any ContentReader, any Error>) -> Void
     ) {
-        copies.holders.find(chunk.volume, copies: 1, on: loop) { result in
+        locationCache.find(chunk.volume, copies: 1, on: loop) { result in
             switch result {
             case .success(let holders) where holders.isEmpty:
                 then(.failure(ChunkError(status: 404, fileID: chunk)))
@@ -75,7 +77,7 @@ typealias ChunkOpener = (@escaping (Result<any ContentReader, any Error>) -> Voi
 /// Reads a chunk on another server, a range at a time.
 private final class RemoteChunk: ContentReader {
     private let chunk: FileID
-    private let copies: Copies
+    private let reader: ElsewhereReader
     private let token: String?
     private let loop: Loop
     private var holders: [String]
@@ -86,13 +88,14 @@ private final class RemoteChunk: ContentReader {
     private var replacement: (any ContentReader)?
 
     init(
-        _ chunk: FileID, holders: [String], _ copies: Copies, token: String?, on loop: Loop,
+        _ chunk: FileID, holders: [String], _ reader: ElsewhereReader, token: String?,
+        on loop: Loop,
         fallback: ChunkOpener?
     ) {
         self.chunk = chunk
         self.holders = holders
         firstHolders = holders
-        self.copies = copies
+        self.reader = reader
         self.token = token
         self.loop = loop
         self.fallback = fallback
@@ -114,7 +117,7 @@ private final class RemoteChunk: ContentReader {
             head: ClientRequest.head(
                 "GET", "/\(chunk)?proxied=true", to: holder, headers: headers))
         request.timeout = CopyMessage.timeout
-        copies.client.send(request, on: loop) { [self] result in
+        reader.client.send(request, on: loop) { [self] result in
             if case .success(let answer) = result, answer.status != 503 { fallback = nil }
             let error: ChunkError
             switch result {
@@ -149,7 +152,7 @@ private final class RemoteChunk: ContentReader {
             }
         }
         guard let tried = firstHolders.take() else { return then(false) }
-        copies.holders.find(chunk.volume, besides: tried, on: loop) { [self] others in
+        reader.locationCache.find(chunk.volume, besides: tried, on: loop) { [self] others in
             if !others.isEmpty { holders = others }
             then(!others.isEmpty)
         }
@@ -160,7 +163,7 @@ private final class RemoteChunk: ContentReader {
 ///
 /// Confined to its event loop.
 private final class ReadForward: AnswerReceiver {
-    private let copies: Copies
+    private let reader: ElsewhereReader
     private let request: HTTPRequest
     private let exchange: Exchange
     private let volume: VolumeID
@@ -181,10 +184,10 @@ private final class ReadForward: AnswerReceiver {
     private static let drainBytes: UInt64 = 16 << 10
 
     init(
-        _ copies: Copies, _ request: HTTPRequest, _ exchange: Exchange, _ volume: VolumeID,
+        _ reader: ElsewhereReader, _ request: HTTPRequest, _ exchange: Exchange, _ volume: VolumeID,
         _ locations: [String], _ otherwise: @escaping (ReadMisses) -> Void
     ) {
-        self.copies = copies
+        self.reader = reader
         self.request = request
         self.exchange = exchange
         self.volume = volume
@@ -210,7 +213,7 @@ private final class ReadForward: AnswerReceiver {
                 tryNext()
             }
         }
-        call = copies.client.open(message, on: exchange.loop, receiver: self)
+        call = reader.client.open(message, on: exchange.loop, receiver: self)
     }
 
     // MARK: From the holder
@@ -224,7 +227,7 @@ private final class ReadForward: AnswerReceiver {
                 misses.storedEpochs.append(epoch)
             }
             // it may not have the volume any more
-            if head.status == 503 { copies.holders.doubt(volume) }
+            if head.status == 503 { reader.locationCache.doubt(volume) }
             // A short answer is read to its end, so that the connection can serve again.
             let isShort = (head.contentLength ?? .max) <= ReadForward.drainBytes
             isShort ? call?.abandon() : call?.cancel()
@@ -263,7 +266,7 @@ private final class ReadForward: AnswerReceiver {
         deadline.take()?.cancel()
         guard hasBegun else {
             misses.isUncertain = true
-            copies.holders.doubt(volume)
+            reader.locationCache.doubt(volume)
             return tryNext()
         }
         body.fail(error)

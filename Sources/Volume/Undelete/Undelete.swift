@@ -81,10 +81,10 @@ struct Undelete: Sendable {
             if let members = service.replicas.members(of: volume) { return members }
         }
         guard service.master != nil else { return [] }
-        switch await service.copies.holders.find(id.volume, copies: 1) {
+        switch await service.locationCache.find(id.volume, copies: 1) {
         case .success(let servers): return servers.filter { $0 != service.url }
         case .failure(let error):
-            if await service.copies.holders.isUnknown(id.volume) { return [] }
+            if await service.locationCache.isUnknown(id.volume) { return [] }
             throw Failure(status: 503, text: error.message(for: id.volume, copies: 1))
         }
     }
@@ -99,9 +99,9 @@ struct Undelete: Sendable {
 
     private func runHere() async throws(Failure) -> Outcome {
         guard let volume = service.store.volume(id.volume) else {
-            throw Failure(service.absence(of: id.volume))
+            throw Failure(service.writePath.forwarder.absence(of: id.volume))
         }
-        if let error = await service.awaitCurrent(id, in: volume) { throw Failure(error) }
+        if let error = await service.writePath.awaitCurrent(id, in: volume) { throw Failure(error) }
         let found = try await onDisk { try volume.lastVersion(id.key, cookie: id.cookie) }
         guard let (needle, isDeleted) = found else { throw unknown }
         var outcome = Outcome(
@@ -117,7 +117,7 @@ struct Undelete: Sendable {
             .put(try await onDisk { try volume.content(restoring: needle) }), id)
         mutation.conditions = ConditionalRequest()
         mutation.conditions?.ifNoneMatch = "*"
-        switch await service.submit(mutation) {
+        switch await service.writePath.submit(mutation) {
         case .success: outcome.status = .restored
         case .failure(.local(.conditionFailed)): outcome.status = .exists
         case .failure(.forwarded(_, let answer)) where answer.status == 412:
@@ -132,7 +132,7 @@ struct Undelete: Sendable {
         if let reason = volume.readOnlyReason {
             throw Failure(.local(.readOnly(id.volume, reason: reason)))
         }
-        if case .failure(let error) = await service.submit(Mutation(.check, id)) {
+        if case .failure(let error) = await service.writePath.submit(Mutation(.check, id)) {
             throw Failure(error)
         }
     }

@@ -1,3 +1,4 @@
+import Replication
 import Bytes
 import FoundationEssentials
 import HTTPClient
@@ -54,7 +55,8 @@ extension VolumeService {
                 error: "volume is required; it, from and withinSeconds are decimal numbers")
         }
         guard let volume = store.volume(id) else {
-            return respond(exchange, to: request, 404, error: absence(of: id).description)
+            return respond(
+                exchange, to: request, 404, error: writePath.forwarder.absence(of: id).description)
         }
         let since = within == 0 ? 0 : WallClock.seconds - min(within, WallClock.seconds)
         answer(request, exchange) { [self] json throws(Undelete.Failure) in
@@ -124,7 +126,7 @@ extension Undelete {
         let token = service.changeToken(id).map { [("Authorization", "Bearer \($0)")] } ?? []
         // Nothing is sent back while chunks are restored.
         let timeout = Duration.seconds(restoresChunks ? 3600 : 120)
-        let result = await service.call { _ in
+        let result = await service.peers.call { _ in
             let head = ClientRequest.head(
                 "POST", path, to: server, headers: token + [("Content-Length", "0")])
             var request = ClientRequest(address: server, head: head)
@@ -133,7 +135,7 @@ extension Undelete {
         }
         switch result {
         case .failure(let error):
-            service.copies.holders.doubt(id.volume)
+            service.locationCache.doubt(id.volume)
             throw Failure(status: 503, text: error.description)
         case .success(let answer):
             let body = Data(answer.body.readableBytesView.prefix(4096))
@@ -145,7 +147,7 @@ extension Undelete {
             // Other releases take the path for a malformed file id.
             let reason = answer.status == 400 ? "it has no undelete" : CopyMessage.reason(answer)
             let status = [404, 503].contains(answer.status) ? answer.status : 500
-            if status == 404 { service.copies.holders.doubt(id.volume) }
+            if status == 404 { service.locationCache.doubt(id.volume) }
             throw Failure(status: status, text: "\(server): \(reason)")
         }
     }

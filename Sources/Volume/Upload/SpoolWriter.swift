@@ -137,7 +137,7 @@ final class SpoolWriter {
         isAtDisk = true
         let (desk, volume) = (desk, context.volume)
         let write = { @Sendable in try desk.write(pieces, volume) }
-        context.exchange.loop.run(write, on: context.service.directories[volume].disk) {
+        context.exchange.loop.run(write, on: context.handler.directories[volume].disk) {
             [self] result in
             let outcome = result.mapError { error -> NeedleError in
                 // any other failure is that of a pool that has stopped

@@ -1,3 +1,4 @@
+import Replication
 import Bytes
 import HTTPServer
 import Model
@@ -168,7 +169,7 @@ final class PreparedUpload: Sendable {
 
 /// One upload under way: what belongs to it from its head to its answer.
 final class UploadContext: Sendable {
-    let service: VolumeService
+    let handler: WriteHandler
     let request: HTTPRequest
     let exchange: Exchange
     let head: UploadHead
@@ -177,10 +178,10 @@ final class UploadContext: Sendable {
     let reserved: Int
 
     init(
-        service: VolumeService, request: HTTPRequest, exchange: Exchange, head: UploadHead,
+        handler: WriteHandler, request: HTTPRequest, exchange: Exchange, head: UploadHead,
         volume: Volume, reserved: Int
     ) {
-        self.service = service
+        self.handler = handler
         self.request = request
         self.exchange = exchange
         self.head = head
@@ -202,7 +203,7 @@ final class UploadContext: Sendable {
     static let envelopeLimit: UInt64 = 1 << 20
 
     /// Gives the reserved memory back; called once, with the answer.
-    func release() { service.budget(for: head, in: volume).release(reserved) }
+    func release() { handler.budget(for: head, in: volume).release(reserved) }
 
     /// Stores a file and answers.
     ///
@@ -210,14 +211,14 @@ final class UploadContext: Sendable {
     func store(_ file: UploadedFile, for client: ChangeClient? = nil) {
         if case .member(let stamp, _) = head.form { return store(file, stamp) }
         let client = client ?? ChangeClient(exchange)
-        guard file.body.length <= service.configuration.fileSizeLimit else {
-            return refuse(.tooLarge(limit: service.configuration.fileSizeLimit))
+        guard file.body.length <= handler.configuration.fileSizeLimit else {
+            return refuse(.tooLarge(limit: handler.configuration.fileSizeLimit))
         }
         guard case .bytes(let bytes) = file.body,
             bytes.readableBytes > UploadContext.loopWorkLimit,
             PreparedUpload.takesTime(file, head)
         else { return write(Result { try PreparedUpload(file, head: head) }, file, client) }
-        let pool = service.directories[volume].disk
+        let pool = handler.directories[volume].disk
         exchange.loop.run({ [head] in try PreparedUpload(file, head: head) }, on: pool) { [self] in
             write($0, file, client)
         }
@@ -227,8 +228,8 @@ final class UploadContext: Sendable {
     ///
     /// Called on the event loop.
     func refuse(_ error: UploadError) {
-        service.counters.count(service.counters.failures)
-        service.respond(exchange, to: request, 400, error: error.description)
+        handler.counters.count(handler.counters.failures)
+        handler.respond(exchange, to: request, 400, error: error.description)
         release()
     }
 
@@ -238,19 +239,20 @@ final class UploadContext: Sendable {
     func fail(_ error: NeedleError) { fail(ChangeError.local(error).recognizingStall(of: volume)) }
 
     private func fail(_ error: ChangeError) {
-        service.counters.count(service.counters.failures)
+        handler.counters.count(handler.counters.failures)
         let text = error.description
         switch error {
-        case .local(.overloaded), .local(.moving), .busy, .notMember:
-            service.respond(exchange, to: request, 503, error: text, retryAfter: 1)
-        case .local(.closed): service.respond(exchange, to: request, 503, error: text)
-        case .local(.conditionFailed): service.respond(exchange, to: request, 412, error: text)
+        case .local(.overloaded), .local(.moving), .overloaded, .busy, .notMember:
+            handler.respond(exchange, to: request, 503, error: text, retryAfter: 1)
+        case .local(.closed): handler.respond(exchange, to: request, 503, error: text)
+        case .local(.conditionFailed): handler.respond(exchange, to: request, 412, error: text)
         case .local:
-            service.respond(
+            handler.respond(
                 exchange, to: request, 500, error: "failed to write to local disk: \(text)")
-        case .replicas, .wrongEpoch: service.respond(exchange, to: request, 500, error: text)
-        case .outrun(let newest): service.refuseOutrun(exchange, to: request, newest)
-        case .forwarded(_, let answer): service.pass(answer, exchange, request)
+        case .replicas, .wrongEpoch, .refused, .indeterminate:
+            handler.respond(exchange, to: request, 500, error: text)
+        case .outrun(let newest): handler.refuseOutrun(exchange, to: request, newest)
+        case .forwarded(_, let response): handler.relay(response, exchange, request)
         }
         release()
     }
@@ -274,7 +276,7 @@ final class UploadContext: Sendable {
         var mutation = head.mutation
         (mutation.kind, mutation.client) = (.put(upload.content), client)
         (mutation.sentName, mutation.sentMime) = (upload.sentName, upload.sentMime)
-        service.submit(mutation, to: volume, on: exchange.loop) { [self] outcome in
+        handler.path.submit(mutation, to: volume, on: exchange.loop) { [self] outcome in
             switch outcome {
             case .success(let receipt): answer(upload, receipt)
             case .failure(let error): fail(error)
@@ -288,8 +290,8 @@ final class UploadContext: Sendable {
     private func answer(_ upload: PreparedUpload, _ receipt: Mutation.Receipt) {
         let eTag = PreparedUpload.eTag(receipt.checksum)
         let json = upload.json(eTag: eTag, pretty: request.wantsPretty)
-        service.counters.count(service.counters.writes)
-        service.respond(exchange, to: request, 201, json: json) {
+        handler.counters.count(handler.counters.writes)
+        handler.respond(exchange, to: request, 201, json: json) {
             $0.add("Etag", "\"\(eTag)\"")
             $0.add("Content-Md5", upload.contentMD5)
         }

@@ -83,7 +83,7 @@ struct PlainUpload: Sendable {
     }
 }
 
-extension VolumeService {
+extension WriteHandler {
     /// Stores the usual upload for a volume without copies, with little on the way.
     ///
     /// `false`, and nothing was done: it takes ``upload(_:_:_:)``, which would store and answer the same.
@@ -112,17 +112,17 @@ extension VolumeService {
 ///
 /// A class: a closure that holds one reference needs no memory of its own.
 final class DirectUpload: Sendable {
-    private let service: VolumeService
+    private let handler: WriteHandler
     private let upload: PlainUpload
     private let request: HTTPRequest
     private let exchange: Exchange
     private let volume: Volume
 
     init(
-        _ service: VolumeService, _ upload: PlainUpload, _ request: HTTPRequest,
+        _ handler: WriteHandler, _ upload: PlainUpload, _ request: HTTPRequest,
         _ exchange: Exchange, _ volume: Volume
     ) {
-        self.service = service
+        self.handler = handler
         self.upload = upload
         self.request = request
         self.exchange = exchange
@@ -140,15 +140,17 @@ final class DirectUpload: Sendable {
 
     func store(_ body: ByteBuffer) {
         // The volume may be about to get a second replica.
-        guard let admission = service.replicas.admitAlone(volume) else {
+        guard let admission = handler.replicas.admitAlone(volume) else {
             context?.take(.success(body))
             return
         }
         let id = upload.fileID
-        let start = service.instruments.begin(service.instruments.localWrites)
+        let start = handler.path.instruments.begin(handler.path.instruments.localWrites)
         let mustCommit = volume.gather(id.key, cookie: id.cookie, upload.content(body)) { result in
-            self.service.instruments.endLocalWrite(start, result)
-            if case .success = result { self.service.changedAlone(id, in: self.volume) }
+            self.handler.path.instruments.endLocalWrite(start, result)
+            if case .success = result {
+                self.handler.path.compatibility.changedAlone(id, in: self.volume)
+            }
             admission.end()
             self.finish(result)
         }
@@ -161,17 +163,17 @@ final class DirectUpload: Sendable {
         }
         switch result {
         case .success(let receipt):
-            service.counters.count(service.counters.writes)
+            handler.counters.count(handler.counters.writes)
             let tag = EntityTag(receipt.checksum)
             var json = exchange.takeRecordBuffer(capacity: 256)
             tag.withSpan { upload.answer(tag: $0, into: &json) }
             let body = json.readerIndex..<json.writerIndex
             exchange.respond(201, record: consume json, body: body) { headers, _ in
-                headers.add(lines: service.directLines)
+                headers.add(lines: handler.directLines)
                 tag.withSpan { headers.add("Etag", bytes: $0) }
                 headers.add("Content-Md5", "")
             }
-            service.directories[volume].budget.release(upload.length)
+            handler.directories[volume].budget.release(upload.length)
         case .failure(let error): context?.fail(error)
         }
     }
@@ -180,7 +182,7 @@ final class DirectUpload: Sendable {
     private var context: UploadContext? {
         guard let head = try? UploadHead(request, fileID: upload.fileID) else { return nil }
         return UploadContext(
-            service: service, request: request, exchange: exchange, head: head, volume: volume,
+            handler: handler, request: request, exchange: exchange, head: head, volume: volume,
             reserved: upload.length)
     }
 }

@@ -5,7 +5,7 @@ import Needles
 import Platform
 import Sockets
 
-extension VolumeService {
+extension WriteHandler {
     /// Answers POST and PUT of a file.
     func upload(_ request: HTTPRequest, _ exchange: Exchange, _ fileID: FileID) {
         let head: UploadHead
@@ -66,7 +66,7 @@ extension VolumeService {
     ) {
         let context = { @Sendable (reserved: Int) in
             UploadContext(
-                service: self, request: request, exchange: exchange, head: head, volume: volume,
+                handler: self, request: request, exchange: exchange, head: head, volume: volume,
                 reserved: reserved)
         }
         let budget = budget(for: head, in: volume)
@@ -132,11 +132,11 @@ extension UploadContext {
     func bodyFailed(_ error: BodyError) {
         switch error {
         case .tooLarge:
-            return refuse(.tooLarge(limit: service.configuration.fileSizeLimit))
+            return refuse(.tooLarge(limit: handler.configuration.fileSizeLimit))
         case .malformed(let text):
-            service.respond(exchange, to: request, 400, error: "request body: \(text)")
+            handler.respond(exchange, to: request, 400, error: "request body: \(text)")
         case .timedOut:
-            service.respond(
+            handler.respond(
                 exchange, to: request, 408, error: "request body: read timed out")
         case .disconnected: break
         }

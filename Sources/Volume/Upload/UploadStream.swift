@@ -43,7 +43,7 @@ final class UploadStream: BodySink {
     static func receive(_ context: UploadContext) {
         let stream = UploadStream(context)
         let hasEnvelope = context.head.form != .raw
-        let limit = context.service.configuration.fileSizeLimit
+        let limit = context.handler.configuration.fileSizeLimit
         context.exchange.readBody(
             limit: hasEnvelope ? limit + UploadContext.envelopeLimit : limit, into: stream)
     }
@@ -78,7 +78,7 @@ final class UploadStream: BodySink {
             }
         }
         guard !isTooLarge else {
-            return refuse(.tooLarge(limit: context.service.configuration.fileSizeLimit))
+            return refuse(.tooLarge(limit: context.handler.configuration.fileSizeLimit))
         }
         hasEnded = true
         let client = ChangeClient(context.exchange)
@@ -118,7 +118,7 @@ final class UploadStream: BodySink {
 
     private func take(_ bytes: ByteBuffer) {
         guard !isTooLarge else { return }
-        let limit = context.service.configuration.fileSizeLimit
+        let limit = context.handler.configuration.fileSizeLimit
         guard writer.total + UInt64(bytes.readableBytes) <= limit else {
             isTooLarge = true
             return dropWriter()

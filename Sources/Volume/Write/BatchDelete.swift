@@ -1,10 +1,11 @@
+import Replication
 import HTTPServer
 import Model
 import Needles
 import Platform
 import Wire
 
-extension VolumeService {
+extension WriteHandler {
     /// Why a chunk manifest is not deleted with many other files: its chunks would stay.
     static let manifestInBatch = "ChunkManifest: not allowed in batch delete mode."
 
@@ -41,15 +42,15 @@ extension VolumeService {
             return (text, 0, error.description)
         }
         if let volume = store.volume(id.volume) {
-            switch await awaitCurrent(id, in: volume) {
+            switch await path.awaitCurrent(id, in: volume) {
             case nil, .notMember?: break
             case let error?: return (text, 0, error.description)
             }
             // what cannot be read can still be deleted
             do {
-                let look = { @Sendable in VolumeService.manifest(id, volume) != nil }
+                let look = { @Sendable in WriteHandler.manifest(id, volume) != nil }
                 if try await directories[volume].disk.run(look) {
-                    return (text, 0, VolumeService.manifestInBatch)
+                    return (text, 0, WriteHandler.manifestInBatch)
                 }
             } catch {
                 return (text, 0, "\(error)")
@@ -57,7 +58,7 @@ extension VolumeService {
         }
         var mutation = Mutation(.delete, id)
         mutation.client = client
-        switch await submit(mutation) {
+        switch await path.submit(mutation) {
         case .success(let receipt):
             guard let size = receipt.deletedSize else {
                 return (text, 0, NeedleError.notFound(id.volume, id.key).description)

@@ -1,3 +1,4 @@
+import Replication
 import HTTPServer
 
 /// The client that waits for a change.

@@ -6,7 +6,7 @@ import Replication
 import Sockets
 import Wire
 
-extension VolumeService {
+extension WriteHandler {
     /// Answers DELETE of a file; a chunk manifest's chunks are deleted before it.
     func delete(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         guard let volume = store.volume(id.volume) else {
@@ -28,7 +28,9 @@ extension VolumeService {
         else { return }
         mutation.client = ChangeClient(exchange)
         let deleteFile = { @Sendable [self, mutation] in
-            submit(mutation, to: volume, on: exchange.loop) { self.deleted(request, exchange, $0) }
+            path.submit(mutation, to: volume, on: exchange.loop) {
+                self.deleted(request, exchange, $0)
+            }
         }
         let deleteWithChunks = { @Sendable [self, mutation] in
             _ = Task {
@@ -78,10 +80,10 @@ extension VolumeService {
         let id = mutation.id
         var check = Mutation(.check, id)
         check.origin = mutation.origin
-        switch await submit(check) {
+        switch await path.submit(check) {
         case .success: break
         case .failure(.notMember(_, let members)):
-            return .success(await forward(mutation, to: members))
+            return .success(await path.forwarder.forward(mutation, to: members))
         case .failure(let error): return .success(.failure(error))
         }
         guard store.volume(id.volume) === volume else {
@@ -90,17 +92,17 @@ extension VolumeService {
         let pool = directories[volume].disk
         let manifest: StoredNeedle?
         do {
-            manifest = try await pool.run { VolumeService.manifest(id, volume) }
+            manifest = try await pool.run { WriteHandler.manifest(id, volume) }
         } catch {
             return .success(.failure(.busy("\(error)")))
         }
         guard !mutation.isAbandoned else { return .success(.failure(ChangeClient.refusal)) }
-        guard let needle = manifest else { return .success(await submit(mutation)) }
+        guard let needle = manifest else { return .success(await path.submit(mutation)) }
         // Its chunks go first, so afterwards it is too late to refuse.
         guard mutation.conditions?.allowChange(of: needle) != false else {
             return .success(.failure(.local(.conditionFailed(id.volume, id.key))))
         }
-        let chunks = ChunksAnywhere(service: self)
+        let chunks = ChunksAnywhere(path: path)
         let deleted = await ManifestDeletion.run(needle, pool: pool, chunks: chunks)
         // Without its chunks it has to go, however late. A file that has replaced it stays.
         var rest = mutation
@@ -110,9 +112,9 @@ extension VolumeService {
         }
         switch deleted {
         case .failure(let error): return .failure(error)
-        case .success(nil): return .success(await submit(rest))
+        case .success(nil): return .success(await path.submit(rest))
         case .success(let size?):
-            let outcome = await submit(rest)
+            let outcome = await path.submit(rest)
             return .success(
                 outcome.map { Mutation.Receipt(deletedSize: $0.deletedSize == nil ? nil : size) })
         }
@@ -138,20 +140,13 @@ extension VolumeService {
             respond(exchange, to: request, 400, error: LegacyError.wrongCookie)
         case .local(.conditionFailed): respond(exchange, to: request, 412, error: error.description)
         case .outrun(let newest): refuseOutrun(exchange, to: request, newest)
-        case .local(.overloaded), .local(.moving), .busy, .notMember:
+        case .local(.overloaded), .local(.moving), .overloaded, .busy, .notMember:
             respond(exchange, to: request, 503, error: error.description, retryAfter: 1)
-        case .forwarded(_, let answer): pass(answer, exchange, request)
-        case .local, .replicas, .wrongEpoch:
+        case .forwarded(_, let response): relay(response, exchange, request)
+        case .local, .replicas, .wrongEpoch, .refused, .indeterminate:
             counters.count(counters.failures)
             respond(exchange, to: request, 500, error: "Deletion Failed: \(error)")
         }
     }
 
-    /// Returns when the local replica can be trusted to say what a file is, or with why it cannot.
-    func awaitCurrent(_ id: FileID, in volume: Volume) async -> ChangeError? {
-        guard replicas.readRule(of: volume) != .local,
-            case .failure(let error) = await submit(Mutation(.check, id))
-        else { return nil }
-        return error
-    }
 }

@@ -7,34 +7,17 @@ import Replication
 import Sockets
 import Wire
 
-extension VolumeService {
-    /// Why a volume that does not serve here cannot be changed.
-    func absence(of id: VolumeID) -> ChangeError {
-        switch store.lookup(id) {
-        case .open, .opening: .busy("volume \(id) is loading, try again")
-        case .failed(let reason): .replicas("volume \(id) is unavailable on \(url): \(reason)")
-        case .outOfReach(let reason): .replicas("volume \(id) not found on \(url): \(reason)")
-        case .absent: .local(.noVolume(id))
-        }
-    }
-
-    /// Like ``absence(of:)``, but "no such volume" only if the master knows of none either.
-    func confirmedAbsence(of id: VolumeID) async -> ChangeError {
-        let absence = absence(of: id)
-        guard case .local = absence, await !copies.holders.isUnknown(id) else { return absence }
-        return .busy("volume \(id) is not on \(url), try again")
-    }
-
+extension WriteHandler {
     /// Passes a write for a volume that is not here, or old here, on to a server that has it.
     ///
     /// What another server passed on already is not passed on again, unless the volume has just left.
     func forwardWrite(_ request: HTTPRequest, _ exchange: Exchange, _ volume: VolumeID) {
         var missing = "volume \(volume) not found on \(url)"
         if case .outOfReach(let reason) = store.lookup(volume) { missing += ": \(reason)" }
-        guard master != nil, copies.holders.mayForward(request, for: volume) else {
+        guard path.forwarder.hasMaster, locationCache.mayForward(request, for: volume) else {
             return respond(exchange, to: request, 500, error: missing)
         }
-        copies.holders.find(volume, copies: 1, on: exchange.loop) { [missing] result in
+        locationCache.find(volume, copies: 1, on: exchange.loop) { [missing] result in
             switch result {
             case .failure(let error):
                 self.respond(
@@ -51,13 +34,13 @@ extension VolumeService {
     func forwardDelete(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         switch store.lookup(id.volume) {
         case .opening, .open, .failed:
-            return deleted(request, exchange, .failure(absence(of: id.volume)))
+            return deleted(request, exchange, .failure(path.forwarder.absence(of: id.volume)))
         case .absent, .outOfReach: break
         }
-        guard master != nil, copies.holders.mayForward(request, for: id.volume) else {
+        guard path.forwarder.hasMaster, locationCache.mayForward(request, for: id.volume) else {
             return refuseDelete(request, exchange, id.volume)
         }
-        copies.holders.find(id.volume, copies: 1, on: exchange.loop) { result in
+        locationCache.find(id.volume, copies: 1, on: exchange.loop) { result in
             switch result {
             case .failure(let error):
                 let text = error.message(for: id.volume, copies: 1)
@@ -71,11 +54,13 @@ extension VolumeService {
     /// Answers a delete that is not passed on; callers take 404 for "deleted".
     private func refuseDelete(_ request: HTTPRequest, _ exchange: Exchange, _ id: VolumeID) {
         // the sender has a replica, so the volume exists whatever the master says
-        if request.hasQuery, request.query["type"] == "replicate", case .local = absence(of: id) {
+        if request.hasQuery, request.query["type"] == "replicate",
+            case .local = path.forwarder.absence(of: id)
+        {
             return deleted(request, exchange, .failure(.replicas("volume \(id) is not on \(url)")))
         }
         Task {
-            let error = await confirmedAbsence(of: id)
+            let error = await path.forwarder.confirmedAbsence(of: id)
             exchange.hop { self.deleted(request, exchange, .failure(error)) }
         }
     }
@@ -94,11 +79,11 @@ extension VolumeService {
             head: ClientRequest.head(
                 "DELETE", Passing.path(of: request), to: holder, headers: headers))
         message.timeout = Passing.timeout
-        copies.client.send(message, on: exchange.loop) { result in
+        path.peers.http.send(message, on: exchange.loop) { result in
             switch result {
-            case .success(let answer): self.pass(answer, exchange, request)
+            case .success(let answer): self.relay(answer, exchange, request)
             case .failure(let error):
-                self.copies.holders.doubt(id.volume)
+                self.locationCache.doubt(id.volume)
                 guard error.isBeforeSending else {
                     return self.deleted(
                         request, exchange, .failure(.replicas(error.description)))
@@ -110,15 +95,24 @@ extension VolumeService {
         }
     }
 
-    /// Passes the answer to a change on.
-    func pass(_ answer: ClientAnswer, _ exchange: Exchange, _ request: HTTPRequest) {
-        let body = answer.body
-        let passed = Passing.headers(of: answer.head)
-        exchange.respond(
-            HTTPStatus(answer.status), body: body.readableBytes > 0 ? .bytes(body) : .empty
-        ) { headers in
-            self.addCommonHeaders(&headers, for: request)
-            for (name, value) in passed { headers.add(name: name, value) }
+    /// Relays the response to a forwarded request.
+    func relay(_ response: ClientAnswer, _ exchange: Exchange, _ request: HTTPRequest) {
+        relay(response.status, Passing.headers(of: response.head), response.body, exchange, request)
+    }
+
+    /// Relays the error response to a change that the write path forwarded.
+    func relay(_ response: ChangeError.Response, _ exchange: Exchange, _ request: HTTPRequest) {
+        relay(
+            response.status, response.headers, ByteBuffer(bytes: response.body), exchange, request)
+    }
+
+    private func relay(
+        _ status: Int, _ relayed: [(name: String, value: String)], _ body: ByteBuffer,
+        _ exchange: Exchange, _ request: HTTPRequest
+    ) {
+        exchange.respond(HTTPStatus(status), body: body.readableBytes > 0 ? .bytes(body) : .empty) {
+            addCommonHeaders(&$0, for: request)
+            for (name, value) in relayed { $0.add(name: name, value) }
         }
     }
 }
@@ -183,7 +177,7 @@ enum Passing {
 ///
 /// Confined to its event loop. The next holder is tried as long as nothing of the body was read.
 private final class WriteForward: AnswerReceiver {
-    private let service: VolumeService
+    private let handler: WriteHandler
     private let request: HTTPRequest
     private let exchange: Exchange
     private let volume: VolumeID
@@ -199,10 +193,10 @@ private final class WriteForward: AnswerReceiver {
     private static let answerLimit = 64 << 10
 
     init(
-        _ service: VolumeService, _ request: HTTPRequest, _ exchange: Exchange,
+        _ handler: WriteHandler, _ request: HTTPRequest, _ exchange: Exchange,
         _ volume: VolumeID, _ holders: [String]
     ) {
-        self.service = service
+        self.handler = handler
         self.request = request
         self.exchange = exchange
         self.volume = volume
@@ -226,14 +220,14 @@ private final class WriteForward: AnswerReceiver {
                 request.method == .put ? "PUT" : "POST", Passing.path(of: request), to: holder,
                 headers: headers), body: .pushed(isChunked: isChunked))
         message.timeout = Passing.timeout
-        call = service.copies.client.open(message, on: exchange.loop, receiver: self)
+        call = handler.path.peers.http.open(message, on: exchange.loop, receiver: self)
     }
 
     private func fail(_ text: String) {
         guard !isDone else { return }
         isDone = true
-        service.counters.count(service.counters.failures)
-        service.respond(exchange, to: request, 500, error: text)
+        handler.counters.count(handler.counters.failures)
+        handler.respond(exchange, to: request, 500, error: text)
         feed?.resume()
     }
 
@@ -242,7 +236,7 @@ private final class WriteForward: AnswerReceiver {
         isDone = true
         call?.cancel()
         if error.canAnswer {
-            service.respond(exchange, to: request, error.status, error: error.description)
+            handler.respond(exchange, to: request, error.status, error: error.description)
         }
     }
 
@@ -253,7 +247,7 @@ private final class WriteForward: AnswerReceiver {
         guard let call else { return }
         let feed = BodyFeed(call, exchange) { [weak self] error in self?.bodyFailed(error) }
         self.feed = feed
-        let limit = service.configuration.fileSizeLimit + UploadContext.envelopeLimit
+        let limit = handler.configuration.fileSizeLimit + UploadContext.envelopeLimit
         exchange.readBody(limit: limit, into: feed)
     }
 
@@ -268,7 +262,7 @@ private final class WriteForward: AnswerReceiver {
     }
 
     func failed(_ error: ClientError) {
-        service.copies.holders.doubt(volume)
+        handler.locationCache.doubt(volume)
         guard error.isBeforeSending, feed == nil else { return fail(error.description) }
         tryNext(after: error.description)
     }
@@ -276,7 +270,7 @@ private final class WriteForward: AnswerReceiver {
     func end() {
         guard !isDone, let head else { return }
         isDone = true
-        service.pass(ClientAnswer(head: head, body: answer), exchange, request)
+        handler.relay(ClientAnswer(head: head, body: answer), exchange, request)
         feed?.resume()
     }
 }

@@ -21,14 +21,6 @@ enum MemberMessage {
     /// Bytes of fields that a receiver takes; those of a record are at most 66 KiB.
     static let fieldLimit = 256 << 10
 
-    /// Statuses that say why a member changed nothing.
-    enum Refusal: Int {
-        case outrun = 409
-        case wrongEpoch = 421
-        case refused = 422
-        case overloaded = 429
-    }
-
     private struct Flags: OptionSet {
         let rawValue: UInt8
         static let compressed = Flags(rawValue: 1)
@@ -80,22 +72,28 @@ enum MemberMessage {
         head.writeStaticString("\r\n")
     }
 
-    /// What an answer means for the change; its text decides nothing.
-    static func reply(_ answer: ClientAnswer, to mutation: Mutation) -> PeerReply {
-        let knowsEpochs = answer.head.withHeader(epochHeader) { $0 != nil }
-        if knowsEpochs, (200..<300).contains(answer.status) {
-            guard case .put(let content) = mutation.kind else { return .applied }
-            let checksum = content.checksum ?? content.body.checksum
-            return CopyMessage.mismatch(answer, checksum).map { .failed($0) } ?? .applied
+    /// Decodes a member's response from its status and headers; the inverse of ``status(for:)``.
+    static func outcome(of result: Result<ClientAnswer, ClientError>, for mutation: Mutation)
+        -> ChangeOutcome<Void>
+    {
+        let response: ClientAnswer
+        switch result {
+        case .success(let received): response = received
+        case .failure(let error): return .failure(.indeterminate(error.description))
         }
-        switch knowsEpochs ? Refusal(rawValue: answer.status) : nil {
-        case .outrun: return .outrun(ChangeVersions.newest(in: answer) ?? 0)
-        case .wrongEpoch: return .wrongEpoch
-        case .refused: return .refused(CopyMessage.reason(answer))
-        // Nothing happened there, so it is repeated after a pause, within the epoch.
-        case .overloaded: return .outrun(0)
-        case nil where answer.status == 401: return .refused(CopyMessage.reason(answer))
-        case nil: return .failed(CopyMessage.reason(answer))
+        let knowsEpochs = response.head.withHeader(epochHeader) { $0 != nil }
+        switch (response.status, knowsEpochs) {
+        case (200..<300, true):
+            guard case .put(let content) = mutation.kind,
+                let mismatch = CopyMessage.mismatch(
+                    response, content.checksum ?? content.body.checksum)
+            else { return .success(()) }
+            return .failure(.indeterminate(mismatch))
+        case (409, true): return .failure(.outrun(ChangeVersions.newest(in: response) ?? 0))
+        case (421, true): return .failure(.wrongEpoch(mutation.id.volume))
+        case (429, true): return .failure(.overloaded)
+        case (422, true), (401, _): return .failure(.refused(CopyMessage.reason(response)))
+        default: return .failure(.indeterminate(CopyMessage.reason(response)))
         }
     }
 
@@ -104,6 +102,19 @@ enum MemberMessage {
     }
 
     // MARK: The receiver
+
+    /// Returns the status that reports an error to the coordinator, and whether it counts as a failed request.
+    ///
+    /// Every status except 500 guarantees that this request left the replica unchanged.
+    static func status(for error: ChangeError) -> (status: HTTPStatus, isFailure: Bool) {
+        switch error {
+        case .outrun: (409, false)
+        case .wrongEpoch, .local(.closed), .local(.moving): (421, false)
+        case .local(.overloaded): (429, false)
+        case .local(let error) where error.isRefusal: (422, true)
+        default: (500, true)
+        }
+    }
 
     /// The stamp of a request; `nil` if it is malformed, or another server has forwarded it.
     static func stamp(of request: HTTPRequest) -> ChangeStamp? {

@@ -7,7 +7,7 @@ import Sockets
 import Wire
 
 /// The receiving end of a ``MemberMessage``.
-extension VolumeService {
+extension WriteHandler {
     /// Answers a change that carries an epoch; it is never forwarded.
     func receiveFromMember(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         guard let stamp = MemberMessage.stamp(of: request), let volume = store.volume(id.volume)
@@ -16,7 +16,7 @@ extension VolumeService {
         else {
             var mutation = Mutation(request.method == .delete ? .delete : .check, id)
             mutation.origin = .member(stamp)
-            return submit(mutation, to: volume, on: exchange.loop) { outcome in
+            return path.submit(mutation, to: volume, on: exchange.loop) { outcome in
                 if case .success(let receipt) = outcome, receipt.deletedSize != nil {
                     self.counters.count(self.counters.deletes)
                 }
@@ -46,20 +46,11 @@ extension VolumeService {
                 if let size = receipt.deletedSize { headers.add(MemberMessage.sizeHeader, size) }
             }
         case .failure(let error):
-            let refusal: MemberMessage.Refusal? =
-                switch error {
-                case .outrun: .outrun
-                case .wrongEpoch, .local(.closed), .local(.moving): .wrongEpoch
-                case .local(.overloaded): .overloaded
-                case .local(let error) where error.isRefusal: .refused
-                default: nil
-                }
-            if refusal == nil || refusal == .refused { counters.count(counters.failures) }
+            let (status, isFailure) = MemberMessage.status(for: error)
+            if isFailure { counters.count(counters.failures) }
             var json = JSONWriter()
             json.object { $0.field("error", error.description) }
-            exchange.respond(
-                HTTPStatus(refusal?.rawValue ?? 500), body: .bytes(ByteBuffer(bytes: json.bytes))
-            ) { headers in
+            exchange.respond(status, body: .bytes(ByteBuffer(bytes: json.bytes))) { headers in
                 headers.add("Content-Type", "application/json")
                 headers.add(MemberMessage.epochHeader, epoch)
                 if case .outrun(let version) = error { headers.add(ChangeVersions.header, version) }
@@ -74,13 +65,13 @@ extension UploadContext {
     /// Called on the event loop.
     func store(_ file: UploadedFile, _ stamp: ChangeStamp) {
         let finish = { @Sendable [self] (outcome: Mutation.Outcome) in
-            if case .success = outcome { service.counters.count(service.counters.writes) }
-            service.answerMember(exchange, epoch: stamp.epoch, outcome)
+            if case .success = outcome { handler.counters.count(handler.counters.writes) }
+            handler.answerMember(exchange, epoch: stamp.epoch, outcome)
             release()
         }
         guard var mutation = MemberMessage.decode(head.fileID, fields: file.fields, body: file.body)
         else { return finish(.failure(.replicas("the file was damaged on its way here"))) }
         mutation.origin = .member(stamp)
-        service.submit(mutation, to: volume, on: exchange.loop, finish)
+        handler.path.submit(mutation, to: volume, on: exchange.loop, finish)
     }
 }

@@ -32,7 +32,7 @@ struct Mutation: Sendable {
         var deletedSize: UInt64?
     }
 
-    typealias Outcome = Result<Receipt, ChangeError>
+    typealias Outcome = ChangeOutcome<Receipt>
 
     /// Marks a forwarded change of which an earlier try may have taken effect.
     static let repeatedHeader: StaticString = "x-change-repeated"

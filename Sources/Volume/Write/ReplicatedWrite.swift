@@ -6,28 +6,30 @@ import Replication
 import Sockets
 import Synchronization
 
-/// A client's ``Mutation`` of a replicated volume, through all its tries.
+/// A client's write or delete on a replicated volume, across all its attempts.
+///
+/// `ReplicaHost` decides when to apply, send and retry the change; this type performs the I/O.
 final class ReplicatedWrite: Change {
     private struct Progress {
-        /// A try may have taken effect on some replica.
+        /// An attempt may have taken effect on some replica.
         var mayHaveEffect = false
-        /// Of the first try that found the file; later ones find nothing.
+        /// The size from the first attempt that found the file; later attempts find nothing to delete.
         var deletedSize: UInt64?
-        /// That of the first try that was sent.
+        /// The stamp of the first attempt that was sent.
         var firstStamp: ChangeStamp?
-        /// The other replicas that it was sent to; counted only for metrics.
+        /// The other replicas that were contacted; counted only for metrics.
         var targets: Set<String> = []
     }
 
-    /// How long a member may be silent over a small change if two others can go on without it.
+    /// The timeout for a small change when two other members could continue without the slow one.
     ///
-    /// Only in the first try, so that slow disks delay a change and do not fail it.
+    /// It applies only to the first attempt, so that slow disks delay a change and do not fail it.
     static let spareMemberTimeout = Duration.seconds(3)
 
-    let service: VolumeService
+    private let path: WritePath
     let mutation: Mutation
     let volume: Volume
-    /// Where its requests to other servers run.
+    /// The event loop that sends the requests to other servers.
     let loop: Loop
     private let completion: @Sendable (Mutation.Outcome) -> Void
     private let progress = Mutex(Progress())
@@ -35,27 +37,39 @@ final class ReplicatedWrite: Change {
     private let began: ContinuousClock.Instant?
 
     init(
-        _ service: VolumeService, _ mutation: Mutation, _ volume: Volume, on loop: Loop,
+        _ path: WritePath, _ mutation: Mutation, _ volume: Volume, on loop: Loop,
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
     ) {
-        self.service = service
+        self.path = path
         self.mutation = mutation
         self.volume = volume
         self.loop = loop
         self.completion = completion
-        began = service.instruments.begin(service.instruments.replication(of: mutation))
+        began = path.instruments.begin(path.instruments.replication(of: mutation))
     }
 
     func start() {
-        service.replicas.submit(self, to: volume) { [self] outcome in
+        path.replicas.submit(self, to: volume) { [self] admission in
+            onLoop { self.replicateWithoutEpoch(admission) }
+        } completion: { [self] outcome in
             switch outcome {
-            case .acknowledged(let receipt): finish(.success(receipt))
-            case .failed(let error): finish(.failure(.local(error)))
-            case .notReplicated(let reason): finish(.failure(.notReplicated(mutation, reason)))
-            case .unavailable(let reason): finish(.failure(.busy(reason)))
-            case .elsewhere(let members): forward(to: members)
-            case .compatibility(let admission):
-                onLoop { FanOut(change: self, admission: admission).start() }
+            case .failure(.notMember(_, let members)): forward(to: members)
+            case .failure(.replicas(let reason)): finish(.failure(.notReplicated(mutation, reason)))
+            default: finish(outcome)
+            }
+        }
+    }
+
+    private func replicateWithoutEpoch(_ admission: Admission) {
+        let count = volume.replication.copies
+        guard count > 1 else {
+            return path.applyAlone(mutation, to: volume, admission) { self.finish($0) }
+        }
+        path.compatibility.replicate(self, replicaCount: count, admission) { [self] outcome in
+            switch outcome {
+            // The master lists other replicas but not this one. Such a change is forwarded only once.
+            case .failure(.notMember) where mutation.hops == 0: forward(to: [])
+            default: finish(outcome)
             }
         }
     }
@@ -64,8 +78,10 @@ final class ReplicatedWrite: Change {
 
     var isAbandoned: Bool { mutation.isAbandoned }
 
-    /// A change that only this replica is likely to refuse also goes here first: made elsewhere, it
-    /// would end the epoch.
+    /// Whether the local replica must accept the change before it is sent to other members.
+    ///
+    /// This includes changes that only the local replica is likely to refuse: applying them elsewhere would
+    /// end the epoch.
     var isConditional: Bool {
         switch mutation.kind {
         case .put: mutation.conditions != nil
@@ -80,7 +96,8 @@ final class ReplicatedWrite: Change {
     ) {
         // An earlier try may have been made in another mode.
         let isRepeated = isRepeated || progress.withLock { $0.mayHaveEffect }
-        service.apply(mutation, to: volume, isRepeated: isRepeated) { [self] result in
+        mutation.apply(to: volume, isRepeated: isRepeated, measuredBy: path.instruments) {
+            [self] result in
             switch result {
             case .success(let receipt): note(deleted: receipt.deletedSize)
             case .failure(let error): if !error.isRefusal { note(deleted: nil) }
@@ -90,61 +107,61 @@ final class ReplicatedWrite: Change {
     }
 
     func send(
-        to peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+        to peer: String, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
         onLoop { [self] in send(to: peer, stamp, mayRetry: true, completion) }
     }
 
     func probe(
-        _ peer: String, _ stamp: ChangeStamp, _ completion: @escaping @Sendable (PeerReply) -> Void
+        _ peer: String, _ stamp: ChangeStamp,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
         onLoop { [self] in
             let check = Mutation(.check, mutation.id)
             var request = MemberMessage.request(
-                check, stamp, to: peer, token: service.changeToken(mutation.id),
-                pool: service.directories[volume].disk, on: loop)
+                check, stamp, to: peer, token: path.peers.writeToken(mutation.id),
+                pool: path.directories[volume].disk, on: loop)
             if hasSpareMember { request.timeout = ReplicatedWrite.spareMemberTimeout }
-            service.copies.client.send(request, on: loop) { [self] result in
+            path.peers.http.send(request, on: loop) { [self] result in
                 // The client's change fails with its probe, and the metrics count that.
                 if case .failure = result { note(result, from: peer) }
-                switch result {
-                case .success(let answer): completion(MemberMessage.reply(answer, to: check))
-                case .failure(let error): completion(.failed(error.description))
-                }
+                completion(MemberMessage.outcome(of: result, for: check))
             }
         }
     }
 
     private func send(
         to peer: String, _ stamp: ChangeStamp, mayRetry: Bool,
-        _ completion: @escaping @Sendable (PeerReply) -> Void
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
         var request = MemberMessage.request(
-            mutation, stamp, to: peer, token: service.changeToken(mutation.id),
-            pool: service.directories[volume].disk, on: loop)
+            mutation, stamp, to: peer, token: path.peers.writeToken(mutation.id),
+            pool: path.directories[volume].disk, on: loop)
         if request.timeout == CopyMessage.timeout, hasSpareMember, isFirstTry(stamp) {
             request.timeout = ReplicatedWrite.spareMemberTimeout
         }
-        // The client itself repeats other requests whose kept-alive connection turns out closed.
+        // `HTTPClient` retries on a closed keep-alive connection, except when the body is streamed.
         let retries = if case .source = request.body { mayRetry } else { false }
-        service.copies.client.send(request, on: loop) { [self] result in
+        path.peers.http.send(request, on: loop) { [self] result in
             note(result, from: peer)
-            switch result {
-            case .success(let answer):
-                // Whatever else a member had did not meet the condition here.
-                if mutation.conditions == nil, case .delete = mutation.kind {
-                    MemberMessage.deletedSize(in: answer).map { note(deleted: $0) }
-                }
-                completion(MemberMessage.reply(answer, to: mutation))
-            // Safe: a member makes the change of one stamp only once.
-            case .failure(.closed) where retries: send(to: peer, stamp, mayRetry: false, completion)
-            case .failure(let error): completion(.failed(error.description))
+            // Retrying is safe because a member applies each stamp only once.
+            if retries, case .failure(.closed) = result {
+                return send(to: peer, stamp, mayRetry: false, completion)
             }
+            // A conditional delete reports only the local file, which is the one that met the condition.
+            if case .delete = mutation.kind, mutation.conditions == nil,
+                case .success(let response) = result,
+                let size = MemberMessage.deletedSize(in: response)
+            {
+                note(deleted: size)
+            }
+            completion(MemberMessage.outcome(of: result, for: mutation))
         }
     }
 
     private var hasSpareMember: Bool {
-        volume.replication.copies > 2 && service.replicas.members(of: volume)?.count ?? 0 > 1
+        volume.replication.copies > 2 && path.replicas.members(of: volume)?.count ?? 0 > 1
     }
 
     private func isFirstTry(_ stamp: ChangeStamp) -> Bool {
@@ -158,28 +175,28 @@ final class ReplicatedWrite: Change {
     func note(_ reply: Result<ClientAnswer, ClientError>, from replica: String) {
         guard began != nil else { return }
         progress.withLock { _ = $0.targets.insert(replica) }
-        service.instruments.noteReply(reply, isPut: mutation.isPut)
+        path.instruments.noteReply(reply, isPut: mutation.isPut)
     }
 
-    /// A replica may have made the change.
-    func note(deleted size: UInt64?) {
+    /// Records that a replica may have applied the change.
+    private func note(deleted size: UInt64?) {
         progress.withLock {
             ($0.mayHaveEffect, $0.deletedSize) = (true, $0.deletedSize ?? size)
         }
     }
 
     /// Hands the change to a member, or to the volume that has replaced this one.
-    func forward(to members: [String]) {
+    private func forward(to members: [String]) {
         var next = mutation
         next.isRepeated = next.isRepeated || progress.withLock { $0.mayHaveEffect }
-        if let reopened = service.store.volume(volume.id), reopened !== volume {
-            return service.submit(next, to: reopened, on: loop) { self.finish($0) }
+        if let reopened = path.store.volume(volume.id), reopened !== volume {
+            return path.submit(next, to: reopened, on: loop) { self.finish($0) }
         }
-        Task { [next] in finish(await service.forward(next, to: members)) }
+        Task { [next] in finish(await path.forwarder.forward(next, to: members)) }
     }
 
-    func finish(_ outcome: Mutation.Outcome) {
-        service.instruments.endReplication(
+    private func finish(_ outcome: Mutation.Outcome) {
+        path.instruments.endReplication(
             of: mutation, began, targets: progress.withLock { $0.targets.count }, outcome)
         guard case .delete = mutation.kind, case .success(var receipt) = outcome else {
             return completion(outcome)

@@ -1,4 +1,3 @@
-import Access
 import HTTPClient
 import Model
 import Needles
@@ -13,20 +12,23 @@ import Synchronization
 final class ServerEnvironment: ReplicaEnvironment {
     let channels: PeerChannels
     private let store: VolumeStore
-    private let copies: Copies
+    private let hintLog: HintLog
+    private let locationCache: LocationCache
     private let directories: Directories
     private let loops: Loops
-    private let access: AccessControl
+    private let peers: PeerClient
     private let start = ContinuousClock.now
     private let observer = Mutex<(@Sendable () -> Void)?>(nil)
 
     init(
-        store: VolumeStore, copies: Copies, directories: Directories, loops: Loops,
-        access: AccessControl
+        store: VolumeStore, hintLog: HintLog, locationCache: LocationCache,
+        directories: Directories, loops: Loops,
+        peers: PeerClient
     ) {
-        self.access = access
+        self.peers = peers
         self.store = store
-        self.copies = copies
+        self.hintLog = hintLog
+        self.locationCache = locationCache
         self.directories = directories
         self.loops = loops
         channels = PeerChannels(loops: loops)
@@ -35,7 +37,7 @@ final class ServerEnvironment: ReplicaEnvironment {
     /// Sets who hears that a heartbeat is due; `nil` lets go of it.
     func observe(_ observer: (@Sendable () -> Void)?) {
         self.observer.withLock { $0 = observer }
-        copies.hintLog.observe(observer)
+        hintLog.observe(observer)
     }
 
     func volume(_ id: VolumeID) -> Volume? { store.volume(id) }
@@ -50,14 +52,13 @@ final class ServerEnvironment: ReplicaEnvironment {
         loop.execute { [self] in
             let request = MemberMessage.request(
                 mutation, ChangeStamp(epoch: 0, version: 0), to: peer,
-                token: access.policy.writeTokens.sign(mutation.id.description, for: .server),
+                token: peers.writeToken(mutation.id),
                 pool: directories.shared, on: loop)
-            copies.client.send(request, on: loop) { result in
-                switch result.map({ MemberMessage.reply($0, to: mutation) }) {
-                case .success(.refused(let reason)), .success(.failed(let reason)):
+            peers.http.send(request, on: loop) { result in
+                switch MemberMessage.outcome(of: result, for: mutation) {
+                case .failure(.refused(let reason)), .failure(.indeterminate(let reason)):
                     completion(reason)
-                case .success: completion(nil)
-                case .failure(let error): completion(error.description)
+                default: completion(nil)
                 }
             }
         }
@@ -65,14 +66,14 @@ final class ServerEnvironment: ReplicaEnvironment {
 
     func delete(_ id: VolumeID) throws {
         // First, so that requests which other servers still send here are forwarded.
-        copies.holders.forget(id, hasLeft: true)
+        locationCache.forget(id, hasLeft: true)
         try store.deleteReplica(id)
         dropHints(of: id)
     }
 
-    func hints(of id: VolumeID) -> Int { copies.hintLog.hintCount(of: id) }
+    func hints(of id: VolumeID) -> Int { hintLog.hintCount(of: id) }
 
-    func dropHints(of id: VolumeID) { copies.hintLog.dropHints(of: id) }
+    func dropHints(of id: VolumeID) { hintLog.dropHints(of: id) }
 
     func statusChanged() { observer.withLock { $0 }?() }
 

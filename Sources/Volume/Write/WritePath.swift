@@ -1,14 +1,44 @@
-import HTTPClient
 import Model
 import Needles
 import Platform
 import Replication
 import Sockets
-import Synchronization
 
-/// The one way by which files are written and deleted; ``DirectUpload`` is its only shortcut.
-extension VolumeService {
-    /// Makes a change here and, if it is a client's, on every other member.
+/// Applies and replicates every write and delete, whether it arrived over HTTP or gRPC.
+///
+/// The origin of a change and the state of its volume select the route:
+///
+/// | Change | Handled by |
+/// |---|---|
+/// | From a client, one replica | The local volume; ``DirectUpload`` is a fast path for this case |
+/// | From a client, several replicas | ``ReplicatedWrite`` |
+/// | From a client, volume not here | ``ChangeForwarder`` |
+/// | From a member of an epoch | `ReplicaHost` |
+/// | From a server or tool without an epoch | ``CompatibilityReplicator`` |
+final class WritePath: Sendable {
+    let store: VolumeStore
+    let directories: Directories
+    let replicas: ReplicaHost
+    let compatibility: CompatibilityReplicator
+    let forwarder: ChangeForwarder
+    let peers: PeerClient
+    let instruments: Instruments
+
+    init(
+        store: VolumeStore, directories: Directories, replicas: ReplicaHost,
+        compatibility: CompatibilityReplicator, forwarder: ChangeForwarder, peers: PeerClient,
+        instruments: Instruments
+    ) {
+        self.store = store
+        self.directories = directories
+        self.replicas = replicas
+        self.compatibility = compatibility
+        self.forwarder = forwarder
+        self.peers = peers
+        self.instruments = instruments
+    }
+
+    /// Applies a change to the local replica and, if it comes from a client, to every other member.
     ///
     /// Called on any thread; `completion` is called once, on `loop`. A delete of a file that no
     /// replica had succeeds without a ``Mutation/Receipt/deletedSize``.
@@ -22,11 +52,15 @@ extension VolumeService {
             loop.execute { completion(outcome) }
         }
         switch mutation.origin {
-        case .member(let stamp): receive(mutation, stamp, in: volume, finish)
-        case .replica, .tool: follow(mutation, in: volume, finish)
+        case .member(let stamp):
+            replicas.receive(
+                mutation.id.key, stamp, in: volume,
+                apply: { [instruments] in mutation.apply(to: volume, measuredBy: instruments, $0) },
+                finish)
+        case .replica, .tool: compatibility.follow(mutation, in: volume, finish)
         case .client where mutation.isAbandoned: finish(.failure(ChangeClient.refusal))
         case .client:
-            // Without a time of its own, a put that repeats the stored file writes nothing.
+            // No timestamp is added here, so that a put identical to the stored file writes nothing.
             if let admission = replicas.admitAlone(volume) {
                 return applyAlone(mutation, to: volume, admission, finish)
             }
@@ -36,49 +70,59 @@ extension VolumeService {
         }
     }
 
-    /// Makes a change wherever its volume is.
+    /// Applies a change, forwarding a client's change if the volume is not on this server.
     func submit(_ mutation: Mutation) async -> Mutation.Outcome {
         let id = mutation.id.volume
-        if mutation.isFromClient { await changesGoOn(id) }
+        if mutation.isFromClient { await compatibility.pause.changesGoOn(id) }
         switch store.lookup(id) {
         case .open(let volume):
             return await withCheckedContinuation { continuation in
-                submit(mutation, to: volume, on: loops.next()) {
+                submit(mutation, to: volume, on: peers.loops.next()) {
                     continuation.resume(returning: $0)
                 }
             }
         case .absent where mutation.isFromClient, .outOfReach where mutation.isFromClient:
-            return await forward(mutation, to: [])
-        default: return .failure(absence(of: id))
+            return await forwarder.forward(mutation, to: [])
+        default: return .failure(forwarder.absence(of: id))
         }
     }
 
-    /// Makes a change of a volume that has one replica, and ends its admission.
+    /// Applies a change to a volume that has one replica, and ends its admission.
     func applyAlone(
         _ mutation: Mutation, to volume: Volume, _ admission: Admission,
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
     ) {
         let id = mutation.id
-        apply(mutation, to: volume) { result in
-            if case .success = result { self.changedAlone(id, in: volume) }
+        mutation.apply(to: volume, measuredBy: instruments) { result in
+            if case .success = result { self.compatibility.changedAlone(id, in: volume) }
             admission.end()
             completion(result.mapError(ChangeError.local))
         }
     }
 
-    private func receive(
-        _ mutation: Mutation, _ stamp: ChangeStamp, in volume: Volume,
-        _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
-    ) {
-        replicas.receive(mutation.id.key, stamp, in: volume) { done in
-            self.apply(mutation, to: volume, done)
-        } _: { (result: ReceivedChange<Mutation.Receipt>) in
-            switch result {
-            case .applied(let receipt): completion(.success(receipt))
-            case .outrun(let version): completion(.failure(.outrun(version)))
-            case .wrongEpoch: completion(.failure(.wrongEpoch(volume.id)))
-            case .failed(let error): completion(.failure(.local(error)))
-            }
+    /// Deletes a file of a batch through the replica with the lowest address.
+    ///
+    /// Filers send a batch to all replicas at once. With one coordinator those deletes queue up; with
+    /// several they would collide, back off and record hints.
+    func deleteThroughFirstReplica(_ mutation: Mutation, _ volume: Volume) async -> Mutation.Outcome
+    {
+        let id = mutation.id
+        guard let first = await compatibility.firstReplica(of: volume) else {
+            return await submit(mutation)
         }
+        let outcome = await forwarder.forward(mutation, through: first)
+        // SeaweedFS does not replicate the delete of a file that it lacks.
+        guard case .success(let receipt) = outcome, receipt.deletedSize == nil,
+            (try? await directories[volume].disk.run({ try volume.isLive(id.key) })) != false
+        else { return outcome }
+        return await submit(mutation)
+    }
+
+    /// Waits until the local replica is known to be current; returns an error if it may be stale.
+    func awaitCurrent(_ id: FileID, in volume: Volume) async -> ChangeError? {
+        guard replicas.readRule(of: volume) != .local,
+            case .failure(let error) = await submit(Mutation(.check, id))
+        else { return nil }
+        return error
     }
 }

@@ -17,7 +17,9 @@ struct BatchDeleteRPCTests {
             let id = try FileID("3,01637037d6")
             #expect(try await cluster[0].post("/\(id)", [1]).status == 201)
             let service = try #require(cluster.servers.map(\.service).min { $0.url < $1.url })
-            let (hintLog, volume) = (service.copies.hintLog, try #require(service.store.volume(3)))
+            let (hintLog, volume) = (
+                service.compatibility.hintLog, try #require(service.store.volume(3))
+            )
             let slot = try #require(hintLog.beginReplay(Hint(id)))
             async let results = Self.delete(["\(id)"], on: service)
             try await cluster.until { service.replicas.admittedChanges(of: volume) == 1 }
@@ -74,7 +76,7 @@ struct BatchDeleteRPCTests {
             #expect(refused.error.contains("try again"))
             #expect(try cluster.stored(0, "3,01637037d6") != nil)
             cluster.master.set(3, [0, 1].map { cluster[$0].service.url })
-            service.copies.holders.doubt(3)
+            service.locationCache.doubt(3)
             #expect(try await delete()?.status == 202)
             #expect(try cluster.stored(0, "3,01637037d6") == nil)
         }
@@ -128,7 +130,7 @@ struct BatchDeleteRPCTests {
                 }
             }
             for index in 0..<3 {
-                #expect(services[index].copies.hintLog.hintCount == 0)
+                #expect(services[index].compatibility.hintLog.hintCount == 0)
                 for id in ids { #expect(try cluster.stored(index, id) == nil) }
             }
         }

@@ -155,7 +155,7 @@ import WireMessages
             let service = cluster[0].service
             try #require(service.store.volume(3)).setReadOnly("moved", canDelete: false)
             try await VolumeCopyTests.deleteVolume(on: service)
-            #expect(service.copies.hintLog.hints.isEmpty)
+            #expect(service.compatibility.hintLog.hints.isEmpty)
             #expect(try cluster.stored(1, "3,01637037d6") == here)
         }
     }
@@ -174,7 +174,7 @@ import WireMessages
             try await cluster.makeVolume(3, on: [0, 1])
             await cluster.stop(1)
             #expect(try await cluster[0].post("/3,01637037d6", [1]).status == 500)
-            #expect(cluster[0].service.copies.hintLog.hints.count == 1)
+            #expect(cluster[0].service.compatibility.hintLog.hints.count == 1)
             await cluster.stop(0)
             try await cluster.restart(1)
             try await cluster.makeVolume(3, on: [2])

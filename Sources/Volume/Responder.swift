@@ -4,7 +4,15 @@ import HTTPServer
 import Sockets
 import Wire
 
-extension VolumeService {
+/// A type that sends HTTP responses with a volume server's standard headers.
+protocol Responder {
+    /// The value of the `Server` header.
+    var serverHeader: String { get }
+}
+
+extension VolumeService: Responder {}
+
+extension Responder {
     /// Adds the header lines that every answer of a volume server carries.
     func addCommonHeaders(_ headers: inout HeaderWriter, for request: HTTPRequest) {
         headers.add("Server", serverHeader)

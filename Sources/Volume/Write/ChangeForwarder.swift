@@ -1,15 +1,19 @@
 import HTTPClient
 import Model
 import Needles
-import Platform
 import Replication
-import Sockets
 
-extension VolumeService {
-    /// Has another server coordinate a change whose body is already here.
+/// Hands a fully received change to another server when the local replica is absent or is not a member.
+struct ChangeForwarder: Sendable {
+    let store: VolumeStore
+    let locationCache: LocationCache
+    let peers: PeerClient
+    let address: OwnAddress
+    let hasMaster: Bool
+
+    /// Forwards a change to one of `members`, or else to a server that the master lists.
     ///
-    /// Tries `members`, then the servers that the master names. They get an ordinary request, which
-    /// SeaweedFS understands too.
+    /// The server receives an ordinary client request, which SeaweedFS understands too.
     func forward(_ mutation: Mutation, to members: [String]) async -> Mutation.Outcome {
         let id = mutation.id.volume
         let stale = ChangeError.notMember(id, members: members)
@@ -19,11 +23,11 @@ extension VolumeService {
         }
         var attempt = ForwardAttempt(mutation: mutation)
         if let outcome = await attempt.send(to: members, self) { return outcome }
-        guard master != nil else { return .failure(attempt.failure ?? absence(of: id)) }
-        if store.volume(id) != nil { copies.holders.doubt(id) }
+        guard hasMaster else { return .failure(attempt.failure ?? absence(of: id)) }
+        if store.volume(id) != nil { locationCache.doubt(id) }
         // The second lookup is fresh: a failure invalidates the cached one.
         for _ in 0..<2 {
-            switch await copies.holders.find(id, copies: 1) {
+            switch await locationCache.find(id, copies: 1) {
             case .success(let locations):
                 if let outcome = await attempt.send(to: locations, self) { return outcome }
             case .failure(let error):
@@ -34,54 +38,61 @@ extension VolumeService {
         return .failure(store.volume(id) == nil ? await confirmedAbsence(of: id) : stale)
     }
 
-    /// Has one server coordinate a change.
+    /// Forwards a change to one specific server.
     func forward(_ mutation: Mutation, through address: String) async -> Mutation.Outcome {
         var attempt = ForwardAttempt(mutation: mutation)
         return await attempt.send(to: [address], self)
             ?? .failure(attempt.failure ?? absence(of: mutation.id.volume))
     }
 
-    /// Sends a request that is built on the event loop that sends it.
-    func call(
-        _ request: @escaping @Sendable (Loop) -> ClientRequest
-    ) async -> Result<ClientAnswer, ClientError> {
-        let (loop, client) = (loops.next(), copies.client)
-        return await withCheckedContinuation { continuation in
-            loop.execute {
-                client.send(request(loop), on: loop) { continuation.resume(returning: $0) }
-            }
+    /// Returns the error for a change of a volume that is not open on this server.
+    func absence(of id: VolumeID) -> ChangeError {
+        switch store.lookup(id) {
+        case .open, .opening: .busy("volume \(id) is loading, try again")
+        case .failed(let reason):
+            .replicas("volume \(id) is unavailable on \(address.url): \(reason)")
+        case .outOfReach(let reason):
+            .replicas("volume \(id) not found on \(address.url): \(reason)")
+        case .absent: .local(.noVolume(id))
         }
     }
+
+    /// Like ``absence(of:)``, but "no such volume" only if the master knows of none either.
+    func confirmedAbsence(of id: VolumeID) async -> ChangeError {
+        let absence = absence(of: id)
+        guard case .local = absence, await !locationCache.isUnknown(id) else { return absence }
+        return .busy("volume \(id) is not on \(address.url), try again")
+    }
+
 }
 
-/// One change on its way from server to server until one of them decides it.
+/// The state of one change while it is offered to one server after another.
 private struct ForwardAttempt {
     var mutation: Mutation
-    /// What the last server said.
+    /// The error from the last server tried.
     var failure: ChangeError?
     var tried: Set<String> = []
     /// No further server is tried after this.
     let deadline = ContinuousClock.now + ReplicaHost.changeTimeout
 
-    /// `nil` if none of these servers decided the change.
-    mutating func send(to addresses: [String], _ service: VolumeService) async -> Mutation.Outcome?
+    /// Returns the first definite outcome, or `nil` if every server was unreachable or returned 5xx.
+    mutating func send(to addresses: [String], _ forwarder: ChangeForwarder) async -> Mutation
+        .Outcome?
     {
         for address in addresses.shuffled()
         where ContinuousClock.now < deadline && tried.insert(address).inserted {
             guard !mutation.isAbandoned else { return .failure(ChangeClient.refusal) }
             let message = ReplicaRequest(forwarding: mutation)
-            let token = service.changeToken(mutation.id)
-            let pool = service.directories.pool(\.disk, of: mutation.id.volume)
-            switch await service.call({ message.request(to: address, token, pool, on: $0) }) {
+            switch await forwarder.peers.send(message, to: address) {
             case .success(let answer) where answer.status < 500:
                 return outcome(of: answer, from: address)
             case .success(let answer):
-                (failure, mutation.isRepeated) = (.forwarded(address, answer), true)
+                (failure, mutation.isRepeated) = (ChangeError(answer, from: address), true)
             case .failure(let error):
                 failure = .replicas(error.description)
                 if !error.isBeforeSending { mutation.isRepeated = true }
             }
-            service.copies.holders.doubt(mutation.id.volume)
+            forwarder.locationCache.doubt(mutation.id.volume)
         }
         return nil
     }
@@ -96,7 +107,7 @@ private struct ForwardAttempt {
             return .success(Mutation.Receipt(deletedSize: DeleteMessage.size(answer)))
         case (.delete, 404): return .success(Mutation.Receipt())
         case (.delete, 400): return .failure(.local(.cookieMismatch(id.volume, id.key, id.cookie)))
-        default: return .failure(.forwarded(address, answer))
+        default: return .failure(ChangeError(answer, from: address))
         }
     }
 }

@@ -1,0 +1,142 @@
+import Log
+import Model
+import Needles
+import Platform
+import ReplicaControl
+import Replication
+
+/// Replicates changes that no epoch covers, using the protocol of SeaweedFS.
+///
+/// The coordinator sends each change to the replicas that the master lists (``FanOut``). If a replica may
+/// have missed it, a hint is recorded (``HintLog``) and replayed later (``HintReplayer``).
+final class CompatibilityReplicator: Sendable {
+    let hintLog: HintLog
+    let replayer: HintReplayer
+    let pause: WritePause
+    let directories: Directories
+    let locationCache: LocationCache
+    let peers: PeerClient
+    let address: OwnAddress
+    private let replicas: ReplicaHost
+    private let instruments: Instruments
+
+    init(
+        hintLog: HintLog, directories: Directories, replicas: ReplicaHost,
+        locationCache: LocationCache, peers: PeerClient, address: OwnAddress,
+        instruments: Instruments, replaySeconds: Double, logger: Logger
+    ) {
+        self.hintLog = hintLog
+        self.directories = directories
+        self.replicas = replicas
+        self.locationCache = locationCache
+        self.peers = peers
+        self.address = address
+        self.instruments = instruments
+        replayer = HintReplayer(
+            hintLog: hintLog, directories: directories, replicas: replicas,
+            locationCache: locationCache, peers: peers, logger: logger, every: replaySeconds)
+        pause = WritePause(
+            directories: directories, replicas: replicas, locationCache: locationCache,
+            replayer: replayer, address: address)
+    }
+
+    /// Applies a client's change to all replicas, and ends `admission`.
+    ///
+    /// Call it on the event loop of the change. `completion` is called once, on any thread.
+    func replicate(
+        _ change: ReplicatedWrite, replicaCount: Int, _ admission: Admission,
+        _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
+    ) {
+        FanOut(replicator: self, change: change, admission: admission, completion: completion)
+            .start(replicaCount: replicaCount)
+    }
+
+    /// Applies a change that another server coordinates without an epoch.
+    ///
+    /// `completion` is called once, on any thread.
+    func follow(
+        _ mutation: Mutation, in volume: Volume,
+        _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
+    ) {
+        var (version, needsMember) = (UInt64?.none, false)
+        if case .replica(let sent) = mutation.origin { (version, needsMember) = (sent, true) }
+        guard let admission = replicas.admitWithoutEpoch(volume, needsMember: needsMember) else {
+            return completion(.failure(.notMember(volume.id, members: [])))
+        }
+        let id = mutation.id
+        let finish = { @Sendable (outcome: Mutation.Outcome) in
+            admission.end()
+            completion(outcome)
+        }
+        switch hintLog.follow(id, version) {
+        case .busy: finish(.failure(.busy(LegacyError.concurrentChange)))
+        case .outrun(let newest): finish(.failure(.outrun(newest)))
+        case .started:
+            applyFollowed(mutation, to: volume) { result in
+                self.hintLog.unfollow(id)
+                finish(result.mapError(ChangeError.local))
+            }
+        }
+    }
+
+    /// Applies a change, keeping the append time of a replayed file so that all replicas expire together.
+    ///
+    /// The time is not kept while the catalog is off, because release 0.1 expects append times to increase.
+    private func applyFollowed(
+        _ mutation: Mutation, to volume: Volume,
+        _ completion: @escaping @Sendable (Result<Mutation.Receipt, NeedleError>) -> Void
+    ) {
+        guard let stamp = mutation.appendedAt, case .put(let content) = mutation.kind,
+            case .catalog = replicas.masters, volume.readOnlyReason == nil, volume.refusal() == nil
+        else { return mutation.apply(to: volume, measuredBy: instruments, completion) }
+        let id = mutation.id
+        Task {
+            let checksum = try? await directories[volume].disk.run { () -> UInt32? in
+                guard try volume.cookie(of: id.key)?.cookie ?? id.cookie == id.cookie else {
+                    return nil
+                }
+                try volume.reconcile([
+                    .write(id.key, cookie: id.cookie, content: content, stamp: stamp)
+                ])
+                return content.checksum ?? content.body.checksum
+            }
+            // Fall back to an ordinary write, which reports the cause of the failure.
+            guard let checksum else {
+                return mutation.apply(to: volume, measuredBy: instruments, completion)
+            }
+            completion(.success(Mutation.Receipt(checksum: checksum)))
+        }
+    }
+
+    /// Called after a change that was not replicated because its volume had one replica.
+    ///
+    /// If the replication was raised meanwhile, the new replica may have been copied without the change,
+    /// so a hint is recorded.
+    func changedAlone(_ id: FileID, in volume: Volume) {
+        guard volume.replication.copies > 1, replicas.phase(of: volume) != .single else { return }
+        hintLog.owe(id) {}
+    }
+
+    /// Returns the lowest address among the replicas of a volume in compatibility mode, unless it is this server's.
+    func firstReplica(of volume: Volume) async -> String? {
+        let count = volume.replication.copies
+        guard count > 1, replicas.phase(of: volume) == .compatibility,
+            case .success(let others) = await locationCache.find(volume.id, copies: count),
+            let first = others.min(), first < address.url
+        else { return nil }
+        return first
+    }
+
+    /// Starts tracking the changes that a server misses while it copies a volume; see ``CopiedVolumes``.
+    ///
+    /// A server that does not give its address is not tracked.
+    func beginCopy(_ volume: VolumeID, to address: String) {
+        guard !address.isEmpty else { return }
+        hintLog.withCopied { $0.begin(volume, to: address) }
+    }
+
+    /// Records that a transfer has finished or failed.
+    func endCopy(_ volume: VolumeID, to address: String) {
+        hintLog.withCopied { $0.end(volume, to: address, now: .now) }
+    }
+}

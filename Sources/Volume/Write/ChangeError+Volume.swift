@@ -1,0 +1,31 @@
+import Replication
+import Bytes
+import HTTPClient
+import Model
+import Needles
+
+extension ChangeError {
+    /// Wraps the error response of the server that a change was forwarded to.
+    init(_ response: ClientAnswer, from address: String) {
+        self = .forwarded(
+            address,
+            Response(
+                status: response.status, headers: Passing.headers(of: response.head),
+                body: Array(response.body.readableBytesView), reason: CopyMessage.reason(response)))
+    }
+
+    /// Returns `busy` if a stall of the volume's directory caused this error, and otherwise `self`.
+    func recognizingStall(of volume: Volume) -> ChangeError {
+        guard case .local(let error) = self else { return self }
+        return volume.monitor?.stall(in: error).map { .busy($0) } ?? self
+    }
+
+    /// Returns the error that a client sees when other replicas did not apply its change.
+    static func notReplicated(_ mutation: Mutation, _ reason: String) -> ChangeError {
+        let volume = mutation.id.volume
+        guard case .put = mutation.kind else {
+            return .replicas("failed to delete on replicas of volume \(volume): \(reason)")
+        }
+        return .replicas("failed to write to replicas for volume \(volume): \(reason)")
+    }
+}

@@ -1,0 +1,109 @@
+import HTTPServer
+import Images
+import Model
+import Needles
+import ReplicaControl
+import Replication
+import Sockets
+import Wire
+
+/// The HTTP front of the ``WritePath``: turns uploads and deletes into mutations, and outcomes into responses.
+///
+/// It has no mutable state. Methods that take an exchange are called on that exchange's event loop.
+final class WriteHandler: Responder, Sendable {
+    let path: WritePath
+    let configuration: VolumeConfiguration
+    let counters: Counters
+    /// Rotates uploaded photos; `nil` if image processing is disabled.
+    let images: ImageProcessor?
+    let serverHeader: String
+    /// The preformatted header lines of every ``DirectUpload`` response.
+    let directLines: [UInt8]
+
+    var store: VolumeStore { path.store }
+    var directories: Directories { path.directories }
+    var replicas: ReplicaHost { path.replicas }
+    var locationCache: LocationCache { path.forwarder.locationCache }
+    var url: String { path.forwarder.address.url }
+
+    init(
+        path: WritePath, configuration: VolumeConfiguration, counters: Counters,
+        images: ImageProcessor?, serverHeader: String
+    ) {
+        self.path = path
+        self.configuration = configuration
+        self.counters = counters
+        self.images = images
+        self.serverHeader = serverHeader
+        directLines = Array(
+            """
+            Content-Type: application/json\r\nServer: \(serverHeader)\r\n\
+            X-Content-Type-Options: nosniff\r\n
+            """.utf8)
+    }
+
+    /// Returns `true` if the volume is paused, and then calls `again` to restart the request once it resumes.
+    ///
+    /// Call it before reading the body. Changes that another server coordinates are never deferred.
+    func waits(
+        _ request: HTTPRequest, _ exchange: Exchange, for volume: Volume, isReplicate: Bool,
+        _ again: @escaping () -> Void
+    ) -> Bool {
+        // Tag the request before checking the pause, so that `WritePause` counts every request that missed it.
+        exchange.subject = UInt64(volume.id)
+        guard !isReplicate, path.compatibility.pause.isPaused(volume) else { return false }
+        exchange.subject = 0
+        wait(request, exchange, volume.id, until: .now + WritePause.timeout, again)
+        return true
+    }
+
+    private func wait(
+        _ request: HTTPRequest, _ exchange: Exchange, _ id: VolumeID,
+        until end: ContinuousClock.Instant, _ again: @escaping () -> Void
+    ) {
+        exchange.loop.after(WritePause.pollInterval) { [self] in
+            guard exchange.isConnected else { return }
+            exchange.noteWait(since: end - WritePause.timeout)
+            guard store.volume(id).map(path.compatibility.pause.isPaused) ?? false else {
+                return again()
+            }
+            guard ContinuousClock.now < end else {
+                counters.count(counters.failures)
+                let error = NeedleError.moving(id).description
+                return respond(exchange, to: request, 503, error: error, retryAfter: 1)
+            }
+            wait(request, exchange, id, until: end, again)
+        }
+    }
+
+    /// Calls `receive` unless a volume in compatibility mode is known to lack replicas.
+    ///
+    /// Failing early avoids receiving the body. A volume with epochs needs no lookup.
+    func checkReplicas(
+        _ request: HTTPRequest, _ exchange: Exchange, of volume: Volume,
+        then receive: @escaping () -> Void
+    ) {
+        let count = volume.replication.copies
+        guard count > 1, replicas.phase(of: volume) == .compatibility else { return receive() }
+        locationCache.find(volume.id, copies: count, on: exchange.loop) { result in
+            switch result {
+            case .success where self.locationCache.isLeftOut(volume.id):
+                self.forwardWrite(request, exchange, volume.id)
+            case .success: receive()
+            case .failure(let error):
+                self.counters.count(self.counters.failures)
+                self.respond(
+                    exchange, to: request, 500, error: error.message(for: volume.id, copies: count))
+            }
+        }
+    }
+
+    /// Tells a coordinator that a newer change of the file is here.
+    func refuseOutrun(_ exchange: Exchange, to request: HTTPRequest, _ newest: UInt64) {
+        var json = JSONWriter()
+        json.object { $0.field("error", LegacyError.concurrentChange) }
+        respond(exchange, to: request, 409, json: json) {
+            $0.add(ChangeVersions.header, String(newest))
+        }
+    }
+}
