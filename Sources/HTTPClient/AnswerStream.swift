@@ -1,22 +1,19 @@
-public import Bytes
-public import HTTPServer
+internal import Bytes
+internal import HTTPServer
 
 /// The body of another server's answer as the body of an own one: pieces go on as they come, as fast
 /// as they are asked for.
 ///
 /// Confined to its event loop.
-public final class AnswerStream: BodySource {
+final class AnswerStream: BodySource {
     private var call: ClientCall?
     private var waiting: [ByteBuffer] = []
     private var wanted: ((Result<ByteBuffer?, any Error>) -> Void)?
     private var hasEnded = false
     private var failure: ClientError?
 
-    /// An empty one, before its call is known.
-    public init() {}
-
     /// The answer is this call's; it is not read further before a piece is asked for.
-    public func follow(_ call: ClientCall?) {
+    func follow(_ call: ClientCall?) {
         self.call = call
         call?.pause()
     }
@@ -24,20 +21,20 @@ public final class AnswerStream: BodySource {
     // MARK: From the other server
 
     /// A piece came.
-    public func receive(_ piece: ByteBuffer) {
+    func receive(_ piece: ByteBuffer) {
         guard wanted != nil else { return waiting.append(piece) }
         call?.pause()
         give(.success(piece))
     }
 
     /// The answer is complete.
-    public func end() {
+    func end() {
         hasEnded = true
         give(.success(nil))
     }
 
     /// There is no more of it.
-    public func fail(_ error: ClientError) {
+    func fail(_ error: ClientError) {
         failure = error
         give(.failure(error))
     }
@@ -52,7 +49,7 @@ public final class AnswerStream: BodySource {
     // MARK: To the client
 
     /// The next piece; see ``HTTPServer/BodySource``.
-    public func next(_ then: @escaping (Result<ByteBuffer?, any Error>) -> Void) {
+    func next(_ then: @escaping (Result<ByteBuffer?, any Error>) -> Void) {
         if !waiting.isEmpty { return then(.success(waiting.removeFirst())) }
         if let failure { return then(.failure(failure)) }
         if hasEnded { return then(.success(nil)) }
@@ -61,7 +58,7 @@ public final class AnswerStream: BodySource {
     }
 
     /// No more pieces are asked for; see ``HTTPServer/BodySource``.
-    public func finished() {
+    func finished() {
         guard !hasEnded else { return }
         call?.cancel()
         give(.failure(ClientError.cancelled(call?.address ?? "")))
@@ -72,21 +69,21 @@ public final class AnswerStream: BodySource {
 /// server is slower.
 ///
 /// Confined to its event loop.
-public final class BodyFeed: BodySink {
+final class BodyFeed: BodySink {
     private let call: ClientCall
     private let exchange: Exchange
     private let broken: (BodyError) -> Void
     private var isPaused = false
 
     /// A feed; `broken` is called when the client's body does not arrive whole.
-    public init(_ call: ClientCall, _ exchange: Exchange, broken: @escaping (BodyError) -> Void) {
+    init(_ call: ClientCall, _ exchange: Exchange, broken: @escaping (BodyError) -> Void) {
         self.call = call
         self.exchange = exchange
         self.broken = broken
     }
 
     /// A piece of the client's body.
-    public func receive(_ piece: ByteBuffer) {
+    func receive(_ piece: ByteBuffer) {
         call.receive(piece)
         guard !call.isOver, !call.isWritable, !isPaused else { return }
         isPaused = true
@@ -94,13 +91,13 @@ public final class BodyFeed: BodySink {
     }
 
     /// The client's body is complete.
-    public func end() { call.end() }
+    func end() { call.end() }
 
     /// The client's body does not arrive whole.
-    public func failed(_ error: BodyError) { broken(error) }
+    func failed(_ error: BodyError) { broken(error) }
 
     /// Goes on reading.
-    public func resume() {
+    func resume() {
         guard isPaused else { return }
         isPaused = false
         exchange.resumeReading()

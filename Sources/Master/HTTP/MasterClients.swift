@@ -9,7 +9,7 @@ struct MasterClients: Sendable {
     /// For what only the leader answers.
     let leader: HTTPClient
     /// What is with the leader now.
-    let passed: PassedRequests
+    let forwarded: ForwardedRequests
     /// For files that are submitted and deleted here.
     let volumes: HTTPClient
 
@@ -18,7 +18,7 @@ struct MasterClients: Sendable {
         var limits = HTTPClient.Limits()
         limits.connect = .seconds(1)
         leader = HTTPClient(loops: loops, limits: limits)
-        passed = PassedRequests(loops: loops)
+        forwarded = ForwardedRequests(loops: loops)
         limits.connect = .seconds(5)
         limits.collected = MasterClients.answerBytes
         volumes = HTTPClient(loops: loops, limits: limits)

@@ -46,7 +46,7 @@ struct MasterHandler: RequestHandler {
 
     private func answer(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
         if route.audience == .leader, !core.isLeading {
-            return passOn(route, request, exchange)
+            return forward(route, request, exchange)
         }
         serve(route, request, exchange)
     }
@@ -186,7 +186,7 @@ struct MasterHandler: RequestHandler {
                 exchange.loop.execute { send(assigned, pretty: pretty, request, exchange) }
             } catch {
                 if case .notLeader = error, !request.hasBody {
-                    return exchange.loop.execute { passOn(.assign, request, exchange) }
+                    return exchange.loop.execute { forward(.assign, request, exchange) }
                 }
                 Reply.refusal(error, pretty: pretty).sendLater(request, exchange)
             }

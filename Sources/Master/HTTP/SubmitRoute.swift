@@ -8,7 +8,7 @@ import Model
 import Sockets
 import Wire
 
-/// What a volume server says of an upload or delete.
+/// The JSON body of a volume server's response to an upload or delete.
 private struct UploadAnswer: Decodable {
     var name: String?
     var size: UInt64?
@@ -24,19 +24,20 @@ private struct UploadAnswer: Decodable {
 }
 
 extension MasterHandler {
-    /// Bytes of a form beside the file.
+    /// The number of bytes that a multipart form may add to the file.
     static let envelopeBytes: UInt64 = 1 << 20
-    /// Bounds of the server: clients that read only after they have sent everything still get to see
-    /// that it was too large.
+    /// The HTTP limits; oversized bodies are drained, so that clients which send before reading see the error.
     static var limits: Limits {
         var limits = Limits()
         limits.drainBytes = 512 << 20
         return limits
     }
-    /// Files deleted by one request.
+    /// How long an upload to a volume server may make no progress.
+    private static let submitTimeout = Duration.seconds(60)
+    /// The maximum number of files that one request deletes.
     static let deleteLimit = 1000
 
-    /// `/submit`: assigns a file id and passes the body on to its volume server.
+    /// `/submit`: assigns a file id and forwards the body to its volume server.
     func submit(_ request: HTTPRequest, _ exchange: Exchange) {
         guard request.method == .post else {
             return Reply.error(405, "Only submit via POST!").send(request, exchange)
@@ -59,15 +60,15 @@ extension MasterHandler {
             return tooLarge(pretty).send(request, exchange)
         }
         if let assigned = core.assignNow(wish) {
-            return passOn(assigned, parameters, request, exchange)
+            return upload(assigned, parameters, request, exchange)
         }
         Task {
             do throws(AssignRefusal) {
                 let assigned = try await core.assign(wish)
-                exchange.loop.execute { passOn(assigned, parameters, request, exchange) }
+                exchange.loop.execute { upload(assigned, parameters, request, exchange) }
             } catch {
                 if case .notLeader = error {
-                    return exchange.loop.execute { self.passOn(.submit, request, exchange) }
+                    return exchange.loop.execute { self.forward(.submit, request, exchange) }
                 }
                 var reply = Reply.refusal(error, pretty: pretty)
                 if reply.retryAfter == nil { reply.status = 500 }
@@ -76,7 +77,7 @@ extension MasterHandler {
         }
     }
 
-    /// Bytes of a submitted body; volume servers have limits of their own.
+    /// The maximum size of a submitted body; volume servers have limits of their own.
     private var submitLimit: UInt64 {
         core.configuration.fileSizeLimit.map { $0 + MasterHandler.envelopeBytes } ?? 1 << 50
     }
@@ -86,7 +87,7 @@ extension MasterHandler {
         return .error(400, "file over the limited \(limit) bytes", pretty: pretty)
     }
 
-    private func passOn(
+    private func upload(
         _ assigned: Assigned, _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange
     ) {
         let fid = assigned.fid.description
@@ -97,23 +98,26 @@ extension MasterHandler {
             headers: MasterHandler.uploadHeaders(request, isRaw: isRaw, isChunked: isChunked)
                 + authorization(assigned.fid))
         let pretty = parameters.isPretty
-        Submission.send(
-            exchange, limit: submitLimit, to: assigned.target.url, head: head,
-            isChunked: isChunked, over: clients.volumes
-        ) { result in
-            switch result {
-            case .success(let answer):
+        var message = ClientRequest(
+            address: assigned.target.url, head: head, body: .pushed(isChunked: isChunked))
+        message.timeout = MasterHandler.submitTimeout
+        let proxy = ProxyRequest(exchange, bodyLimit: submitLimit)
+        proxy.send(message, over: clients.volumes) { head in
+            proxy.collect(head) { answer in
                 if answer.status >= 400 { EventCounter.uploadErrors.add(String(answer.status)) }
                 MasterHandler.submitted(
                     answer, fid: fid, publicURL: assigned.target.publicURL, isRaw: isRaw,
                     pretty: pretty
                 ).send(request, exchange)
-            case .failure(.server(let error)):
+            }
+        } onFailure: { failure in
+            switch failure {
+            case .upstream(let error):
                 EventCounter.uploadErrors.add("0")
                 Reply.error(500, error.ofVolumeServer, pretty: pretty).send(request, exchange)
-            case .failure(.body(.tooLarge)):
+            case .clientBody(.tooLarge):
                 self.tooLarge(pretty).send(request, exchange)
-            case .failure(.body(let error)):
+            case .clientBody(let error):
                 guard error.canAnswer else { return }
                 Reply.error(400, error.description, pretty: pretty).send(request, exchange)
             }
@@ -126,7 +130,7 @@ extension MasterHandler {
             ?? []
     }
 
-    /// What of the query concerns the upload; checked before, so that it needs no escaping.
+    /// Returns the query for the volume server; its values are parsed first, so they need no escaping.
     private static func uploadQuery(_ parameters: Parameters) -> String {
         var items: [String] = []
         if let seconds = UInt64(parameters["ts"]) { items.append("ts=\(seconds)") }
@@ -245,5 +249,16 @@ extension String {
     /// Whether a content type makes an upload multipart: empty or a form.
     fileprivate var isMultipart: Bool {
         isEmpty || utf8.count < 1024 && lowercased().hasPrefix("multipart/form-data")
+    }
+}
+
+extension ClientError {
+    /// The error message for a failed request to a volume server.
+    var ofVolumeServer: String {
+        switch self {
+        case .address(let address): "volume server \(address) cannot be reached: not host:port"
+        case .timedOut(let address, _): "request to volume server \(address) timed out"
+        default: "volume server \(self)"
+        }
     }
 }

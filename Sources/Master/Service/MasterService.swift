@@ -188,7 +188,7 @@ public final class MasterService: Sendable {
     }
 
     private func startPeriodicWork() {
-        var started = [Task { [core, clients] in await clients.passed.follow(core) }]
+        var started = [Task { [core, clients] in await clients.forwarded.follow(core) }]
         if let source = remote?.locations {
             started.append(Task { [core] in await core.followLocations(source) })
             started.append(Task { [core] in await core.recallLocations(source) })

@@ -24,7 +24,10 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
         otherwise: @escaping (ReadMisses) -> Void
     ) {
         instruments.handlers.add("proxyReadRequest")
-        ReadForward(self, request, exchange, fileID.volume, locations, otherwise).tryNext()
+        ReadFailover(
+            reader: self, request: request, exchange: exchange, volume: fileID.volume,
+            skipsSlowPeers: false, otherwise: otherwise
+        ).send(to: locations[...])
     }
 
     func forwardBriefly(
@@ -32,10 +35,10 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
         otherwise: @escaping (ReadMisses) -> Void
     ) {
         instruments.handlers.add("proxyReadRequest")
-        let forward = ReadForward(
-            self, request, exchange, fileID.volume, silentPeers.others(of: locations), otherwise)
-        forward.silentPeers = silentPeers
-        forward.tryNext()
+        ReadFailover(
+            reader: self, request: request, exchange: exchange, volume: fileID.volume,
+            skipsSlowPeers: true, otherwise: otherwise
+        ).send(to: silentPeers.others(of: locations)[...])
     }
 
     /// The token with which this server reads a chunk; `nil` without a key.
@@ -159,94 +162,59 @@ private final class RemoteChunk: ContentReader {
     }
 }
 
-/// One read passed on; the answer goes to the client as it comes, as fast as the client takes it.
+/// Proxies a read to one server after another until one of them has the file.
 ///
-/// Confined to its event loop.
-private final class ReadForward: AnswerReceiver {
-    private let reader: ElsewhereReader
-    private let request: HTTPRequest
-    private let exchange: Exchange
-    private let volume: VolumeID
-    private var locations: [String]
-    private let otherwise: (ReadMisses) -> Void
-    private var misses = ReadMisses()
-    private var call: ClientCall?
-    /// Whether an answer is on its way to the client.
-    private var hasBegun = false
-    private let body = AnswerStream()
-    /// Set if a server that is slow to begin its answer is given up and noted.
-    var silentPeers: SilentPeers?
-    private var deadline: LoopTimer?
-
-    /// How long a server may take to go on with its answer.
+/// Confined to the event loop of its exchange.
+private struct ReadFailover {
+    /// How long a response may make no progress.
     private static let timeout = Duration.seconds(20)
-    /// Bytes of an unwanted answer that are read.
-    private static let drainBytes: UInt64 = 16 << 10
 
-    init(
-        _ reader: ElsewhereReader, _ request: HTTPRequest, _ exchange: Exchange, _ volume: VolumeID,
-        _ locations: [String], _ otherwise: @escaping (ReadMisses) -> Void
-    ) {
-        self.reader = reader
-        self.request = request
-        self.exchange = exchange
-        self.volume = volume
-        self.locations = locations
-        self.otherwise = otherwise
-    }
+    let reader: ElsewhereReader
+    let request: HTTPRequest
+    let exchange: Exchange
+    let volume: VolumeID
+    /// Whether a server that is slow to respond is skipped and recorded in ``SilentPeers``.
+    let skipsSlowPeers: Bool
+    /// Called if no server delivers the file.
+    let otherwise: (ReadMisses) -> Void
 
-    func tryNext() {
-        guard !locations.isEmpty else { return otherwise(misses) }
-        let location = locations.removeFirst()
+    func send(to locations: ArraySlice<String>, after misses: ReadMisses = ReadMisses()) {
+        guard let location = locations.first else { return otherwise(misses) }
         let isHead = request.method == .head
         var message = ClientRequest(
             address: location,
             head: ClientRequest.head(
-                isHead ? "HEAD" : "GET", Passing.path(of: request), to: location,
-                headers: Passing.headers(of: request)))
+                isHead ? "HEAD" : "GET", Forwarding.path(of: request), to: location,
+                headers: Forwarding.headers(of: request)))
         message.isHead = isHead
-        message.timeout = ReadForward.timeout
-        if let silentPeers {
-            deadline = exchange.loop.after(SilentPeers.timeout) { [self] in
-                silentPeers.note(location)
-                call?.cancel()
-                tryNext()
+        message.timeout = Self.timeout
+        let proxy = ProxyRequest(exchange)
+        var deadline: LoopTimer?
+        if skipsSlowPeers {
+            deadline = exchange.loop.after(SilentPeers.timeout) {
+                guard proxy.cancelIfPending() else { return }
+                reader.silentPeers.note(location)
+                send(to: locations.dropFirst(), after: misses)
             }
         }
-        call = reader.client.open(message, on: exchange.loop, receiver: self)
+        proxy.send(message, over: reader.client) { [deadline] head in
+            deadline?.cancel()
+            guard head.status == 404 || head.status >= 500 else {
+                return relay(head, proxy.stream(head))
+            }
+            // The server may no longer have the volume.
+            if head.status == 503 { reader.locationCache.doubt(volume) }
+            proxy.discard(head)
+            send(to: locations.dropFirst(), after: misses.adding(head))
+        } onFailure: { [deadline] _ in
+            deadline?.cancel()
+            reader.locationCache.doubt(volume)
+            send(to: locations.dropFirst(), after: misses.adding(nil))
+        }
     }
 
-    // MARK: From the holder
-
-    func begin(_ head: AnswerHead) {
-        deadline.take()?.cancel()
-        guard head.status != 404, head.status < 500 else {
-            if head.status == 404 { misses.hasNotFound = true } else { misses.isUncertain = true }
-            if head.status == 500 { misses.hasFailed = true }
-            if let epoch = head.withHeader(ReadMisses.epochHeader, MemberMessage.number) {
-                misses.storedEpochs.append(epoch)
-            }
-            // it may not have the volume any more
-            if head.status == 503 { reader.locationCache.doubt(volume) }
-            // A short answer is read to its end, so that the connection can serve again.
-            let isShort = (head.contentLength ?? .max) <= ReadForward.drainBytes
-            isShort ? call?.abandon() : call?.cancel()
-            return tryNext()
-        }
-        hasBegun = true
-        let isHead = request.method == .head
-        let body: ResponseBody
-        if isHead {
-            body = head.contentLength.map { .omitted(length: $0) } ?? .none
-        } else if head.status == 304 || head.status == 204 {
-            body = .none
-        } else if head.contentLength == 0 {
-            body = .empty
-        } else {
-            self.body.follow(call)
-            body = .stream(length: head.contentLength, source: self.body)
-        }
-        let passed = Passing.headers(of: head)
+    private func relay(_ head: AnswerHead, _ body: ResponseBody) {
+        let relayed = Forwarding.headers(of: head)
         let server = head.header("server")
         let origins = head.header("access-control-allow-origin") ?? "*"
         let credentials = head.header("access-control-allow-credentials")
@@ -254,21 +222,8 @@ private final class ReadForward: AnswerReceiver {
             if let server { headers.add("Server", server) }
             headers.add("Access-Control-Allow-Origin", origins)
             if let credentials { headers.add("Access-Control-Allow-Credentials", credentials) }
-            for (name, value) in passed { headers.add(name: name, value) }
+            for (name, value) in relayed { headers.add(name: name, value) }
         }
     }
 
-    func receive(_ piece: ByteBuffer) { body.receive(piece) }
-
-    func end() { body.end() }
-
-    func failed(_ error: ClientError) {
-        deadline.take()?.cancel()
-        guard hasBegun else {
-            misses.isUncertain = true
-            reader.locationCache.doubt(volume)
-            return tryNext()
-        }
-        body.fail(error)
-    }
 }

@@ -22,18 +22,29 @@ protocol ReadForwarder: Sendable {
         otherwise: @escaping (ReadMisses) -> Void)
 }
 
-/// What the servers said that did not deliver a file.
+/// A summary of the responses from servers that did not deliver a file.
 struct ReadMisses {
-    /// One said that there is no such file.
+    /// A server said that there is no such file.
     var hasNotFound = false
-    /// One has the volume and failed to read the file.
+    /// A server has the volume and failed to read the file.
     var hasFailed = false
-    /// One did not say whether the file exists.
+    /// A server did not say whether the file exists.
     var isUncertain = false
     /// The stored epochs of replicas that wait for a leader.
     var storedEpochs: [UInt64] = []
 
     static let epochHeader: StaticString = "x-stored-epoch"
+
+    /// Returns these misses plus one more; `head` is `nil` if the server did not respond.
+    func adding(_ head: AnswerHead?) -> ReadMisses {
+        var misses = self
+        if head?.status == 404 { misses.hasNotFound = true } else { misses.isUncertain = true }
+        if head?.status == 500 { misses.hasFailed = true }
+        if let head, let epoch = head.withHeader(ReadMisses.epochHeader, MemberMessage.number) {
+            misses.storedEpochs.append(epoch)
+        }
+        return misses
+    }
 }
 
 extension ReadAnswer {

@@ -10,7 +10,7 @@ extension ChangeError {
         self = .forwarded(
             address,
             Response(
-                status: response.status, headers: Passing.headers(of: response.head),
+                status: response.status, headers: Forwarding.headers(of: response.head),
                 body: Array(response.body.readableBytesView), reason: CopyMessage.reason(response)))
     }
 

@@ -18,7 +18,7 @@ struct ChangeForwarder: Sendable {
         let id = mutation.id.volume
         let stale = ChangeError.notMember(id, members: members)
         if case .check = mutation.kind { return .failure(stale) }
-        guard mutation.hops < Passing.hopLimit else {
+        guard mutation.hops < Forwarding.hopLimit else {
             return .failure(.busy("volume \(id) is moving between servers, try again"))
         }
         var attempt = ForwardAttempt(mutation: mutation)

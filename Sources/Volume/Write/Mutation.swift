@@ -74,7 +74,7 @@ struct Mutation: Sendable {
         }
         conditions = ConditionalRequest.ofChange(request)
         guard let query else { return }
-        origin = .client(hops: Passing.hops(in: query))
+        origin = .client(hops: Forwarding.hops(in: query))
         isRepeated = request.hasHeader(Mutation.repeatedHeader)
     }
 

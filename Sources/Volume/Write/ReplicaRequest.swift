@@ -36,7 +36,7 @@ struct ReplicaRequest: Sendable {
     init(forwarding mutation: Mutation) {
         id = mutation.id
         file = CopyMessage(mutation)
-        let marks = Array(repeating: Passing.mark, count: mutation.hops + 1)
+        let marks = Array(repeating: Forwarding.mark, count: mutation.hops + 1)
         let conditions = mutation.conditions
         let headers = [
             ("If-Match", conditions?.ifMatch), ("If-None-Match", conditions?.ifNoneMatch),
@@ -47,7 +47,7 @@ struct ReplicaRequest: Sendable {
         envelope = Envelope(
             query: marks.joined(separator: "&"),
             headers: headers.compactMap { name, value in value.map { (name, $0) } },
-            timeout: Passing.timeout)
+            timeout: Forwarding.timeout)
     }
 
     func request(to address: String, _ token: String?, _ pool: WorkerPool, on loop: Loop)

@@ -1,0 +1,206 @@
+import HTTPClient
+import HTTPServer
+import Bytes
+import Model
+import Sockets
+import Synchronization
+
+/// A follower forwards leader-only requests to the leader, and relays the response.
+extension MasterHandler {
+    /// The maximum size of a forwarded body; the leader applies its own limits.
+    private static let forwardedBodyLimit: UInt64 = 1 << 30
+    /// How long a forwarded request may make no progress; only a manual vacuum takes the leader longer.
+    static let forwardTimeout = Duration.seconds(70)
+    /// The headers that are not relayed in either direction.
+    private static let localHeaders = ProxyRequest.localHeaders.union(["x-weed-not-leader"])
+
+    /// Forwards a request to the leader; called on the exchange's event loop.
+    func forward(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
+        // A request is forwarded only once, or masters that disagree about the leader would form a loop.
+        guard !request.hasHeader("x-weed-forwarded") else {
+            return serveSoon(route, request, exchange, since: .now)
+        }
+        forward(route, request, exchange, since: .now, failed: nil)
+    }
+
+    /// Handles a forwarded request that arrived while this master is not serving as leader.
+    ///
+    /// A newly elected master holds the request briefly, so that the sender need not poll.
+    private func serveSoon(
+        _ route: Route, _ request: HTTPRequest, _ exchange: Exchange,
+        since start: ContinuousClock.Instant
+    ) {
+        let left = core.timeLeftForLeader(since: start - MasterCore.leaderTimeout)
+        guard core.isElected, left > .zero else {
+            return noLeader(request, exchange, isForwarded: true)
+        }
+        Task {
+            await core.standingNews.wait(within: left) { !core.isElected }
+            exchange.loop.execute {
+                guard core.isLeading else {
+                    return serveSoon(route, request, exchange, since: start)
+                }
+                serve(route, request, exchange)
+            }
+        }
+    }
+
+    /// `start` is when the wait for a leader began, and `failed` is the result of the previous attempt.
+    private func forward(
+        _ route: Route, _ request: HTTPRequest, _ exchange: Exchange,
+        since start: ContinuousClock.Instant, failed: (leader: String, reply: Reply)?
+    ) {
+        if core.isLeading || core.leader == nil && isRemembered(route, request) {
+            return serve(route, request, exchange)
+        }
+        let left = core.timeLeftForLeader(since: start)
+        let isOver = left <= .zero
+        if let leader = core.leader?.http, leader != failed?.leader || isOver {
+            return send(
+                request, exchange, to: leader, isRepeatable: !isOver && route.isRepeatable
+            ) { reply, mayRepeat in
+                guard mayRepeat, !isOver else {
+                    guard !isRemembered(route, request) else {
+                        return serve(route, request, exchange)
+                    }
+                    return reply.send(request, exchange)
+                }
+                // The wait for another leader begins when the first one fails.
+                forward(
+                    route, request, exchange, since: failed == nil ? .now : start,
+                    failed: (leader, reply))
+            }
+        }
+        guard !isOver else { return noLeader(request, exchange, isForwarded: false) }
+        Task {
+            // A leader that was just elected does not answer for a moment.
+            let seen = core.leader
+            let pause = seen == nil ? left : min(left, MasterCore.leaderPause)
+            await core.standingNews.wait(within: pause) { core.isLeading || core.leader != seen }
+            exchange.loop.execute {
+                forward(route, request, exchange, since: start, failed: failed.map { ("", $0.1) })
+            }
+        }
+    }
+
+    /// Makes one attempt to have `leader` serve a request.
+    ///
+    /// `isRepeatable` says that executing the request twice is harmless. If there is no response to relay,
+    /// `onFailure` receives an error reply and whether the request may be sent to another master.
+    private func send(
+        _ request: HTTPRequest, _ exchange: Exchange, to leader: String, isRepeatable: Bool,
+        onFailure: @escaping (Reply, _ mayRepeat: Bool) -> Void
+    ) {
+        let proxy = ProxyRequest(
+            exchange, bodyLimit: Self.forwardedBodyLimit, expectsContinue: request.hasBody)
+        let (lane, id) = (clients.forwarded.lane(exchange.loop), ObjectIdentifier(proxy))
+        func fail(_ text: String, mayRepeat: Bool) {
+            var reply = Reply.error(503, text)
+            reply.retryAfter = 1
+            onFailure(reply, mayRepeat && !proxy.hasReadBody)
+        }
+        if isRepeatable {
+            lane.observers[id] = { current in
+                // A deposed leader may never respond.
+                guard current != leader, proxy.cancelIfPending() else { return }
+                lane.observers[id] = nil
+                fail("\(leader) is no longer the leader", mayRepeat: true)
+            }
+        }
+        proxy.send(message(for: request, to: leader), over: clients.leader) { head in
+            lane.observers[id] = nil
+            if head.header("x-weed-not-leader") != nil {
+                proxy.discard(head)
+                fail("\(leader) is no longer the leader", mayRepeat: true)
+            } else if request.method != .head, let length = head.contentLength,
+                length <= ProxyRequest.collectLimit
+            {
+                proxy.collect(head) {
+                    Self.relay(head, length == 0 ? .empty : .bytes($0.body), exchange)
+                }
+            } else {
+                Self.relay(head, proxy.stream(head), exchange)
+            }
+        } onFailure: { failure in
+            lane.observers[id] = nil
+            switch failure {
+            case .upstream(let error):
+                fail("the leader \(leader) is not responding: \(error)", mayRepeat: isRepeatable)
+            case .clientBody(let error):
+                guard error.canAnswer else { return }
+                Reply.error(Int(error.status.code), error.description).send(request, exchange)
+            }
+        }
+    }
+
+    private func message(for request: HTTPRequest, to leader: String) -> ClientRequest {
+        var headers = request.headers.filter { !Self.localHeaders.contains($0.name.lowercased()) }
+        headers.append(("X-Weed-Forwarded", core.nodeName))
+        if request.isChunked {
+            headers.append(("Transfer-Encoding", "chunked"))
+        } else if let length = request.contentLength {
+            headers.append(("Content-Length", "\(length)"))
+        }
+        // The body stays unread until the leader accepts it, so that another master can still be tried.
+        if request.hasBody { headers.append(("Expect", "100-continue")) }
+        let path = request.hasQuery ? "\(request.path)?\(request.rawQuery)" : request.path
+        var message = ClientRequest(
+            address: leader,
+            head: ClientRequest.head("\(request.method)", path, to: leader, headers: headers),
+            body: request.hasBody ? .pushed(isChunked: request.isChunked) : .none)
+        message.isHead = request.method == .head
+        message.timeout = Self.forwardTimeout
+        return message
+    }
+
+    private static func relay(_ head: AnswerHead, _ body: ResponseBody, _ exchange: Exchange) {
+        let relayed = head.headers.filter { !localHeaders.contains($0.name.lowercased()) }
+        exchange.respond(HTTPStatus(head.status), body: body) { headers in
+            for (name, value) in relayed { headers.add(name: name, value) }
+        }
+    }
+
+    /// Responds with 503 because no leader is available.
+    private func noLeader(_ request: HTTPRequest, _ exchange: Exchange, isForwarded: Bool) {
+        let pretty = !(request.query["pretty"] ?? "").isEmpty
+        let text =
+            isForwarded ? "this master is not the leader: \(core.whyNotLeader)" : core.whyNotLeader
+        var reply = Reply.error(503, text, pretty: pretty)
+        reply.retryAfter = 1
+        reply.isNotLeading = isForwarded
+        reply.send(request, exchange)
+    }
+}
+
+/// Tracks repeatable requests that await the leader's response, so that they are retried when the leader changes.
+final class ForwardedRequests: Sendable {
+    /// The requests of one event loop, to which it is confined.
+    final class Lane {
+        /// For each request, a closure that takes the address of the current leader.
+        fileprivate var observers: [ObjectIdentifier: (String?) -> Void] = [:]
+    }
+
+    private let loops: Loops
+    private let lanes: PerLoop<Lane>
+
+    init(loops: Loops) {
+        self.loops = loops
+        lanes = PerLoop(loops) { _ in Lane() }
+    }
+
+    /// Returns the requests of an event loop; call it on that loop.
+    func lane(_ loop: Loop) -> Lane { lanes[loop] }
+
+    /// Notifies the requests of every change of leader, until the task is cancelled.
+    func follow(_ core: MasterCore) async {
+        while !Task.isCancelled {
+            let seen = core.leader?.http
+            for loop in loops.all {
+                loop.execute { [self] in
+                    for observer in Array(lane(loop).observers.values) { observer(seen) }
+                }
+            }
+            await core.standingNews.wait(within: nil) { core.leader?.http != seen }
+        }
+    }
+}

@@ -1,0 +1,58 @@
+import HTTPClient
+import HTTPServer
+import Model
+import Replication
+
+extension HTTPRequest {
+    /// Whether another server sent this request, which is then served locally to prevent forwarding loops.
+    var isFromServer: Bool {
+        guard hasQuery else { return false }
+        let query = query
+        return query["type"] == "replicate" || query["proxied"] == "true"
+    }
+}
+
+extension LocationCache {
+    /// Whether a request for a volume that is not here may go to another server.
+    ///
+    /// A request from another server is forwarded again only if the volume has just moved away, because the
+    /// sender may not know that yet.
+    func mayForward(_ request: HTTPRequest, for volume: VolumeID) -> Bool {
+        !request.isFromServer
+            || hasLeft(volume) && Forwarding.hops(in: request.query) < Forwarding.hopLimit
+    }
+}
+
+/// The rules for forwarding a request to another volume server.
+enum Forwarding {
+    /// The parameter that each forwarding server adds, in every release.
+    static let mark = "proxied=true"
+    /// The maximum number of hops, so that stale locations cannot cause a loop.
+    static let hopLimit = 4
+    /// The timeout for a forwarded change: the receiver may wait for a replica, then for a
+    /// new epoch.
+    static let timeout = CopyMessage.timeout + ReplicaHost.changeTimeout + .seconds(2)
+
+    /// How many servers have forwarded a request.
+    static func hops(in query: Query) -> Int { query.items.count { $0 == ("proxied", "true") } }
+
+    /// The headers that are not relayed; each server sets its own CORS headers.
+    private static let own = ProxyRequest.localHeaders.union([
+        "access-control-allow-origin", "access-control-allow-credentials",
+    ])
+
+    /// The headers of a request for the next server.
+    static func headers(of request: HTTPRequest) -> [(name: String, value: String)] {
+        request.headers.filter { !own.contains($0.name.lowercased()) }
+    }
+
+    /// The headers of an answer for the client.
+    static func headers(of head: AnswerHead) -> [(name: String, value: String)] {
+        head.headers.filter { !own.contains($0.name.lowercased()) }
+    }
+
+    /// Returns the path and query of a request, with ``mark`` appended.
+    static func path(of request: HTTPRequest) -> String {
+        request.hasQuery ? "\(request.path)?\(request.rawQuery)&\(mark)" : "\(request.path)?\(mark)"
+    }
+}
