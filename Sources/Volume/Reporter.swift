@@ -60,7 +60,7 @@ extension VolumeService {
         let reporter = Reporter(every: period) {
             await self.report(followsReply: !isObserved)
         } check: {
-            await self.deleteExpiredVolumes()
+            await self.expiredVolumes.deleteDue()
             await self.checkMissingVolumes()
             await self.checkDataFiles()
         }
@@ -114,7 +114,9 @@ extension VolumeService {
         report.diskSpace = diskSpace(statuses, closed: closed)
         report.isInMaintenance = serverState.value.maintenance
         report.stateVersion = serverState.value.version
-        addReplicas(to: &report, census, expired: expired.map(\.id) + deletedAsExpired(now: now))
+        addReplicas(
+            to: &report, census,
+            expired: expired.map(\.id) + expiredVolumes.recentlyDeleted(now: now))
         return report
     }
 

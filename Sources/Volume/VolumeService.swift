@@ -32,6 +32,7 @@ public final class VolumeService: Sendable {
     let compatibility: CompatibilityReplicator
     let writePath: WritePath
     let writeHandler: WriteHandler
+    let expiredVolumes: ExpiredVolumes
     let instruments = Instruments()
     private let address: OwnAddress
     /// The gate in front of every volume: changes, directives and reads between replicas pass through it.
@@ -62,8 +63,6 @@ public final class VolumeService: Sendable {
         var isScrubbing = false
         /// Health checks fail: no more clients are to be sent here.
         var isDraining = false
-        /// When volumes were deleted because their TTL had run out, unix seconds.
-        var expired: [VolumeID: UInt64] = [:]
         var volumeSizeLimit: UInt64 = 0
         var masters: [String] = []
         /// Since when no master takes this server's reports, and why.
@@ -147,6 +146,7 @@ public final class VolumeService: Sendable {
         self.serverState = serverState
         self.logger = logger
         self.events = events
+        expiredVolumes = ExpiredVolumes(store: store, directories: directories, logger: logger)
         serverHeader = "SeaweedFS Volume \(configuration.version)"
         replicaEnvironment = ServerEnvironment(
             store: store, hintLog: hintLog, locationCache: locationCache, directories: directories,

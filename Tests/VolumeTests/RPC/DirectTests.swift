@@ -94,7 +94,7 @@ import WireMessages
             let (service, later) = (server.service, Expiry.now() + 100)
             let hidden = service.makeReport(now: later)
             #expect(hidden.absences == [3: .expired] && hidden.statuses.isEmpty)
-            await service.deleteExpiredVolumes(now: later)
+            await service.expiredVolumes.deleteDue(now: later)
             #expect(service.store.volume(3) == nil)
             #expect(service.makeReport(now: later + 3599).absences == [3: .expired])
             #expect(service.makeReport(now: later + 3600).absences.isEmpty)

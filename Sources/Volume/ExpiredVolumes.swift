@@ -1,0 +1,60 @@
+import Log
+import Model
+import Needles
+import Platform
+import Synchronization
+
+/// Deletes volumes whose TTL has run out, and remembers them so that the master does not consider them lost.
+final class ExpiredVolumes: Sendable {
+    private let store: VolumeStore
+    private let directories: Directories
+    private let logger: Logger
+    /// When each volume was deleted, in Unix seconds.
+    private let deletedAt = Mutex<[VolumeID: UInt64]>([:])
+
+    init(store: VolumeStore, directories: Directories, logger: Logger) {
+        self.store = store
+        self.directories = directories
+        self.logger = logger
+    }
+
+    /// Returns the deleted volumes that heartbeats still report as expired.
+    func recentlyDeleted(now: UInt64) -> [VolumeID] {
+        deletedAt.withLock { times in
+            times = times.filter { now < $0.value + Expiry.reportedSeconds }
+            return Array(times.keys)
+        }
+    }
+
+    /// Deletes the volumes whose TTL and grace period have both passed.
+    func deleteDue(now: UInt64 = Expiry.now()) async {
+        for open in store.volumes {
+            let (volume, queues) = (open.info, directories[open])
+            guard Expiry.isDeletable(volume, now: now), queues.stall == nil else { continue }
+            await unlessStalled([queues]) {
+                await self.deleteExpired(volume, on: queues.admin, now: now)
+            }
+        }
+    }
+
+    private func deleteExpired(_ volume: VolumeInfo, on pool: WorkerPool, now: UInt64) async {
+        logger.info(
+            """
+            volume \(volume.id): last written at \(volume.modifiedAtSecond), TTL \
+            \(volume.ttl) has expired: deleting it
+            """)
+        do {
+            let store = store
+            try await pool.run {
+                // A write that was acknowledged in the meantime restarts the TTL.
+                let isStopped = try store.volume(volume.id)?.stop(unlessWrittenSince: volume)
+                guard isStopped == true else { return }
+                // Record the deletion first, so that no heartbeat shows the volume as lost.
+                self.deletedAt.withLock { $0[volume.id] = now }
+                try store.delete(volume.id)
+            }
+        } catch {
+            logger.error("volume \(volume.id): cannot delete the expired volume: \(error)")
+        }
+    }
+}
