@@ -3,6 +3,9 @@ package import Model
 /// Numbers the reconfigurations of one volume; 0 comes before the first.
 package typealias Epoch = UInt64
 
+/// No volume reaches this epoch, so a stored epoch above it belongs to another authority.
+package let epochLimit: Epoch = 1 << 40
+
 /// Random and never 0; a replica gets a new one whenever it is opened or its masters' authority changes.
 ///
 /// A directive names it, so none that was meant for an earlier life of the replica has any effect.

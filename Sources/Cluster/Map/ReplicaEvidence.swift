@@ -7,12 +7,6 @@ internal import ReplicaControl
 /// the health report share this test, so status never calls a replica unneeded that the gate would
 /// first have to compare.
 struct ReplicaEvidence {
-    /// An epoch that no volume reaches.
-    ///
-    /// Stored epochs are offset by the catalog's authority, so one that decodes to a larger value
-    /// was stored under another authority.
-    private static let epochLimit: Epoch = 1 << 40
-
     let set: ReplicaSet
 
     init(_ set: ReplicaSet) { self.set = set }

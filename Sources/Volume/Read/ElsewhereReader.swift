@@ -10,7 +10,7 @@ import Sockets
 import Synchronization
 
 /// Reads files and chunks from the servers that hold them.
-struct ElsewhereReader: ReadForwarder, ChunkFetcher {
+struct ElsewhereReader: ChunkFetcher {
     let client: HTTPClient
     let locationCache: LocationCache
     let instruments: Instruments
@@ -19,26 +19,19 @@ struct ElsewhereReader: ReadForwarder, ChunkFetcher {
     let seen = ChunksSeen()
     let silentPeers = SilentPeers()
 
+    /// Responds to a read with the file from the first of `locations` that has it, or else calls `otherwise`.
+    ///
+    /// Set `skipsSlowPeers` if the local replica can serve as a fallback. Call it on the job's event loop.
     func forward(
-        _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
+        _ job: ReadJob, to locations: [String], skipsSlowPeers: Bool = false,
         otherwise: @escaping (ReadMisses) -> Void
     ) {
         instruments.handlers.add("proxyReadRequest")
-        ReadFailover(
-            reader: self, request: request, exchange: exchange, volume: fileID.volume,
-            skipsSlowPeers: false, otherwise: otherwise
-        ).send(to: locations[...])
-    }
-
-    func forwardBriefly(
-        _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
-        otherwise: @escaping (ReadMisses) -> Void
-    ) {
-        instruments.handlers.add("proxyReadRequest")
-        ReadFailover(
-            reader: self, request: request, exchange: exchange, volume: fileID.volume,
-            skipsSlowPeers: true, otherwise: otherwise
-        ).send(to: silentPeers.others(of: locations)[...])
+        let failover = ReadFailover(
+            reader: self, request: job.request, exchange: job.exchange, volume: job.fileID.volume,
+            skipsSlowPeers: skipsSlowPeers, otherwise: otherwise)
+        let candidates = skipsSlowPeers ? silentPeers.others(of: locations) : locations
+        failover.send(to: candidates[...])
     }
 
     /// The token with which this server reads a chunk; `nil` without a key.

@@ -35,7 +35,7 @@ final class ReadContext: Sendable {
     /// Knows where other volumes are; `nil` on a server without a master.
     let holders: LocationCache?
     /// Fetches from other servers; without one, `proxy` answers 404 for what is not here.
-    let forwarder: (any ReadForwarder)?
+    let forwarder: ElsewhereReader?
     /// Resizes images; `nil` if that is disabled.
     let images: ImageProcessor?
     /// Where faults are told.
@@ -44,7 +44,7 @@ final class ReadContext: Sendable {
     init(
         store: VolumeStore, replicas: ReplicaHost, directories: Directories, readMode: ReadMode,
         serverHeader: String, holders: LocationCache?, logger: Logger, chunks: any ChunkFetcher,
-        forwarder: (any ReadForwarder)?, imageWorkers: Int
+        forwarder: ElsewhereReader?, imageWorkers: Int
     ) {
         self.store = store
         self.replicas = replicas

@@ -1,3 +1,4 @@
+import ReplicaControl
 internal import Bytes
 internal import HTTPClient
 import HTTPServer
@@ -5,22 +6,6 @@ internal import Model
 internal import Needles
 import Replication
 internal import Sockets
-
-/// Fetches files from other servers on behalf of a client.
-protocol ReadForwarder: Sendable {
-    /// Answers a read with what one of the servers `locations` (`host:port`) answers.
-    ///
-    /// One after the other is asked while none has the file; then `otherwise` is called.
-    /// Called on the event loop.
-    func forward(
-        _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
-        otherwise: @escaping (ReadMisses) -> Void)
-
-    /// The same for a read that this server could answer itself, and that therefore waits only briefly.
-    func forwardBriefly(
-        _ request: HTTPRequest, _ exchange: Exchange, fileID: FileID, to locations: [String],
-        otherwise: @escaping (ReadMisses) -> Void)
-}
 
 /// A summary of the responses from servers that did not deliver a file.
 struct ReadMisses {
@@ -114,38 +99,32 @@ enum ReadElsewhere {
         return mode == .redirect || context.forwarder != nil ? mode : nil
     }
 
-    /// Answers a read of a replica that may be stale with what a witness has; `otherwise` if none answers.
+    /// Serves a read from `peers` because the local replica may be stale; calls `otherwise` if none can tell.
     ///
-    /// Another server is told to try elsewhere: it gets neither stale content nor a second hop.
-    static func ask(_ witnesses: [String], _ job: ReadJob, otherwise: @escaping () -> Void) {
+    /// A request from another server gets `refusal`, so that it sees neither stale content nor a second hop.
+    static func ask(
+        _ peers: [String], _ job: ReadJob, skipsSlowPeers: Bool = false,
+        refusal: ReadAnswer = .unavailable, otherwise: @escaping (ReadMisses) -> Void
+    ) {
         guard !job.request.isFromServer, let forwarder = job.context.forwarder else {
-            return job.send(.unavailable)
+            return job.send(refusal)
         }
-        forwarder.forward(
-            job.request, job.exchange, fileID: job.fileID, to: witnesses.shuffled()
-        ) { misses in
-            // Damage on a witness must not turn into an old version from here.
+        forwarder.forward(job, to: peers.shuffled(), skipsSlowPeers: skipsSlowPeers) { misses in
+            // Corruption on a peer must not cause an old local version to be served.
             if misses.hasFailed { return job.send(.failure(500)) }
-            misses.hasNotFound ? job.send(.failure(404)) : otherwise()
+            misses.hasNotFound ? job.send(.failure(404)) : otherwise(misses)
         }
     }
 
-    /// Answers a read of a replica that no leader has spoken to, and that may have been excluded.
+    /// Serves a read of a replica that has not heard from a leader yet, and so may have been excluded.
     static func ask(remembered members: [String], of volume: Volume, _ job: ReadJob) {
         let epoch = volume.replicaFile?.epoch ?? 0
-        guard !job.request.isFromServer, let forwarder = job.context.forwarder else {
-            var answer = ReadAnswer.unavailable
-            answer.extras.append((ReadMisses.epochHeader, "\(epoch)"))
-            return job.send(answer)
-        }
-        forwarder.forwardBriefly(
-            job.request, job.exchange, fileID: job.fileID, to: members.shuffled()
-        ) { misses in
-            if misses.hasFailed { return job.send(.failure(500)) }
-            if misses.hasNotFound { return job.send(.failure(404)) }
+        var refusal = ReadAnswer.unavailable
+        refusal.extras.append((ReadMisses.epochHeader, "\(epoch)"))
+        ask(members, job, skipsSlowPeers: true, refusal: refusal) { misses in
             // Epochs are offset by the masters' authority, so only a small difference means anything.
             let isBehind = misses.storedEpochs.contains {
-                $0 != 0 && (1..<1 << 40).contains($0 &- epoch)
+                $0 != 0 && (1..<epochLimit).contains($0 &- epoch)
             }
             isBehind ? job.send(.unavailable) : job.unconfirmed.read(volume)
         }
@@ -161,9 +140,7 @@ enum ReadElsewhere {
             let volume = context.store.volume(job.fileID.volume), !job.request.isFromServer
         else { return false }
         let ask = { (locations: [String]) in
-            forwarder.forward(
-                job.request, job.exchange, fileID: job.fileID, to: locations.shuffled()
-            ) { _ in job.send(failure) }
+            forwarder.forward(job, to: locations.shuffled()) { _ in job.send(failure) }
         }
         if let members = context.replicas.members(of: volume) {
             ask(members)
@@ -243,9 +220,7 @@ enum ReadElsewhere {
         guard let forwarder = context.forwarder, let holders = context.holders else {
             return giveUp(job, missing)
         }
-        forwarder.forward(
-            job.request, job.exchange, fileID: job.fileID, to: locations.shuffled()
-        ) { misses in
+        forwarder.forward(job, to: locations.shuffled()) { misses in
             guard misses.isUncertain else {
                 // a replica in a directory that cannot be used would say the same
                 guard case .outOfReach = context.store.lookup(volume) else {

@@ -30,7 +30,7 @@ enum ReadPath {
             case .unconfirmed, .pending: job.unconfirmed.read(volume)
             case .remembered(let members): ReadElsewhere.ask(remembered: members, of: volume, job)
             case .witnesses(let witnesses, let isMember):
-                ReadElsewhere.ask(witnesses, job) {
+                ReadElsewhere.ask(witnesses, job) { _ in
                     isMember ? job.unconfirmed.read(volume) : job.send(.unavailable)
                 }
             }

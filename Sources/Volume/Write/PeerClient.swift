@@ -1,3 +1,4 @@
+import Replication
 import Access
 import HTTPClient
 import Model
@@ -21,6 +22,23 @@ final class PeerClient: Sendable {
     /// Returns the token that lets this server change a file on a peer, or `nil` without a signing key.
     func writeToken(_ id: FileID) -> String? {
         access.policy.writeTokens.sign(id.description, for: .server)
+    }
+
+    /// Asks a member whether it would accept a change with this stamp, without changing anything.
+    ///
+    /// Call it on `loop`. `completion` also receives the transport error, if there was one.
+    func probe(
+        _ peer: String, _ id: FileID, _ stamp: ChangeStamp, timeout: Duration? = nil, on loop: Loop,
+        _ completion: @escaping (ChangeOutcome<Void>, ClientError?) -> Void
+    ) {
+        let check = Mutation(.check, id)
+        var request = MemberMessage.request(
+            check, stamp, to: peer, token: writeToken(id), pool: directories.shared, on: loop)
+        if let timeout { request.timeout = timeout }
+        http.send(request, on: loop) { result in
+            let error: ClientError? = if case .failure(let error) = result { error } else { nil }
+            completion(MemberMessage.outcome(of: result, for: check), error)
+        }
     }
 
     /// Sends a change that carries no epoch.

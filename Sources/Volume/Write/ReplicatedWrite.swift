@@ -118,15 +118,12 @@ final class ReplicatedWrite: Change {
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
         onLoop { [self] in
-            let check = Mutation(.check, mutation.id)
-            var request = MemberMessage.request(
-                check, stamp, to: peer, token: path.peers.writeToken(mutation.id),
-                pool: path.directories[volume].disk, on: loop)
-            if hasSpareMember { request.timeout = ReplicatedWrite.spareMemberTimeout }
-            path.peers.http.send(request, on: loop) { [self] result in
+            let timeout = hasSpareMember ? ReplicatedWrite.spareMemberTimeout : nil
+            path.peers.probe(peer, mutation.id, stamp, timeout: timeout, on: loop) {
+                outcome, error in
                 // The client's change fails with its probe, and the metrics count that.
-                if case .failure = result { note(result, from: peer) }
-                completion(MemberMessage.outcome(of: result, for: check))
+                if let error { self.note(.failure(error), from: peer) }
+                completion(outcome)
             }
         }
     }

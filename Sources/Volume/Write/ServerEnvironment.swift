@@ -34,7 +34,7 @@ final class ServerEnvironment: ReplicaEnvironment {
         channels = PeerChannels(loops: loops)
     }
 
-    /// Sets who hears that a heartbeat is due; `nil` lets go of it.
+    /// Sets or clears the closure that is called when a heartbeat is due.
     func observe(_ observer: (@Sendable () -> Void)?) {
         self.observer.withLock { $0 = observer }
         hintLog.observe(observer)
@@ -44,18 +44,12 @@ final class ServerEnvironment: ReplicaEnvironment {
 
     func directoryID(of volume: Volume) -> String { store.directoryIDs[volume.directory] }
 
-    /// The check takes the way of a change, with its token, but names no volume, so any member answers "wrong epoch".
+    /// Tests connectivity and the write token with a probe of volume 0; a healthy peer responds "wrong epoch".
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
-        let (loop, mutation) = (
-            loops.next(), Mutation(.check, FileID(volume: 0, key: 1, cookie: 0))
-        )
-        loop.execute { [self] in
-            let request = MemberMessage.request(
-                mutation, ChangeStamp(epoch: 0, version: 0), to: peer,
-                token: peers.writeToken(mutation.id),
-                pool: directories.shared, on: loop)
-            peers.http.send(request, on: loop) { result in
-                switch MemberMessage.outcome(of: result, for: mutation) {
+        let (loop, id) = (loops.next(), FileID(volume: 0, key: 1, cookie: 0))
+        loop.execute { [peers] in
+            peers.probe(peer, id, ChangeStamp(epoch: 0, version: 0), on: loop) { outcome, _ in
+                switch outcome {
                 case .failure(.refused(let reason)), .failure(.indeterminate(let reason)):
                     completion(reason)
                 default: completion(nil)
