@@ -152,7 +152,7 @@ final class CopiesFixture {
             checksum: needle.checksum, recordSize: needle.recordSize)
     }
 
-    /// Waits until no server owes anything; `false` when that takes too long.
+    /// Waits until no server has hints; `false` when that takes too long.
     func settled(_ indexes: [Int]? = nil, seconds: Int = 20) async -> Bool {
         let indexes = indexes ?? Array(servers.indices)
         for _ in 0..<seconds * 50 {

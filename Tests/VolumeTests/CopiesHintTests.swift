@@ -6,9 +6,9 @@ import Testing
 
 @testable import Volume
 
-@Suite("What is owed to other servers", .timeLimit(.minutes(2)))
+@Suite("What is pending for other servers", .timeLimit(.minutes(2)))
 struct CopiesHintTests {
-    @Test("All that is owed for a volume is paid before it is deleted, however much it is")
+    @Test("All that is pending for a volume is paid before it is deleted, however much it is")
     func last() async throws {
         // nothing is paid in the background
         try await CopiesFixture.run(2) {
@@ -18,14 +18,14 @@ struct CopiesHintTests {
             let hintLog = cluster[0].service.compatibility.hintLog
             let count = HintReplayer.roundLimit + 9
             for key in 1...count {
-                hintLog.owe(FileID(volume: 3, key: NeedleKey(key), cookie: 1)) {}
+                hintLog.recordHint(for: FileID(volume: 3, key: NeedleKey(key), cookie: 1)) {}
             }
             #expect(hintLog.hintCount == count)
             await cluster[0].service.compatibility.replayer.payLast(3)
             #expect(hintLog.hintCount == 0)
             // nobody can be reached: it ends all the same
             await cluster.stop(1)
-            hintLog.owe(FileID(volume: 3, key: 1, cookie: 1)) {}
+            hintLog.recordHint(for: FileID(volume: 3, key: 1, cookie: 1)) {}
             await cluster[0].service.compatibility.replayer.payLast(3)
             #expect(hintLog.hintCount == 1)
         }
@@ -47,7 +47,7 @@ struct CopiesHintTests {
                 let answer = try await cluster[0].post("/\(id)?type=replicate&ttl=1h", [1])
                 #expect(answer.status == 201)
                 replicas.follow(.catalog(authority: 1))
-                cluster[0].service.compatibility.hintLog.owe(id) {}
+                cluster[0].service.compatibility.hintLog.recordHint(for: id) {}
                 await cluster[0].service.compatibility.replayer.payLast(3)
             } while replicas.masters != .catalog(authority: 1)
             let times = try (0..<2).map {

@@ -11,7 +11,7 @@ import Testing
 
 @testable import Volume
 
-@Suite("Holders that fail, and what is owed to them")
+@Suite("Holders that fail, and what is pending for them")
 struct CopiesHolderTests {
     @Test("a holder that answers wrongly is a failure that is not forgotten")
     func badAnswers() async throws {
@@ -132,7 +132,7 @@ struct CopiesHolderTests {
         #expect(await table.find(3, copies: 2) == .failure(.unknown("down")))
     }
 
-    @Test("what is owed moves to the first directory that works")
+    @Test("what is pending moves to the first directory that works")
     func moves() async throws {
         let base = "/tmp/volume-hints-\(UUID().uuidString)"
         let directories = ["/a", "/b", "/c"].map { base + $0 }
@@ -148,19 +148,19 @@ struct CopiesHolderTests {
                 HintLog.open(inFirstOf: directories, disk: PosixDisk(), pool: pool, logger: logger))
         }
         let ids = (1...3).map { FileID(volume: 3, key: NeedleKey($0), cookie: 9) }
-        func owe(_ id: FileID, _ hintLog: HintLog) async {
+        func recordHint(_ id: FileID, _ hintLog: HintLog) async {
             await withCheckedContinuation { continuation in
-                hintLog.owe(id) { continuation.resume() }
+                hintLog.recordHint(for: id) { continuation.resume() }
             }
         }
-        try await run { await owe(ids[0], $0) }
+        try await run { await recordHint(ids[0], $0) }
         // the first takes no note any more
         let file = directories[0] + "/" + HintFile.name
         try FileManager.default.moveItem(atPath: file, toPath: file + ".away")
         try FileManager.default.createDirectory(atPath: file, withIntermediateDirectories: false)
         try await run { hintLog in
             #expect(hintLog.hints.isEmpty)
-            await owe(ids[1], hintLog)
+            await recordHint(ids[1], hintLog)
             guard case .started = hintLog.begin(ids[2], start: { _ in }) else {
                 return #expect(Bool(false), "nothing was under way")
             }
@@ -174,7 +174,7 @@ struct CopiesHolderTests {
         pool.shutdown()
     }
 
-    @Test("what is owed and what was under way outlive the process")
+    @Test("what is pending and what was under way outlive the process")
     func hintLog() async throws {
         let directory = "/tmp/volume-hints-\(UUID().uuidString)"
         try FileManager.default.createDirectory(
@@ -185,23 +185,23 @@ struct CopiesHolderTests {
         func open() throws -> HintLog {
             try HintLog(in: directory, disk: PosixDisk(), pool: pool, logger: logger)
         }
-        func owe(_ hintLog: HintLog, _ id: FileID) async {
+        func recordHint(_ hintLog: HintLog, _ id: FileID) async {
             await withCheckedContinuation { continuation in
-                hintLog.owe(id) { continuation.resume() }
+                hintLog.recordHint(for: id) { continuation.resume() }
             }
         }
         let ids = (1...4).map { FileID(volume: 3, key: NeedleKey($0), cookie: 9) }
         do {
             let hintLog = try open()
-            await owe(hintLog, ids[0])
-            await owe(hintLog, ids[1])
+            await recordHint(hintLog, ids[0])
+            await recordHint(hintLog, ids[1])
             guard case .started(let slot) = hintLog.begin(ids[2], start: { _ in }),
                 case .started = hintLog.begin(ids[3], start: { _ in })
             else { return #expect(Bool(false), "nothing was under way") }
             hintLog.end(ids[2], slot)
             let mending = try #require(hintLog.beginReplay(Hint(ids[0])))
             #expect(hintLog.endReplay(Hint(ids[0]), mending, isEqual: true))
-            await owe(hintLog, ids[1])
+            await recordHint(hintLog, ids[1])
         }
         #expect(Set(try open().hints.keys) == [Hint(ids[1]), Hint(ids[3])])
         // A damaged record costs that record, a torn one nothing.
@@ -212,7 +212,7 @@ struct CopiesHolderTests {
         try bytes.write(to: URL(fileURLWithPath: path))
         let hintLog = try open()
         #expect(Set(hintLog.hints.keys) == [Hint(ids[3])])
-        await owe(hintLog, ids[0])
+        await recordHint(hintLog, ids[0])
         #expect(Set(try open().hints.keys) == [Hint(ids[0]), Hint(ids[3])])
         // Replayed hints do not make the file grow forever. The writer waits for the end of the loop, because
         // a rewrite in the middle would leave a number of later records that depends on timing.
@@ -220,13 +220,13 @@ struct CopiesHolderTests {
         pool.submit { loopEnded.wait() }
         for key in 1000..<3200 {
             let id = FileID(volume: 4, key: NeedleKey(key), cookie: 1)
-            hintLog.owe(id) {}
+            hintLog.recordHint(for: id) {}
             let mending = try #require(hintLog.beginReplay(Hint(id)))
             #expect(hintLog.endReplay(Hint(id), mending, isEqual: true))
         }
         loopEnded.signal()
         for key in 1...2 {
-            await owe(hintLog, FileID(volume: 5, key: NeedleKey(key), cookie: 1))
+            await recordHint(hintLog, FileID(volume: 5, key: NeedleKey(key), cookie: 1))
         }
         #expect(try Data(contentsOf: URL(fileURLWithPath: path)).count < 1000)
         #expect(try open().hints.count == 4)
@@ -245,7 +245,7 @@ struct CopiesHolderTests {
             in: directory, disk: PosixDisk(), pool: pool, logger: .silent)
         let id = FileID(volume: 3, key: 1, cookie: 9)
         await withCheckedContinuation { continuation in
-            hintLog.owe(id) { continuation.resume() }
+            hintLog.recordHint(for: id) { continuation.resume() }
         }
         let started = Mutex<[Int]>([])
         func mustWait() {
@@ -270,7 +270,7 @@ struct CopiesHolderTests {
         #expect(!hintLog.follow(id) && hintLog.beginReplay(Hint(id)) == nil)
         mustWait()
         mustWait()
-        hintLog.owe(id) {}
+        hintLog.recordHint(for: id) {}
         #expect(started.withLock { $0.count } == 1)
         #expect(!hintLog.endReplay(Hint(id), mending, isEqual: true), "it is owed anew")
         #expect(started.withLock { $0.count } == 2)

@@ -164,7 +164,7 @@ struct CopiesWriteTests {
             // An overwrite counts too: the old bytes there must go.
             #expect(try await cluster[0].post("/3,01637037d6", [3]).status == 500)
             #expect(cluster[0].service.compatibility.hintLog.hints.count == 2)
-            // What is owed outlives the process.
+            // What is pending outlives the process.
             await cluster.stop(0)
             try await cluster.restart(0)
             #expect(cluster[0].service.compatibility.hintLog.hints.count == 2)

@@ -44,7 +44,7 @@ struct ReplicaSafetyTests {
             #expect(try await cluster[0].post(Self.path, [1]).status == 201)
             #expect(try await replicate("PUT", to: cluster[1], version: version) == 201)
             if change == "hint" {
-                cluster[0].service.compatibility.hintLog.owe(try FileID(Self.id)) {}
+                cluster[0].service.compatibility.hintLog.recordHint(for: try FileID(Self.id)) {}
             } else {
                 #expect(try await cluster[0].send(change, Self.path, body: [1]).status < 300)
             }

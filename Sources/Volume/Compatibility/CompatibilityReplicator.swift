@@ -114,7 +114,7 @@ final class CompatibilityReplicator: Sendable {
     /// so a hint is recorded.
     func changedAlone(_ id: FileID, in volume: Volume) {
         guard volume.replication.copies > 1, replicas.phase(of: volume) != .single else { return }
-        hintLog.owe(id) {}
+        hintLog.recordHint(for: id) {}
     }
 
     /// Returns the lowest address among the replicas of a volume in compatibility mode, unless it is this server's.

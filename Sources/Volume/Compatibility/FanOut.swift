@@ -90,7 +90,7 @@ struct FanOut: Sendable {
             finish(result)
         }
         needsHint(outcome, replicas) { needsHint in
-            if needsHint { hintLog.owe(id, done: end) } else { end() }
+            if needsHint { hintLog.recordHint(for: id, completion: end) } else { end() }
         }
     }
 

@@ -25,7 +25,7 @@ struct HintFile: Sendable {
     /// One change of the hints.
     struct Change: Sendable {
         var hint: Hint
-        /// Unix seconds since when it is owed; 0: paid.
+        /// Unix seconds since when it is pending; 0: paid.
         var since: UInt64
     }
 
@@ -44,7 +44,7 @@ struct HintFile: Sendable {
     /// It lacks changes that could not be written.
     var isBehind = false
 
-    /// Opens the file in a directory, or makes it; `hints` gets what is owed.
+    /// Opens the file in a directory, or makes it; `hints` gets what is pending.
     ///
     /// A torn last record is overwritten by the next; records that do not verify are passed over
     /// and counted in `damaged`. Blocks.

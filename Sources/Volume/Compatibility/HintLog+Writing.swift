@@ -20,7 +20,7 @@ extension HintLog {
         var file: HintFile
         var changes: [HintFile.Change]
         var waiting: [@Sendable () -> Void]
-        /// Everything owed, when the file is to be written anew.
+        /// Everything pending, when the file is to be written anew.
         var all: [Hint: UInt64]?
     }
 

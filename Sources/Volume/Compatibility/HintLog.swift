@@ -46,7 +46,7 @@ final class HintLog: Sendable {
         var following: [NeedleRef: Int] = [:]
         /// Slots of changes that wait for one in ``following``.
         var reserved: [NeedleRef: Int] = [:]
-        /// Hints being paid; whether the needle is owed anew since.
+        /// Hints being paid; whether the needle has got a new hint since.
         var mending: [NeedleRef: Bool] = [:]
         var hints: [Hint: UInt64] = [:]
         /// How many of them each volume has.
@@ -64,7 +64,7 @@ final class HintLog: Sendable {
     let logger: Logger
     private let observer = Mutex<(@Sendable () -> Void)?>(nil)
 
-    /// Reads what is owed; changes that were under way when the process ended become hints.
+    /// Reads what is pending; changes that were under way when the process ended become hints.
     ///
     /// What earlier runs had to write down in one of the `others` is taken over. Blocks.
     init(
@@ -146,7 +146,7 @@ final class HintLog: Sendable {
         case started(Int)
         /// `start` will be called, on any thread, when the earlier change of the file is over.
         case waiting
-        /// Too much is under way or owed.
+        /// Too much is under way or pending.
         case refused(String)
     }
 
@@ -278,11 +278,10 @@ final class HintLog: Sendable {
 
     // MARK: Hints
 
-    /// Writes down that copies of a file may differ; `done` is called, on any thread, when that is
-    /// on disk.
+    /// Durably records that the file's replicas may differ, then calls `completion` on any thread.
     ///
     /// When it cannot be written it is remembered in memory, and the log says so.
-    func owe(_ id: FileID, done: @escaping @Sendable () -> Void) {
+    func recordHint(for id: FileID, completion: @escaping @Sendable () -> Void) {
         let now = WallClock.seconds
         let (mustWrite, isFirst) = state.withLock { state -> (Bool, Bool) in
             let (hint, isFirst) = (Hint(id), state.counts[id.volume] == nil)
@@ -292,7 +291,7 @@ final class HintLog: Sendable {
                 state.changes.append(HintFile.Change(hint: hint, since: now))
             }
             if state.mending[NeedleRef(id)] != nil { state.mending[NeedleRef(id)] = true }
-            state.waiting.append(done)
+            state.waiting.append(completion)
             return (HintLog.takeTurn(&state), isFirst)
         }
         if mustWrite { write() }
@@ -336,8 +335,8 @@ final class HintLog: Sendable {
     func endReplay(_ hint: Hint, _ slot: Int, isEqual: Bool) -> Bool {
         let ref = NeedleRef(hint.fileID)
         let (isPaid, mustWrite, next) = state.withLock { state -> (Bool, Bool, Waiter?) in
-            let isOwedAnew = state.mending.removeValue(forKey: ref) ?? true
-            let isPaid = isEqual && !isOwedAnew
+            let hasNewHint = state.mending.removeValue(forKey: ref) ?? true
+            let isPaid = isEqual && !hasNewHint
             let mustWrite = isPaid && HintLog.drop(hint, &state)
             return (isPaid, mustWrite, HintLog.next(of: ref, slot, &state))
         }

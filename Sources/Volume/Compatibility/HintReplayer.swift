@@ -113,7 +113,7 @@ final class HintReplayer: Sendable {
         }
     }
 
-    /// Tries to pay what is owed for a volume that is about to be deleted here: afterwards nobody could.
+    /// Tries to pay what is pending for a volume that is about to be deleted here: afterwards nobody could.
     func payLast(_ volume: VolumeID) async {
         guard task.withLock({ $0 != nil }) else { return }
         await meetHolders(of: volume)
@@ -290,7 +290,7 @@ final class HintReplayer: Sendable {
         locationCache.doubt(volume)
         guard case .success(let found) = await locationCache.find(volume, copies: 1) else { return }
         let finding = hintLog.withCopied { $0.meet(found, of: volume, now: .now) }
-        for id in finding.files { hintLog.owe(id) {} }
+        for id in finding.files { hintLog.recordHint(for: id) {} }
         for address in finding.incomplete {
             logger.error(
                 """

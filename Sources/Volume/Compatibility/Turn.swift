@@ -37,7 +37,7 @@ extension HintLog {
         _ id: FileID, _ slot: Int, _ turn: Turn, on loop: Loop,
         again: @escaping @Sendable () -> Void
     ) {
-        owe(id) {
+        recordHint(for: id) {
             self.end(id, slot)
             loop.execute { loop.after(turn.pause, again) }
         }

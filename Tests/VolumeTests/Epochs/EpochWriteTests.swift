@@ -235,7 +235,7 @@ struct EpochWriteTests {
     func compatibility() async throws {
         try await CopiesFixture.withCatalog(2) { cluster in
             #expect(try await cluster[0].post(Self.path + "?type=replicate", [1]).status == 201)
-            cluster[0].service.compatibility.hintLog.owe(try FileID(Self.id)) {}
+            cluster[0].service.compatibility.hintLog.recordHint(for: try FileID(Self.id)) {}
             try await Task.sleep(for: .milliseconds(200))
             #expect(try cluster.status(0).hasUnreplicatedChanges && cluster.status(0).hints == 1)
             #expect(try cluster.stored(1, Self.id) == nil)

@@ -71,8 +71,8 @@ struct NewHolderTests {
         }
     }
 
-    @Test("A new holder is owed what changed until all know it, and then nothing more")
-    func owed() throws {
+    @Test("A new holder gets hints for what changed until all know it, and then nothing more")
+    func recordsHints() throws {
         let ids = (1...4).map { FileID(volume: 3, key: NeedleKey($0), cookie: 9) }
         let start = ContinuousClock.now
         var copied = CopiedVolumes()

@@ -140,7 +140,8 @@ import WireMessages
     }
 
     @Test(
-        "What is owed for a volume is paid before it is deleted, also when it is marked read-only")
+        "What is pending for a volume is paid before it is deleted, also when it is marked read-only"
+    )
     func debtsOfDeleted() async throws {
         // nothing is paid in the background
         try await CopiesFixture.run(2) {
