@@ -8,9 +8,9 @@ import Testing
 
 @Suite("What is pending for other servers", .timeLimit(.minutes(2)))
 struct CopiesHintTests {
-    @Test("All that is pending for a volume is paid before it is deleted, however much it is")
+    @Test("All that is pending for a volume is replayed before it is deleted, however much it is")
     func last() async throws {
-        // nothing is paid in the background
+        // nothing is replayed in the background
         try await CopiesFixture.run(2) {
             $0.mendSeconds = 3600
         } _: { cluster in
@@ -21,12 +21,12 @@ struct CopiesHintTests {
                 hintLog.recordHint(for: FileID(volume: 3, key: NeedleKey(key), cookie: 1)) {}
             }
             #expect(hintLog.hintCount == count)
-            await cluster[0].service.compatibility.replayer.payLast(3)
+            await cluster[0].service.compatibility.replayer.replayBeforeDelete(3)
             #expect(hintLog.hintCount == 0)
             // nobody can be reached: it ends all the same
             await cluster.stop(1)
             hintLog.recordHint(for: FileID(volume: 3, key: 1, cookie: 1)) {}
-            await cluster[0].service.compatibility.replayer.payLast(3)
+            await cluster[0].service.compatibility.replayer.replayBeforeDelete(3)
             #expect(hintLog.hintCount == 1)
         }
     }
@@ -48,7 +48,7 @@ struct CopiesHintTests {
                 #expect(answer.status == 201)
                 replicas.follow(.catalog(authority: 1))
                 cluster[0].service.compatibility.hintLog.recordHint(for: id) {}
-                await cluster[0].service.compatibility.replayer.payLast(3)
+                await cluster[0].service.compatibility.replayer.replayBeforeDelete(3)
             } while replicas.masters != .catalog(authority: 1)
             let times = try (0..<2).map {
                 try cluster[$0].service.store.volume(3)?.read(id.key, cookie: id.cookie)?

@@ -25,7 +25,7 @@ struct HintFile: Sendable {
     /// One change of the hints.
     struct Change: Sendable {
         var hint: Hint
-        /// Unix seconds since when it is pending; 0: paid.
+        /// Unix seconds since when it is pending; 0: replayed.
         var since: UInt64
     }
 
@@ -83,7 +83,7 @@ struct HintFile: Sendable {
         var buffer = ByteBuffer()
         for change in changes { HintFile.encode(change, into: &buffer) }
         try file.write(buffer.readableBytesSpan, at: end)
-        // That something is paid may be forgotten: it is found out again.
+        // That something is replayed may be forgotten: it is found out again.
         if changes.contains(where: { $0.since != 0 }) { try file.sync() }
         end += UInt64(buffer.readableBytes)
         records += changes.count

@@ -19,12 +19,12 @@ struct NeedleRef: Hashable, Sendable {
 /// carrying out on several servers, and its hints, the files whose copies may differ.
 ///
 /// A hint is written down before the client hears of the failure. It says nothing of what failed:
-/// paying it means to make the other copies what the one here is, so it may be paid twice, late, or
+/// replaying it means to make the other copies what the one here is, so it may be replayed twice, late, or
 /// after the file changed again.
 final class HintLog: Sendable {
     /// Hints that may be open; with more, volumes with copies take no changes.
     static let hintLimit = 1 << 20
-    /// Records above which the file of hints is written anew when most of them are paid.
+    /// Records above which the file of hints is written anew when most of them are replayed.
     static let rewriteRecords = 4096
 
     /// Who waits for an earlier change of the same file.
@@ -46,8 +46,8 @@ final class HintLog: Sendable {
         var following: [NeedleRef: Int] = [:]
         /// Slots of changes that wait for one in ``following``.
         var reserved: [NeedleRef: Int] = [:]
-        /// Hints being paid; whether the needle has got a new hint since.
-        var mending: [NeedleRef: Bool] = [:]
+        /// Hints being replayed; whether the needle has got a new hint since.
+        var replaying: [NeedleRef: Bool] = [:]
         var hints: [Hint: UInt64] = [:]
         /// How many of them each volume has.
         var counts: [VolumeID: Int] = [:]
@@ -290,7 +290,7 @@ final class HintLog: Sendable {
                 state.counts[id.volume, default: 0] += 1
                 state.changes.append(HintFile.Change(hint: hint, since: now))
             }
-            if state.mending[NeedleRef(id)] != nil { state.mending[NeedleRef(id)] = true }
+            if state.replaying[NeedleRef(id)] != nil { state.replaying[NeedleRef(id)] = true }
             state.waiting.append(completion)
             return (HintLog.takeTurn(&state), isFirst)
         }
@@ -312,7 +312,7 @@ final class HintLog: Sendable {
 
     private func notify() { observer.withLock { $0 }?() }
 
-    /// Begins to pay a hint; `nil` while the file is being changed, else a number to end it with.
+    /// Begins to replay a hint; `nil` while the file is being changed, else a number to end it with.
     ///
     /// It is a change like others: none of the same file runs beside it, so that what is sent here is never
     /// older than what somebody was answered.
@@ -323,27 +323,27 @@ final class HintLog: Sendable {
                 let slot = state.freeSlots.popLast()
             else { return nil }
             state.leading[ref] = []
-            state.mending[ref] = false
+            state.replaying[ref] = false
             return slot
         }
     }
 
-    /// Ends it; the hint is paid if the copies were made equal and there is no newer one of the file.
+    /// Ends it; the hint is replayed if the copies were made equal and there is no newer one of the file.
     ///
-    /// Returns whether it is paid.
+    /// Returns whether it is replayed.
     @discardableResult
     func endReplay(_ hint: Hint, _ slot: Int, isEqual: Bool) -> Bool {
         let ref = NeedleRef(hint.fileID)
-        let (isPaid, mustWrite, next) = state.withLock { state -> (Bool, Bool, Waiter?) in
-            let hasNewHint = state.mending.removeValue(forKey: ref) ?? true
-            let isPaid = isEqual && !hasNewHint
-            let mustWrite = isPaid && HintLog.drop(hint, &state)
-            return (isPaid, mustWrite, HintLog.next(of: ref, slot, &state))
+        let (isResolved, mustWrite, next) = state.withLock { state -> (Bool, Bool, Waiter?) in
+            let hasNewHint = state.replaying.removeValue(forKey: ref) ?? true
+            let isResolved = isEqual && !hasNewHint
+            let mustWrite = isResolved && HintLog.drop(hint, &state)
+            return (isResolved, mustWrite, HintLog.next(of: ref, slot, &state))
         }
         if mustWrite { write() }
         next?.start(slot)
-        if isPaid, hintCount(of: hint.volume) == 0 { notify() }
-        return isPaid
+        if isResolved, hintCount(of: hint.volume) == 0 { notify() }
+        return isResolved
     }
 
     /// Forgets the hints of a volume that is gone, or whose replicas were made equal in another way.

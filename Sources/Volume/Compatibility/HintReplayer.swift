@@ -8,7 +8,7 @@ import Replication
 import Sockets
 import Synchronization
 
-/// Pays the hints of a server in the background: makes the copies on other servers what the one
+/// Replays the hints of a server in the background: makes the copies on other servers what the one
 /// here is.
 final class HintReplayer: Sendable {
     /// Files compared at a time.
@@ -70,7 +70,7 @@ final class HintReplayer: Sendable {
                 for volume in hintLog.withCopied({ $0.volumes }) {
                     await meetHolders(of: volume)
                 }
-                await payAll()
+                await replayDue()
             }
         }
         task.withLock { $0 = work }
@@ -79,7 +79,7 @@ final class HintReplayer: Sendable {
     /// Begins no more.
     func cancel() { task.withLock { $0 }?.cancel() }
 
-    /// Waits for the hints being paid.
+    /// Waits for the hints being replayed.
     func finish() async {
         let work = task.withLock { task in
             defer { task = nil }
@@ -90,7 +90,7 @@ final class HintReplayer: Sendable {
     }
 
     /// One round over everything that is due.
-    private func payAll() async {
+    private func replayDue() async {
         let now = ContinuousClock.now
         let paused = pauses.withLock { $0 }
         let isSettled =
@@ -104,27 +104,27 @@ final class HintReplayer: Sendable {
         let byVolume = Dictionary(grouping: due.prefix(HintReplayer.roundLimit)) { $0.key.volume }
         for (volume, hints) in byVolume {
             guard !Task.isCancelled else { return }
-            let problem = await pay(hints.map { ($0.key, $0.value) }, of: volume)
+            let problem = await replay(hints.map { ($0.key, $0.value) }, of: volume)
             settle(volume, problem)
-            let paid = hintLog.hints
-            let count = hints.count { paid[$0.key] == nil }
+            let pending = hintLog.hints
+            let count = hints.count { pending[$0.key] == nil }
             guard count > 0 else { continue }
             logger.info("volume \(volume): replicas of \(count) files are in sync again")
         }
     }
 
-    /// Tries to pay what is pending for a volume that is about to be deleted here: afterwards nobody could.
-    func payLast(_ volume: VolumeID) async {
+    /// Tries to replay what is pending for a volume that is about to be deleted here: afterwards nobody could.
+    func replayBeforeDelete(_ volume: VolumeID) async {
         guard task.withLock({ $0 != nil }) else { return }
         await meetHolders(of: volume)
         var before = Int.max
         while true {
             let hints = hintLog.hints.filter { $0.key.volume == volume }
-            // a file that is being changed right now is not paid: no use in waiting for it for ever
+            // a file that is being changed right now is not replayed: no use in waiting for it for ever
             guard !hints.isEmpty, hints.count < before else { return }
             before = hints.count
             let due = hints.prefix(HintReplayer.roundLimit).map { ($0.key, $0.value) }
-            let problem = await pay(due, of: volume)
+            let problem = await replay(due, of: volume)
             settle(volume, problem)
             guard problem == nil else { return }
         }
@@ -155,7 +155,7 @@ final class HintReplayer: Sendable {
             """)
     }
 
-    /// Why hints are not paid.
+    /// Why hints are not replayed.
     private struct Problem {
         var text: String
         /// It ends when a replica or a master is back; until then the other hints would fail alike.
@@ -167,8 +167,8 @@ final class HintReplayer: Sendable {
     private static let inactive = Problem(
         text: "the replica waits for the masters", isWaiting: true, isExpected: true)
 
-    /// Pays hints of one volume; what went wrong, or `nil`.
-    private func pay(_ hints: [(Hint, UInt64)], of volume: VolumeID) async -> Problem? {
+    /// Replays hints of one volume; what went wrong, or `nil`.
+    private func replay(_ hints: [(Hint, UInt64)], of volume: VolumeID) async -> Problem? {
         guard let local = directories.store.volume(volume) else {
             let since = absentSince.withLock {
                 $0[volume] = $0[volume] ?? .now
@@ -217,14 +217,14 @@ final class HintReplayer: Sendable {
                     problem = result
                     if result.isWaiting { break }
                 }
-                group.addTask { await self.pay(hint, local, holders) }
+                group.addTask { await self.replay(hint, local, holders) }
             }
             for await result in group { problem = result ?? problem }
             return problem
         }
     }
 
-    private func pay(_ hint: Hint, _ volume: Volume, _ holders: [String]) async -> Problem? {
+    private func replay(_ hint: Hint, _ volume: Volume, _ holders: [String]) async -> Problem? {
         guard let admission = replicas.admitHints(of: volume) else {
             return HintReplayer.inactive
         }
@@ -258,7 +258,7 @@ final class HintReplayer: Sendable {
         var problem: Problem?
         // one replica that fails must not keep the others from being repaired
         for holder in holders {
-            guard let failure = await replay(message, isDelete: needle == nil, to: holder) else {
+            guard let failure = await send(message, isDelete: needle == nil, to: holder) else {
                 continue
             }
             if problem?.isWaiting != true { problem = failure }
@@ -266,7 +266,7 @@ final class HintReplayer: Sendable {
         return problem
     }
 
-    private func replay(
+    private func send(
         _ message: ReplicaRequest, isDelete: Bool, to holder: String
     ) async -> Problem? {
         switch await peers.send(message, to: holder) {

@@ -135,7 +135,7 @@ final class WritePause: Sendable {
     /// Brings the other replicas up to date before the local one is removed.
     private func replayHints(of volume: Volume) async throws(PeerError) {
         guard volume.replication.copies > 1 else { return }
-        await replayer.payLast(volume.id)
+        await replayer.replayBeforeDelete(volume.id)
         let left = replayer.hintLog.hintCount(of: volume.id)
         guard left == 0 else {
             throw PeerError(

@@ -58,7 +58,7 @@ extension VolumeRPCService {
         if onlyEmpty, let files = volume?.info.files, files > 0 {
             throw VolumeRPCService.status(.notEmpty(id, files: files))
         }
-        if !onlyEmpty { await service.compatibility.replayer.payLast(id) }
+        if !onlyEmpty { await service.compatibility.replayer.replayBeforeDelete(id) }
         do throws(PeerError) {
             try await ask(.remove, id, onlyEmpty: onlyEmpty)
         } catch  where error.kind == .notFound {

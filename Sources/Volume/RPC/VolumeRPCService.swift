@@ -192,7 +192,7 @@ extension VolumeRPCService {
         let isMoving = service.store.volume(id)?.hold == .sealed
         // before it is gone: what waits for it is passed on at once
         if isMoving { service.locationCache.forget(id, hasLeft: true) }
-        if !mustBeEmpty { await service.compatibility.replayer.payLast(id) }
+        if !mustBeEmpty { await service.compatibility.replayer.replayBeforeDelete(id) }
         try await run(on: admin(id)) { store in
             if case .failed(let reason) = store.lookup(id) {
                 guard !mustBeEmpty else {

@@ -140,10 +140,10 @@ import WireMessages
     }
 
     @Test(
-        "What is pending for a volume is paid before it is deleted, also when it is marked read-only"
+        "What is pending for a volume is replayed before it is deleted, also when it is marked read-only"
     )
     func debtsOfDeleted() async throws {
-        // nothing is paid in the background
+        // nothing is replayed in the background
         try await CopiesFixture.run(2) {
             $0.mendSeconds = 3600
         } _: { cluster in
