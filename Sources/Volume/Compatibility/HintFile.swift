@@ -137,8 +137,8 @@ extension HintFile {
             _ = try HintFile(in: directory, disk: disk, hints: &read, damaged: &damaged)
             hints.merge(read) { min($0, $1) }
         }
-        if disk.exists("\(directory)/\(FlightFile.name)") {
-            _ = try FlightFile(in: directory, found: &found)
+        if disk.exists("\(directory)/\(InFlightTable.name)") {
+            _ = try InFlightTable(in: directory, found: &found)
         }
     }
 }

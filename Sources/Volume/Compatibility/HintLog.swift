@@ -37,7 +37,7 @@ final class HintLog: Sendable {
         /// With who writes, while `isWriting`.
         var file: HintFile
         /// `nil` when there is no room for it: then a killed process forgets what was under way.
-        var flights: FlightFile?
+        var inFlight: InFlightTable?
         /// Needles that this server changes everywhere or makes equal, and who waits for the end of that.
         ///
         /// While ``following`` has a needle too nothing of it is under way here: all wait.
@@ -75,9 +75,9 @@ final class HintLog: Sendable {
         var damaged = 0
         var file = try HintFile(in: directory, disk: disk, hints: &hints, damaged: &damaged)
         var found: [FileID] = []
-        let mapped: FlightFile?
-        do throws(FlightError) {
-            mapped = try FlightFile(in: directory, found: &found)
+        let mapped: InFlightTable?
+        do throws(InFlightTableError) {
+            mapped = try InFlightTable(in: directory, found: &found)
         } catch {
             logger.error("cannot record in-flight writes for crash recovery: \(error)")
             mapped = nil
@@ -102,19 +102,19 @@ final class HintLog: Sendable {
         }
         for change in changes { hints[change.hint] = change.since }
         if !changes.isEmpty { try file.append(changes) }
-        for slot in 0..<FlightFile.slots { mapped?.clear(slot) }
+        for slot in 0..<InFlightTable.slots { mapped?.clear(slot) }
         for other in emptied {
-            for name in [HintFile.name, FlightFile.name] { try? disk.remove("\(other)/\(name)") }
+            for name in [HintFile.name, InFlightTable.name] { try? disk.remove("\(other)/\(name)") }
         }
         self.pool = pool
         self.logger = logger
         if !hints.isEmpty {
             logger.warning("replaying pending hints for \(hints.count) files")
         }
-        var state = State(file: file, flights: mapped)
+        var state = State(file: file, inFlight: mapped)
         state.hints = hints
         for hint in hints.keys { state.counts[hint.volume, default: 0] += 1 }
-        state.freeSlots = Array((0..<FlightFile.slots).reversed())
+        state.freeSlots = Array((0..<InFlightTable.slots).reversed())
         self.state = Mutex(state)
     }
 
@@ -169,7 +169,7 @@ final class HintLog: Sendable {
                 return .waiting
             }
             guard let slot = state.freeSlots.popLast() else {
-                return .refused("too many replicated writes in flight (\(FlightFile.slots))")
+                return .refused("too many replicated writes in flight (\(InFlightTable.slots))")
             }
             guard state.following[ref] == nil else {
                 state.leading[ref] = [waiter]
@@ -177,7 +177,7 @@ final class HintLog: Sendable {
                 return .waiting
             }
             state.leading[ref] = []
-            state.flights?.set(slot, id)
+            state.inFlight?.set(slot, id)
             return .started(slot)
         }
     }
@@ -194,13 +194,13 @@ final class HintLog: Sendable {
     ) -> Waiter? {
         guard var waiters = state.leading[ref], !waiters.isEmpty else {
             state.leading[ref] = nil
-            state.flights?.clear(slot)
+            state.inFlight?.clear(slot)
             state.freeSlots.append(slot)
             return nil
         }
         let next = waiters.removeFirst()
         state.leading[ref] = waiters
-        state.flights?.set(slot, next.id)
+        state.inFlight?.set(slot, next.id)
         return next
     }
 

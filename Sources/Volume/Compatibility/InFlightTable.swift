@@ -6,7 +6,7 @@ import Model
 ///
 /// Setting and clearing a slot costs no system call. What is set at start was under way when the
 /// process ended: nobody knows which servers have it.
-@safe final class FlightFile {
+@safe final class InFlightTable {
     static let name = "copies.underway"
     /// Changes that may be under way at a time.
     static let slots = 16_384
@@ -18,30 +18,32 @@ import Model
     /// Maps the file in a directory, made if it is not there; `found` gets what was under way.
     ///
     /// Throws the number of the system's error. Blocks.
-    init(in directory: String, found: inout [FileID]) throws(FlightError) {
-        let path = directory + "/" + FlightFile.name
+    init(in directory: String, found: inout [FileID]) throws(InFlightTableError) {
+        let path = directory + "/" + InFlightTable.name
         let descriptor = unsafe open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o644)
-        guard descriptor >= 0 else { throw FlightError(call: "open", path: path, code: errno) }
+        guard descriptor >= 0 else {
+            throw InFlightTableError(call: "open", path: path, code: errno)
+        }
         defer { close(descriptor) }
         // Blocks are reserved: a full disk must not end the process when a page is touched.
-        let code = posix_fallocate(descriptor, 0, off_t(FlightFile.bytes))
-        guard code == 0 else { throw FlightError(call: "fallocate", path: path, code: code) }
+        let code = posix_fallocate(descriptor, 0, off_t(InFlightTable.bytes))
+        guard code == 0 else { throw InFlightTableError(call: "fallocate", path: path, code: code) }
         let mapped = unsafe mmap(
-            nil, FlightFile.bytes, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0)
+            nil, InFlightTable.bytes, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0)
         guard let mapped = unsafe mapped, unsafe mapped != MAP_FAILED else {
-            throw FlightError(call: "mmap", path: path, code: errno)
+            throw InFlightTableError(call: "mmap", path: path, code: errno)
         }
         unsafe memory = mapped
-        for slot in 0..<FlightFile.slots {
+        for slot in 0..<InFlightTable.slots {
             if let id = read(slot) { found.append(id) }
         }
     }
 
-    deinit { unsafe munmap(memory, FlightFile.bytes) }
+    deinit { unsafe munmap(memory, InFlightTable.bytes) }
 
     /// Marks a change as under way.
     func set(_ slot: Int, _ id: FileID) {
-        let base = slot * FlightFile.slotBytes
+        let base = slot * InFlightTable.slotBytes
         unsafe memory.storeBytes(of: id.key, toByteOffset: base + 8, as: UInt64.self)
         unsafe memory.storeBytes(of: id.cookie, toByteOffset: base + 16, as: UInt32.self)
         unsafe memory.storeBytes(of: id.volume, toByteOffset: base + 4, as: UInt32.self)
@@ -51,11 +53,12 @@ import Model
 
     /// The change is over, or written down elsewhere.
     func clear(_ slot: Int) {
-        unsafe memory.storeBytes(of: 0, toByteOffset: slot * FlightFile.slotBytes, as: UInt32.self)
+        unsafe memory.storeBytes(
+            of: 0, toByteOffset: slot * InFlightTable.slotBytes, as: UInt32.self)
     }
 
     private func read(_ slot: Int) -> FileID? {
-        let base = slot * FlightFile.slotBytes
+        let base = slot * InFlightTable.slotBytes
         guard unsafe memory.load(fromByteOffset: base, as: UInt32.self) != 0 else { return nil }
         return FileID(
             volume: unsafe memory.load(fromByteOffset: base + 4, as: UInt32.self),
@@ -65,7 +68,7 @@ import Model
 }
 
 /// The table of changes under way cannot be used.
-struct FlightError: Error, CustomStringConvertible {
+struct InFlightTableError: Error, CustomStringConvertible {
     let call: String
     let path: String
     let code: CInt
