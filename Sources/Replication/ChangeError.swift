@@ -11,7 +11,7 @@ package enum ChangeError: Error, Sendable, CustomStringConvertible {
     /// The local replica refused the change, or failed.
     case local(NeedleError)
     /// The replica already has a change of the same key. A retry must exceed this version.
-    case outrun(UInt64)
+    case superseded(UInt64)
     /// The replica is not active in the epoch of the change, or its server lacks the volume.
     case wrongEpoch(VolumeID)
     /// Another member has too many queued changes. The coordinator retries within the epoch.
@@ -53,7 +53,7 @@ package enum ChangeError: Error, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .local(let error): error.description
-        case .outrun: LegacyError.concurrentChange
+        case .superseded: LegacyError.concurrentChange
         case .wrongEpoch(let id): "this replica of volume \(id) is not active in that epoch"
         case .overloaded: "a replica is overloaded, try again"
         case .refused(let text), .indeterminate(let text), .replicas(let text), .busy(let text):

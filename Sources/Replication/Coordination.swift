@@ -239,7 +239,7 @@ final class Coordination<C: Change>: Sendable {
         guard host.environment.now < deadline() else {
             return giveUp("could not replicate the change")
         }
-        // Random, so that two coordinators of one key do not keep outrunning each other.
+        // Random, so that two coordinators of one key do not keep superseding each other.
         let span = UInt64(1) << UInt64(min(progress.withLock { $0.repetitions }, 7))
         let pause = tally.endsEpoch ? 0 : host.environment.random() % span
         host.environment.after(.milliseconds(pause)) { [self] in start() }
@@ -312,7 +312,7 @@ private struct Tally {
         switch local {
         case nil: break
         case .success: mayHaveEffect = true
-        case .failure(.outrun(let version)): newest = version
+        case .failure(.superseded(let version)): newest = version
         case .failure(.wrongEpoch): endsEpoch = true
         case .failure(.local(let error)) where error.isRefusal: localError = .local(error)
         case .failure(let error): (localError, mayHaveEffect) = (error, true)
@@ -323,7 +323,7 @@ private struct Tally {
             case .success: mayHaveEffect = true
             // A request that was sent twice can get either of these replies after it took effect.
             case .failure(.overloaded): mayHaveEffect = true
-            case .failure(.outrun(let version)):
+            case .failure(.superseded(let version)):
                 (newest, mayHaveEffect) = (max(newest ?? 0, version), true)
             case .failure(.wrongEpoch):
                 endsEpoch = true

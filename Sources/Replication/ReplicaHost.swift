@@ -28,7 +28,7 @@ package final class ReplicaHost: Sendable {
 
     let environment: any ReplicaEnvironment
     let versions: Mutex<VersionTable>
-    /// Orders the changes of a key that this server coordinates, so that they do not outrun each other.
+    /// Orders the changes of a key that this server coordinates, so that they do not supersede each other.
     let coordinated = KeyQueues()
     let monitor: PeerMonitor
     /// Orders the changes of a key on their way from the version check to the disk.
@@ -260,7 +260,7 @@ package final class ReplicaHost: Sendable {
             }
             guard isAdmitted else { return finish(.failure(.wrongEpoch(ref.volume))) }
             if let newest = versions.withLock({ $0.accept(stamp.version, of: ref) }) {
-                return finish(.failure(.outrun(newest)))
+                return finish(.failure(.superseded(newest)))
             }
             apply { finish($0.mapError(ChangeError.local)) }
         }

@@ -69,7 +69,7 @@ struct HostChangeTests {
 
     @Test(
         "a change that failed here ends the epoch if a member may have got it twice",
-        arguments: [ChangeError.outrun(1), .overloaded])
+        arguments: [ChangeError.superseded(1), .overloaded])
     func sentTwice(reply: ChangeError) async throws {
         try await HostNetwork.run(2) { network in
             try await network.activate(1)

@@ -283,12 +283,12 @@ struct CopiesHolderTests {
         hintLog.unfollow(id)
         // one that is told later than a newer one does not replace it
         let version = hintLog.newVersion(id)
-        #expect(hintLog.follow(id, version - 1) == .outrun(version))
+        #expect(hintLog.follow(id, version - 1) == .superseded(version))
         #expect(hintLog.follow(id, version) == .started && hintLog.follow(id, version + 1) == .busy)
         hintLog.unfollow(id)
         #expect(hintLog.follow(id, version + 1) == .started)
         hintLog.unfollow(id)
-        #expect(hintLog.follow(id, version) == .outrun(version + 1))
+        #expect(hintLog.follow(id, version) == .superseded(version + 1))
         pool.shutdown()
     }
 }

@@ -70,7 +70,7 @@ final class CompatibilityReplicator: Sendable {
         }
         switch hintLog.follow(id, version) {
         case .busy: finish(.failure(.busy(LegacyError.concurrentChange)))
-        case .outrun(let newest): finish(.failure(.outrun(newest)))
+        case .superseded(let newest): finish(.failure(.superseded(newest)))
         case .started:
             applyFollowed(mutation, to: volume) { result in
                 self.hintLog.unfollow(id)

@@ -212,7 +212,7 @@ final class HintLog: Sendable {
         /// file was.
         case busy
         /// A newer one, of this version, was here first.
-        case outrun(UInt64)
+        case superseded(UInt64)
     }
 
     /// Begins a change that another server leads.
@@ -225,7 +225,7 @@ final class HintLog: Sendable {
             if let version {
                 guard state.following[ref] == nil else { return .busy }
                 let newest = state.versions.newest(ref)
-                guard version >= newest else { return .outrun(newest) }
+                guard version >= newest else { return .superseded(newest) }
                 if version > 0 { state.versions.note(ref, version) }
             }
             state.copied.change(id, isLeader: false)

@@ -251,7 +251,7 @@ final class UploadContext: Sendable {
                 exchange, to: request, 500, error: "failed to write to local disk: \(text)")
         case .replicas, .wrongEpoch, .refused, .indeterminate:
             handler.respond(exchange, to: request, 500, error: text)
-        case .outrun(let newest): handler.refuseOutrun(exchange, to: request, newest)
+        case .superseded(let newest): handler.refuseSuperseded(exchange, to: request, newest)
         case .forwarded(_, let response): handler.relay(response, exchange, request)
         }
         release()

@@ -139,7 +139,7 @@ extension WriteHandler {
         case .local(.cookieMismatch):
             respond(exchange, to: request, 400, error: LegacyError.wrongCookie)
         case .local(.conditionFailed): respond(exchange, to: request, 412, error: error.description)
-        case .outrun(let newest): refuseOutrun(exchange, to: request, newest)
+        case .superseded(let newest): refuseSuperseded(exchange, to: request, newest)
         case .local(.overloaded), .local(.moving), .overloaded, .busy, .notMember:
             respond(exchange, to: request, 503, error: error.description, retryAfter: 1)
         case .forwarded(_, let response): relay(response, exchange, request)

@@ -89,7 +89,7 @@ enum MemberMessage {
                     response, content.checksum ?? content.body.checksum)
             else { return .success(()) }
             return .failure(.indeterminate(mismatch))
-        case (409, true): return .failure(.outrun(ChangeVersions.newest(in: response) ?? 0))
+        case (409, true): return .failure(.superseded(ChangeVersions.newest(in: response) ?? 0))
         case (421, true): return .failure(.wrongEpoch(mutation.id.volume))
         case (429, true): return .failure(.overloaded)
         case (422, true), (401, _): return .failure(.refused(CopyMessage.reason(response)))
@@ -108,7 +108,7 @@ enum MemberMessage {
     /// Every status except 500 guarantees that this request left the replica unchanged.
     static func status(for error: ChangeError) -> (status: HTTPStatus, isFailure: Bool) {
         switch error {
-        case .outrun: (409, false)
+        case .superseded: (409, false)
         case .wrongEpoch, .local(.closed), .local(.moving): (421, false)
         case .local(.overloaded): (429, false)
         case .local(let error) where error.isRefusal: (422, true)

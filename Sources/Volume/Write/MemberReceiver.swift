@@ -53,7 +53,9 @@ extension WriteHandler {
             exchange.respond(status, body: .bytes(ByteBuffer(bytes: json.bytes))) { headers in
                 headers.add("Content-Type", "application/json")
                 headers.add(MemberMessage.epochHeader, epoch)
-                if case .outrun(let version) = error { headers.add(ChangeVersions.header, version) }
+                if case .superseded(let version) = error {
+                    headers.add(ChangeVersions.header, version)
+                }
             }
         }
     }

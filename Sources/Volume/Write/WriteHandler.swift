@@ -99,7 +99,7 @@ final class WriteHandler: Responder, Sendable {
     }
 
     /// Tells a coordinator that a newer change of the file is here.
-    func refuseOutrun(_ exchange: Exchange, to request: HTTPRequest, _ newest: UInt64) {
+    func refuseSuperseded(_ exchange: Exchange, to request: HTTPRequest, _ newest: UInt64) {
         var json = JSONWriter()
         json.object { $0.field("error", LegacyError.concurrentChange) }
         respond(exchange, to: request, 409, json: json) {
