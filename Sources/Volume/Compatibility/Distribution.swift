@@ -43,7 +43,7 @@ final class Distribution<Local: Sendable> {
     private var preceding = 0
     private let id: FileID
     private let replicator: CompatibilityReplicator
-    private let turn: Turn
+    private let backoff: ConflictBackoff
     private let completion: (Outcome) -> Void
 
     /// Hears each response, and from which replica.
@@ -51,13 +51,14 @@ final class Distribution<Local: Sendable> {
 
     /// A change of a file on `holders` others; `completion` is called on the loop.
     init(
-        _ id: FileID, _ replicator: CompatibilityReplicator, holders: Int, _ turn: Turn,
+        _ id: FileID, _ replicator: CompatibilityReplicator, holders: Int,
+        _ backoff: ConflictBackoff,
         completion: @escaping (Outcome) -> Void
     ) {
         remaining = holders + 1
         self.id = id
         self.replicator = replicator
-        self.turn = turn
+        self.backoff = backoff
         self.completion = completion
     }
 
@@ -97,8 +98,8 @@ final class Distribution<Local: Sendable> {
                             preceding += 1
                         } else if message.address < replicator.address.url {
                             preceding += 1
-                        } else if preceding == 0, ContinuousClock.now < turn.until {
-                            let next = min(pause * 2, Turn.longestPause / 2)
+                        } else if preceding == 0, ContinuousClock.now < backoff.until {
+                            let next = min(pause * 2, ConflictBackoff.longestPause / 2)
                             loop.after(pause) {
                                 self.send(on: loop, pause: next, request, problem: problemOf)
                             }

@@ -29,7 +29,7 @@ struct FanOut: Sendable {
                 finish(.failure(.notMember(id.volume, members: [])))
             case (.success, .check):
                 change.apply(isRepeated: false) { finish($0.mapError(ChangeError.local)) }
-            case (.success(let replicas), _): lock(replicas, Turn())
+            case (.success(let replicas), _): lock(replicas, ConflictBackoff())
             // The replicas of an upload were complete before its body arrived.
             case (.failure(let error), .put):
                 finish(.failure(.busy(error.message(for: id.volume, copies: count))))
@@ -39,18 +39,18 @@ struct FanOut: Sendable {
         }
     }
 
-    private func lock(_ replicas: [String], _ turn: Turn) {
+    private func lock(_ replicas: [String], _ backoff: ConflictBackoff) {
         let begin = hintLog.begin(id) { slot in
-            change.loop.execute { send(to: replicas, slot, turn) }
+            change.loop.execute { send(to: replicas, slot, backoff) }
         }
         switch begin {
-        case .started(let slot): send(to: replicas, slot, turn)
+        case .started(let slot): send(to: replicas, slot, backoff)
         case .waiting: break
         case .refused(let reason): finish(.failure(.busy(reason)))
         }
     }
 
-    private func send(to known: [String], _ slot: Int, _ turn: Turn) {
+    private func send(to known: [String], _ slot: Int, _ backoff: ConflictBackoff) {
         // It may have waited for an earlier change of the file. What an earlier try began has a hint.
         if change.isAbandoned {
             hintLog.end(id, slot)
@@ -60,10 +60,10 @@ struct FanOut: Sendable {
         let (mutation, loop) = (change.mutation, change.loop)
         let pool = replicator.directories[change.volume].disk
         let distribution = Distribution<Mutation.Receipt>(
-            id, replicator, holders: replicas.count, turn
+            id, replicator, holders: replicas.count, backoff
         ) { outcome in
-            guard turn.mustRepeat(outcome) else { return unlock(slot, outcome, replicas) }
-            hintLog.giveWay(id, slot, turn, on: loop) { lock(replicas, turn.next) }
+            guard backoff.mustRepeat(outcome) else { return unlock(slot, outcome, replicas) }
+            hintLog.giveWay(id, slot, backoff, on: loop) { lock(replicas, backoff.next) }
         }
         distribution.observer = { change.note($0, from: $1) }
         let message = ReplicaRequest(

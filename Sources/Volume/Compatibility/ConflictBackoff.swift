@@ -2,12 +2,12 @@ import HTTPClient
 import Model
 import Sockets
 
-/// The way through a change that servers make at the same time as others of the same file.
+/// The retry schedule for a change that conflicts with another server's change of the same file.
 ///
-/// A holder refuses a change while it leads one itself. Of the two the one with the smaller address is
-/// first: it asks the other one again until it gives way. The other one ends what it began, lets the first
-/// go through, and begins anew: what it did before is overwritten everywhere.
-struct Turn {
+/// A replica refuses a change while it coordinates one for the same file. The server with the lower address
+/// has priority and keeps resending. The other server ends its attempt, pauses and starts over, which
+/// overwrites its partial result on every replica.
+struct ConflictBackoff {
     /// Until when others are waited for.
     let until = ContinuousClock.now + CopyMessage.timeout
     /// What is waited before the change is begun anew.
@@ -22,9 +22,9 @@ struct Turn {
     }
 
     /// The next try.
-    var next: Turn {
+    var next: ConflictBackoff {
         var next = self
-        next.pause = min(pause * 2, Turn.longestPause)
+        next.pause = min(pause * 2, ConflictBackoff.longestPause)
         return next
     }
 }
@@ -34,12 +34,12 @@ extension HintLog {
     ///
     /// Copies differ until then, which is written down first.
     func giveWay(
-        _ id: FileID, _ slot: Int, _ turn: Turn, on loop: Loop,
+        _ id: FileID, _ slot: Int, _ backoff: ConflictBackoff, on loop: Loop,
         again: @escaping @Sendable () -> Void
     ) {
         recordHint(for: id) {
             self.end(id, slot)
-            loop.execute { loop.after(turn.pause, again) }
+            loop.execute { loop.after(backoff.pause, again) }
         }
     }
 }
