@@ -17,7 +17,7 @@ struct ConflictBackoff {
     static let longestPause = Duration.milliseconds(320)
 
     /// Whether a change that ended so is to be begun anew.
-    func mustRepeat<Local: Sendable>(_ outcome: Distribution<Local>.Outcome) -> Bool {
+    func mustRepeat<Local: Sendable>(_ outcome: FanOutRound<Local>.Outcome) -> Bool {
         outcome.givesWay && ContinuousClock.now < until
     }
 

@@ -10,7 +10,7 @@ import Sockets
 ///
 /// Its methods are called on the change's event loop.
 struct FanOut: Sendable {
-    private typealias Outcome = Distribution<Mutation.Receipt>.Outcome
+    private typealias Outcome = FanOutRound<Mutation.Receipt>.Outcome
 
     let replicator: CompatibilityReplicator
     let change: ReplicatedWrite
@@ -59,21 +59,21 @@ struct FanOut: Sendable {
         let replicas = locationCache.newest(id.volume, since: known)
         let (mutation, loop) = (change.mutation, change.loop)
         let pool = replicator.directories[change.volume].disk
-        let distribution = Distribution<Mutation.Receipt>(
+        let round = FanOutRound<Mutation.Receipt>(
             id, replicator, holders: replicas.count, backoff
         ) { outcome in
             guard backoff.mustRepeat(outcome) else { return unlock(slot, outcome, replicas) }
             hintLog.giveWay(id, slot, backoff, on: loop) { lock(replicas, backoff.next) }
         }
-        distribution.observer = { change.note($0, from: $1) }
+        round.observer = { change.note($0, from: $1) }
         let message = ReplicaRequest(
             id, file: CopyMessage(mutation), version: hintLog.newVersion(id))
         let token = replicator.peers.writeToken(id)
-        distribution.start(isConditional: mutation.conditions != nil) { finish in
+        round.start(isConditional: mutation.conditions != nil) { finish in
             change.apply(isRepeated: false, loop.returning(finish))
         } others: {
             for replica in replicas {
-                distribution.send(on: loop) {
+                round.send(on: loop) {
                     message.request(to: replica, token, pool, on: loop)
                 } problem: {
                     message.problem($0)

@@ -4,10 +4,10 @@ import Model
 import Needles
 import Sockets
 
-/// One change carried out here and on the other holders at the same time.
+/// One attempt of a ``FanOut``: applies a change locally and on the other replicas in parallel.
 ///
 /// Confined to the event loop of the request.
-final class Distribution<Local: Sendable> {
+final class FanOutRound<Local: Sendable> {
     /// What came of it.
     struct Outcome {
         var local: Result<Local, NeedleError>
