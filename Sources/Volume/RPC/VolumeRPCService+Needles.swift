@@ -55,7 +55,7 @@ extension VolumeRPCService {
             } catch {
                 throw DeleteRefusal(status: 400, text: "\(error)")
             }
-            if await service.compatibility.pause.changesGoOn(id.volume),
+            if await service.compatibility.pause.waitUntilResumed(id.volume),
                 service.store.volume(id.volume) == nil
             {
                 throw DeleteRefusal(

@@ -21,7 +21,7 @@ extension WriteHandler {
             return noVolume(request, exchange, fileID.volume)
         }
         guard
-            !waits(
+            !deferIfPaused(
                 request, exchange, for: volume, isReplicate: head.isReplicate,
                 { [self] in
                     upload(request, exchange, fileID)

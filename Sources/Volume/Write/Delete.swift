@@ -20,7 +20,7 @@ extension WriteHandler {
             mutation.origin = .client(hops: 0)
         }
         guard
-            !waits(
+            !deferIfPaused(
                 request, exchange, for: volume, isReplicate: !mutation.isFromClient,
                 { [self] in
                     delete(request, exchange, id)

@@ -45,7 +45,7 @@ final class WriteHandler: Responder, Sendable {
     /// Returns `true` if the volume is paused, and then calls `again` to restart the request once it resumes.
     ///
     /// Call it before reading the body. Changes that another server coordinates are never deferred.
-    func waits(
+    func deferIfPaused(
         _ request: HTTPRequest, _ exchange: Exchange, for volume: Volume, isReplicate: Bool,
         _ again: @escaping () -> Void
     ) -> Bool {

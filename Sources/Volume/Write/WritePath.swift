@@ -73,7 +73,7 @@ final class WritePath: Sendable {
     /// Applies a change, forwarding a client's change if the volume is not on this server.
     func submit(_ mutation: Mutation) async -> Mutation.Outcome {
         let id = mutation.id.volume
-        if mutation.isFromClient { await compatibility.pause.changesGoOn(id) }
+        if mutation.isFromClient { await compatibility.pause.waitUntilResumed(id) }
         switch store.lookup(id) {
         case .open(let volume):
             return await withCheckedContinuation { continuation in

@@ -55,7 +55,7 @@ final class WritePause: Sendable {
 
     /// Waits until a volume is resumed or gone, or the timeout passes; returns whether it had to wait.
     @discardableResult
-    func changesGoOn(_ id: VolumeID) async -> Bool {
+    func waitUntilResumed(_ id: VolumeID) async -> Bool {
         let end = ContinuousClock.now + WritePause.timeout
         var hasWaited = false
         while let volume = store.volume(id), isPaused(volume), ContinuousClock.now < end {
