@@ -3,8 +3,8 @@ import Sockets
 import Synchronization
 import Wire
 
-/// Why the other holders of a volume are not known well enough to change it.
-enum HolderError: Error, Sendable, Equatable {
+/// Why the other replicas of a volume are not known well enough to change it.
+enum LocationError: Error, Sendable, Equatable {
     /// Fewer servers hold the volume than it has copies, this one included.
     case tooFew(Int)
     /// The master did not say.
@@ -31,9 +31,9 @@ final class LocationCache: Sendable {
     static let freshTime = Duration.seconds(5)
     /// How long an answer is used while another is asked for.
     static let usableTime = Duration.seconds(30)
-    /// How long an answer that names too few holders, or nobody, is believed.
+    /// How long an answer that names too few replicas, or nobody, is believed.
     static let shortageTime = Duration.milliseconds(200)
-    /// How long an answer is used although a holder failed: a master that does not know yet is not
+    /// How long an answer is used although a replica failed: a master that does not know yet is not
     /// asked for every request that fails.
     static let doubtTime = Duration.milliseconds(50)
     /// How long an answer is used when no master gives another one: later the volume may have got a new copy
@@ -51,10 +51,10 @@ final class LocationCache: Sendable {
         /// The master named this server too.
         var isNamed: Bool
         var learnt: ContinuousClock.Instant
-        /// A holder failed since.
+        /// A replica failed since.
         var isDoubted = false
 
-        /// Holders that count for a change: not this server if the master names others instead.
+        /// Replicas that count for a change: not this server if the master names others instead.
         func count(for copies: Int) -> Int {
             others.count + (isNamed || others.isEmpty || copies < 2 ? 1 : 0)
         }
@@ -96,7 +96,7 @@ final class LocationCache: Sendable {
         self.ownAddress = ownAddress
     }
 
-    /// The other holders, if enough are known to make `copies` with this server.
+    /// The other replicas, if enough are known to make `copies` with this server.
     ///
     /// `nil`: ``find(_:copies:)`` has to ask. Asks by itself when the answer grows old.
     func known(_ volume: VolumeID, copies: Int) -> [String]? {
@@ -112,8 +112,8 @@ final class LocationCache: Sendable {
         return others
     }
 
-    /// The other holders; asks the master unless it just answered.
-    func find(_ volume: VolumeID, copies: Int) async -> Result<[String], HolderError> {
+    /// The other replicas; asks the master unless it just answered.
+    func find(_ volume: VolumeID, copies: Int) async -> Result<[String], LocationError> {
         if let others = known(volume, copies: copies) { return .success(others) }
         let now = now()
         let shortage = state.withLock { state -> Int? in
@@ -144,7 +144,7 @@ final class LocationCache: Sendable {
     /// Called on `loop`.
     func find(
         _ volume: VolumeID, copies: Int, on loop: Loop,
-        _ completion: @escaping (Result<[String], HolderError>) -> Void
+        _ completion: @escaping (Result<[String], LocationError>) -> Void
     ) {
         if let others = known(volume, copies: copies) { return completion(.success(others)) }
         let finish = loop.returning(completion)
@@ -175,12 +175,12 @@ final class LocationCache: Sendable {
         return others.isEmpty && !isNamed(volume)
     }
 
-    /// The addresses that clients reach the other holders by, as they are known now.
+    /// The addresses that clients reach the other replicas by, as they are known now.
     func publicURLs(_ volume: VolumeID) -> [String] {
         state.withLock { $0.entries[volume]?.publicURLs ?? [] }
     }
 
-    /// Whether the master named other holders and not this server: it takes the copy here for an old one, or
+    /// Whether the master named other replicas and not this server: it takes the copy here for an old one, or
     /// does not know of it yet.
     func isLeftOut(_ volume: VolumeID) -> Bool {
         state.withLock { state in
@@ -188,13 +188,13 @@ final class LocationCache: Sendable {
         }
     }
 
-    /// The other holders as they are known now, for a change that asked for them a while ago.
+    /// The other replicas as they are known now, for a change that asked for them a while ago.
     func newest(_ volume: VolumeID, since old: [String]) -> [String] {
         let others = state.withLock { $0.entries[volume]?.others } ?? []
         return others.count < old.count ? old : others
     }
 
-    /// A holder failed: the master is asked before the next change.
+    /// A replica failed: the master is asked before the next change.
     func doubt(_ volume: VolumeID) {
         state.withLock { $0.entries[volume]?.isDoubted = true }
     }

@@ -159,7 +159,7 @@ public final class VolumeService: Sendable {
         reads = ReadContext(
             store: store, replicas: replicas, directories: directories,
             readMode: ReadMode(rawValue: configuration.readMode.rawValue) ?? .local,
-            serverHeader: serverHeader, holders: master == nil ? nil : locationCache,
+            serverHeader: serverHeader, locationCache: master == nil ? nil : locationCache,
             logger: logger,
             chunks: LocalChunkFetcher(
                 store: store, replicas: replicas, directories: directories,

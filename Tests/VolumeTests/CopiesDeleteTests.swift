@@ -65,8 +65,9 @@ struct CopiesDeleteTests {
     }
 
     @Test(
-        "changes of a file through all its holders at once wait for one another", arguments: [2, 3])
-    func atAllHolders(count: Int) async throws {
+        "changes of a file through all its replicas at once wait for one another",
+        arguments: [2, 3])
+    func atAllReplicas(count: Int) async throws {
         try await CopiesFixture.run(count) { cluster in
             let servers = cluster.servers
             try await cluster.makeVolume(
@@ -92,7 +93,7 @@ struct CopiesDeleteTests {
         }
     }
 
-    @Test("of many that create a file through all its holders one does", arguments: [2, 3])
+    @Test("of many that create a file through all its replicas one does", arguments: [2, 3])
     func oneCreates(count: Int) async throws {
         try await CopiesFixture.run(count) { cluster in
             let servers = cluster.servers

@@ -180,7 +180,7 @@ final class CopiesFixture {
 }
 
 /// A server that answers as a test says.
-final class FakeHolder: RequestHandler, Sendable {
+final class FakeReplica: RequestHandler, Sendable {
     let answer: @Sendable (HTTPRequest, Exchange) -> Void
     private let seen = Mutex<[String]>([])
 
@@ -197,14 +197,14 @@ final class FakeHolder: RequestHandler, Sendable {
     /// Runs `body` with the address of such a server.
     static func run(
         _ answer: @escaping @Sendable (HTTPRequest, Exchange) -> Void,
-        _ body: (String, FakeHolder) async throws -> Void
+        _ body: (String, FakeReplica) async throws -> Void
     ) async throws {
-        let holder = FakeHolder(answer)
+        let replica = FakeReplica(answer)
         let server = try await HTTPServer.start(
             host: "127.0.0.1", port: 0, loops: .shared,
-            logger: .silent, handler: holder)
+            logger: .silent, handler: replica)
         do {
-            try await body("127.0.0.1:\(server.port)", holder)
+            try await body("127.0.0.1:\(server.port)", replica)
         } catch {
             await server.shutdown(grace: .zero)
             throw error

@@ -51,8 +51,8 @@ struct CopiesReadTests {
         }
     }
 
-    @Test("a holder that is down is passed over")
-    func nextHolder() async throws {
+    @Test("a replica that is down is passed over")
+    func nextReplica() async throws {
         try await CopiesFixture.run(3) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
             #expect(try await cluster[0].post(Self.path, [65, 66]).status == 201)
@@ -125,7 +125,7 @@ struct CopiesReadTests {
         }
     }
 
-    @Test("a damaged copy is read from another holder")
+    @Test("a damaged copy is read from another replica")
     func damaged() async throws {
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
@@ -150,7 +150,7 @@ struct CopiesReadTests {
         }
     }
 
-    @Test("a volume that cannot be used, or not yet, is read from another holder in any mode")
+    @Test("a volume that cannot be used, or not yet, is read from another replica in any mode")
     func unusable() async throws {
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
@@ -187,7 +187,7 @@ struct CopiesReadTests {
         }
     }
 
-    @Test("a missing copy is read from another holder, a deleted one is not")
+    @Test("a missing copy is read from another replica, a deleted one is not")
     func missing() async throws {
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
@@ -223,7 +223,7 @@ struct CopiesReadTests {
             let got = try await cluster[0].send("GET", "/4,03637037d6")
             #expect(got.status == 200)
             #expect(got.body == Array("near ".utf8) + far)
-            // One of the two holders is enough.
+            // One of the two replicas is enough.
             await cluster.stop(2)
             #expect(try await cluster[0].send("GET", "/4,03637037d6").body.count == 700_005)
             try await cluster.restart(2)

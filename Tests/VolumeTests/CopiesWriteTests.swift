@@ -55,7 +55,7 @@ struct CopiesWriteTests {
         }
     }
 
-    @Test("every kind of upload is stored equal on all holders", arguments: [1, 2])
+    @Test("every kind of upload is stored equal on all replicas", arguments: [1, 2])
     func equal(others: Int) async throws {
         try await CopiesFixture.run(others + 1) { cluster in
             try await cluster.makeVolume(3, on: Array(0...others), replication: UInt8(others))
@@ -79,7 +79,7 @@ struct CopiesWriteTests {
     }
 
     @Test(
-        "a large file goes to all holders from memory, or piece by piece",
+        "a large file goes to all replicas from memory, or piece by piece",
         arguments: [2_000_001, 8_500_001])
     func large(size: Int) async throws {
         var generator = ReadNoise(seed: 31)
@@ -117,7 +117,7 @@ struct CopiesWriteTests {
         }
     }
 
-    @Test("a server with an IPv6 address knows itself among the holders")
+    @Test("a server with an IPv6 address knows itself among the replicas")
     func ownAddress() async throws {
         var hosts = ["fd00::1", "127.0.0.1"]
         try await CopiesFixture.run(2) {
@@ -132,7 +132,7 @@ struct CopiesWriteTests {
         }
     }
 
-    @Test("with too few holders nothing is written, and it works when they are back")
+    @Test("with too few replicas nothing is written, and it works when they are back")
     func tooFew() async throws {
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
@@ -152,8 +152,8 @@ struct CopiesWriteTests {
         }
     }
 
-    @Test("a write that a stopped holder misses is an error, and is mended when it is back")
-    func holderDown() async throws {
+    @Test("a write that a stopped replica misses is an error, and is mended when it is back")
+    func replicaDown() async throws {
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
             #expect(try await cluster[0].post("/3,01637037d6", [1]).status == 201)
@@ -180,8 +180,8 @@ struct CopiesWriteTests {
         }
     }
 
-    @Test("a delete that a stopped holder misses is an error, and is mended when it is back")
-    func deleteHolderDown() async throws {
+    @Test("a delete that a stopped replica misses is an error, and is mended when it is back")
+    func deleteReplicaDown() async throws {
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
             #expect(try await cluster[0].post("/3,01637037d6", [1], filename: "a").status == 201)
@@ -219,7 +219,7 @@ struct CopiesWriteTests {
         }
     }
 
-    @Test("what only another holder could write is undone there")
+    @Test("what only another replica could write is undone there")
     func localFailure() async throws {
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
@@ -255,7 +255,7 @@ struct CopiesWriteTests {
         }
     }
 
-    @Test("tokens are made for the other holders")
+    @Test("tokens are made for the other replicas")
     func tokens() async throws {
         let keys = TokenKeys(key: "secret", lifetime: 600)
         try await CopiesFixture.run(2, { $0.restrict { $0.writeTokens = keys } }) { cluster in

@@ -48,7 +48,7 @@ struct OutOfReachTests {
         let answer: @Sendable (HTTPRequest, Exchange) -> Void = { request, exchange in
             exchange.respond(request.path.hasPrefix("/9,01") ? 200 : 404, body: .empty)
         }
-        try await FakeHolder.run(answer) { address, _ in
+        try await FakeReplica.run(answer) { address, _ in
             let master = ScriptedMaster()
             master.set(9, [address])
             try await run(master: master) { (server) async throws in

@@ -73,8 +73,8 @@ struct ReadDirectTests {
                     exchange.respond(599, body: .empty)
                 }
             }
-            try await FakeHolder.run(long) { long, _ in
-                try await FakeHolder.run(short) { short, _ in
+            try await FakeReplica.run(long) { long, _ in
+                try await FakeReplica.run(short) { short, _ in
                     for kind in Self.kinds {
                         let stored = try await server.post(
                             Self.path + kind.query, Array(kind.data.prefix(size)),
@@ -111,7 +111,7 @@ struct ReadDirectTests {
                     exchange.respond(599, body: .empty)
                 }
             }
-            try await FakeHolder.run(short) { address, _ in
+            try await FakeReplica.run(short) { address, _ in
                 for line in [
                     "Range: bytes=0-1", "If-None-Match: \"x\"", "Origin: http://a",
                     "If-Match: \"x\"", "If-Unmodified-Since: Tue, 13 May 2014 16:53:20 GMT",

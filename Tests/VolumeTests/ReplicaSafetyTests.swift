@@ -98,7 +98,7 @@ struct ReplicaSafetyTests {
 
     @Test("a 404 from a server that the master no longer names leaves a hint")
     func notFoundFromOtherImplementation() async throws {
-        try await FakeHolder.run({ $1.respond(404, body: .empty) }) { address, _ in
+        try await FakeReplica.run({ $1.respond(404, body: .empty) }) { address, _ in
             try await CopiesFixture.run(1) { cluster in
                 try await cluster.makeVolume(3, on: [0])
                 let service = cluster[0].service

@@ -50,7 +50,7 @@ struct UnservedReadTests {
         let answer: @Sendable (HTTPRequest, Exchange) -> Void = { request, exchange in
             exchange.respond(request.path.hasPrefix("/40,01") ? 200 : 404, body: .empty)
         }
-        try await FakeHolder.run(answer) { address, _ in
+        try await FakeReplica.run(answer) { address, _ in
             let master = ScriptedMaster()
             master.set(40, [address])
             try await run(master: master) { (server) async throws in

@@ -18,7 +18,7 @@ struct UploadDirectTests {
                     service.uploadDirectly(request, exchange, id)
                 else { return exchange.respond(599, body: .empty) }
             }
-            try await FakeHolder.run(direct) { address, _ in
+            try await FakeReplica.run(direct) { address, _ in
                 try await body(server, Int(address.split(separator: ":").last ?? "") ?? 0)
             }
         }

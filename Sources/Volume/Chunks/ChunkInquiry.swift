@@ -15,7 +15,7 @@ extension ElsewhereReader {
     }
 }
 
-/// Asks the holders of chunks whether they have them, a few at a time.
+/// Asks the replicas of chunks whether they have them, a few at a time.
 ///
 /// Confined to its event loop.
 private final class ChunkInquiry {
@@ -49,9 +49,9 @@ private final class ChunkInquiry {
         running += 1
         reader.locationCache.find(chunk.volume, copies: 1, on: loop) { [self] result in
             switch result {
-            case .success(let holders):
+            case .success(let locations):
                 let missing = ChunkError(status: 404, fileID: chunk)
-                ask(holders.shuffled()[...], of: holders, else: missing)
+                ask(locations.shuffled()[...], of: locations, else: missing)
             case .failure(let error):
                 let reason = error.message(for: chunk.volume, copies: 1)
                 end(ChunkError(status: 503, fileID: chunk, reason: reason))
@@ -62,9 +62,9 @@ private final class ChunkInquiry {
     /// Asks one replica after the other, and ends with `error` if none can serve the chunk.
     ///
     /// When `all` have failed to answer, the volume is looked up once more: it may have moved.
-    private func ask(_ holders: ArraySlice<String>, of all: [String]?, else error: ChunkError) {
+    private func ask(_ locations: ArraySlice<String>, of all: [String]?, else error: ChunkError) {
         let chunk = error.fileID
-        guard let holder = holders.first else {
+        guard let location = locations.first else {
             guard let all, error.status != 404 else { return end(error) }
             return reader.locationCache.find(chunk.volume, besides: all, on: loop) { [self] in
                 ask($0[...], of: nil, else: error)
@@ -76,13 +76,13 @@ private final class ChunkInquiry {
             headers.append((name: "Authorization", value: "Bearer \(token)"))
         }
         var request = ClientRequest(
-            address: holder,
+            address: location,
             head: ClientRequest.head(
-                "HEAD", "/\(chunk)?proxied=true", to: holder, headers: headers))
+                "HEAD", "/\(chunk)?proxied=true", to: location, headers: headers))
         request.isHead = true
         request.timeout = CopyMessage.timeout
         reader.client.send(request, on: loop) { [self] result in
-            let rest = holders.dropFirst()
+            let rest = locations.dropFirst()
             switch result {
             case .success(let answer) where answer.status == 404: ask(rest, of: all, else: error)
             case .success(let answer) where answer.status >= 500:

@@ -104,7 +104,7 @@ struct LocalChunkFetcher: ChunkFetcher {
                     guard !isMissing, !members.isEmpty else { return then(.failure(error)) }
                     return then(.success(remote.reader(of: chunk, at: members, on: loop)))
                 }
-                // Another holder may have a copy that is whole.
+                // Another replica may have a copy that is whole.
                 guard let remote, volume.replication.copies > 1 else {
                     return then(.failure(error))
                 }

@@ -5,7 +5,7 @@ import Platform
 /// Which change of a file came last, so that all replicas keep the same one: a request that timed out may
 /// arrive after a newer one, and concurrent changes may reach a third replica in either order.
 ///
-/// Each change is told with a version above all that the server that leads it has seen. A holder refuses
+/// Each change is told with a version above all that the server that leads it has seen. A replica refuses
 /// what is older than the newest it has, and the change is begun anew.
 struct ChangeVersions {
     /// The header with the version of a change, and in a refusal with that of the newest one; in lower

@@ -2,15 +2,15 @@ import Model
 
 /// What changed in volumes that other servers copy from here.
 ///
-/// Who copies a volume is told of changes when the master names it as a holder, and the other holders may
+/// Who copies a volume is told of changes when the master names it as a replica, and the other replicas may
 /// go on with an older answer for a while. What is changed until then may pass it by, so it is
-/// remembered, and made a hint when the new holder is known.
+/// remembered, and made a hint when the new replica is known.
 struct CopiedVolumes {
     /// Files remembered for a copy; with more it has to be made anew.
     static let fileLimit = 1 << 17
-    /// How long after its data was sent a new holder is waited for: it reads all of it for its index.
+    /// How long after its data was sent a new replica is waited for: it reads all of it for its index.
     static let waitTime = Duration.seconds(1800)
-    /// How long after a new holder is known others may not know it: as long as they use an answer of the
+    /// How long after a new replica is known others may not know it: as long as they use an answer of the
     /// master, and a change takes.
     static let settleTime = LocationCache.usableTime + CopyMessage.timeout
 
@@ -32,7 +32,7 @@ struct CopiedVolumes {
         }
     }
 
-    /// What new holders may lack.
+    /// What new replicas may lack.
     struct Finding: Equatable {
         var files: Set<FileID> = []
         /// Those that may lack more than that.
@@ -56,7 +56,7 @@ struct CopiedVolumes {
         copies[volume]?[address]?.until = now + CopiedVolumes.waitTime
     }
 
-    /// A file is being changed; `isLeader`: this server tells the other holders.
+    /// A file is being changed; `isLeader`: this server tells the other replicas.
     mutating func change(_ id: FileID, isLeader: Bool) {
         // an array: with a view of the keys alive each change would copy all that is remembered
         guard let addresses = copies[id.volume].map({ Array($0.keys) }) else { return }
@@ -66,12 +66,12 @@ struct CopiedVolumes {
     }
 
     /// The master says who holds a volume now.
-    mutating func meet(_ holders: [String], of volume: VolumeID, now: ContinuousClock.Instant)
+    mutating func meet(_ locations: [String], of volume: VolumeID, now: ContinuousClock.Instant)
         -> Finding
     {
         var finding = Finding()
         for (address, var copy) in copies.removeValue(forKey: volume) ?? [:] {
-            if !copy.isKnown, copy.sending == 0, holders.contains(address) {
+            if !copy.isKnown, copy.sending == 0, locations.contains(address) {
                 copy.isKnown = true
                 copy.until = now + CopiedVolumes.settleTime
                 if copy.hasTooMany { finding.incomplete.append(address) }

@@ -60,7 +60,7 @@ struct FanOut: Sendable {
         let (mutation, loop) = (change.mutation, change.loop)
         let pool = replicator.directories[change.volume].disk
         let round = FanOutRound<Mutation.Receipt>(
-            id, replicator, holders: replicas.count, backoff
+            id, replicator, peerCount: replicas.count, backoff
         ) { outcome in
             guard backoff.mustRepeat(outcome) else { return unlock(slot, outcome, replicas) }
             hintLog.giveWay(id, slot, backoff, on: loop) { lock(replicas, backoff.next) }

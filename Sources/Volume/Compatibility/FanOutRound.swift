@@ -11,11 +11,11 @@ final class FanOutRound<Local: Sendable> {
     /// What came of it.
     struct Outcome {
         var local: Result<Local, NeedleError>
-        /// What the holders that did it answered.
+        /// What the replicas that did it answered.
         var answers: [ClientAnswer] = []
         /// Who did not do it, and why.
         var failures: [(address: String, reason: String)] = []
-        /// A holder may have done it although it did not say so, or did it alone.
+        /// A replica may have done it although it did not say so, or did it alone.
         var isUncertain = false
         /// It was done here, and nothing but changes of the same file that go first kept others from it.
         var givesWay = false
@@ -39,7 +39,7 @@ final class FanOutRound<Local: Sendable> {
     private var answers: [ClientAnswer] = []
     private var failures: [(address: String, reason: String)] = []
     private var isUncertain = false
-    /// Holders that lead a change of the same file which goes first.
+    /// Replicas that lead a change of the same file which goes first.
     private var preceding = 0
     private let id: FileID
     private let replicator: CompatibilityReplicator
@@ -49,13 +49,13 @@ final class FanOutRound<Local: Sendable> {
     /// Hears each response, and from which replica.
     var observer: ((Result<ClientAnswer, ClientError>, String) -> Void)?
 
-    /// A change of a file on `holders` others; `completion` is called on the loop.
+    /// A change of a file on `peerCount` other replicas; `completion` is called on the loop.
     init(
-        _ id: FileID, _ replicator: CompatibilityReplicator, holders: Int,
+        _ id: FileID, _ replicator: CompatibilityReplicator, peerCount: Int,
         _ backoff: ConflictBackoff,
         completion: @escaping (Outcome) -> Void
     ) {
-        remaining = holders + 1
+        remaining = peerCount + 1
         self.id = id
         self.replicator = replicator
         self.backoff = backoff
@@ -78,9 +78,9 @@ final class FanOutRound<Local: Sendable> {
         }
     }
 
-    /// Sends one holder its request, again while the holder leads a change that has to give way.
+    /// Sends one replica its request, again while the replica leads a change that has to give way.
     ///
-    /// `problemOf` tells from an answer why the holder did not do it.
+    /// `problemOf` tells from an answer why the replica did not do it.
     func send(
         on loop: Loop, pause: Duration = .milliseconds(5), _ request: @escaping () -> ClientRequest,
         problem problemOf: @escaping (ClientAnswer) -> String?

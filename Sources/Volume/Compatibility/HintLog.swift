@@ -152,7 +152,7 @@ final class HintLog: Sendable {
 
     /// Begins a change that this server leads.
     ///
-    /// Two changes of one file never run at the same time: they might reach the holders in
+    /// Two changes of one file never run at the same time: they might reach the replicas in
     /// different order.
     func begin(_ id: FileID, start: @escaping @Sendable (Int) -> Void) -> Begin {
         let ref = NeedleRef(id)
@@ -248,7 +248,7 @@ final class HintLog: Sendable {
         }
     }
 
-    /// Another holder has a change of this version.
+    /// Another replica has a change of this version.
     func learn(_ id: FileID, _ version: UInt64) {
         let ref = NeedleRef(id)
         state.withLock { state in

@@ -68,7 +68,7 @@ final class HintReplayer: Sendable {
                 try? await Task.sleep(nanoseconds: pause)
                 guard !Task.isCancelled else { return }
                 for volume in hintLog.withCopied({ $0.volumes }) {
-                    await meetHolders(of: volume)
+                    await recordHintsForNewReplicas(of: volume)
                 }
                 await replayDue()
             }
@@ -116,7 +116,7 @@ final class HintReplayer: Sendable {
     /// Tries to replay what is pending for a volume that is about to be deleted here: afterwards nobody could.
     func replayBeforeDelete(_ volume: VolumeID) async {
         guard task.withLock({ $0 != nil }) else { return }
-        await meetHolders(of: volume)
+        await recordHintsForNewReplicas(of: volume)
         var before = Int.max
         while true {
             let hints = hintLog.hints.filter { $0.key.volume == volume }
@@ -196,9 +196,9 @@ final class HintReplayer: Sendable {
         // After a failure of the disk nobody knows what is on it.
         guard !local.isFrozen else { return Problem(text: "the volume is read only here") }
         let copies = local.replication.copies
-        let holders: [String]
+        let locations: [String]
         switch await locationCache.find(volume, copies: max(copies, 2)) {
-        case .success(let found): holders = found
+        case .success(let found): locations = found
         case .failure where copies == 1:
             hintLog.dropHints(of: volume)
             return nil
@@ -217,27 +217,28 @@ final class HintReplayer: Sendable {
                     problem = result
                     if result.isWaiting { break }
                 }
-                group.addTask { await self.replay(hint, local, holders) }
+                group.addTask { await self.replay(hint, local, locations) }
             }
             for await result in group { problem = result ?? problem }
             return problem
         }
     }
 
-    private func replay(_ hint: Hint, _ volume: Volume, _ holders: [String]) async -> Problem? {
+    private func replay(_ hint: Hint, _ volume: Volume, _ locations: [String]) async -> Problem? {
         guard let admission = replicas.admitHints(of: volume) else {
             return HintReplayer.inactive
         }
         defer { admission.end() }
         guard let slot = hintLog.beginReplay(hint) else { return nil }
-        let problem = await makeEqual(hint, volume, holders)
+        let problem = await makeEqual(hint, volume, locations)
         if problem != nil { locationCache.doubt(hint.volume) }
         hintLog.endReplay(hint, slot, isEqual: problem == nil)
         return problem
     }
 
     /// Sends every replica the local state of a file; what went wrong, or `nil`.
-    private func makeEqual(_ hint: Hint, _ volume: Volume, _ holders: [String]) async -> Problem? {
+    private func makeEqual(_ hint: Hint, _ volume: Volume, _ locations: [String]) async -> Problem?
+    {
         let id = hint.fileID
         let needle: StoredNeedle?
         do {
@@ -257,8 +258,8 @@ final class HintReplayer: Sendable {
             appendedAt: expires ? needle?.appendedAtNanoseconds : nil)
         var problem: Problem?
         // one replica that fails must not keep the others from being repaired
-        for holder in holders {
-            guard let failure = await send(message, isDelete: needle == nil, to: holder) else {
+        for location in locations {
+            guard let failure = await send(message, isDelete: needle == nil, to: location) else {
                 continue
             }
             if problem?.isWaiting != true { problem = failure }
@@ -267,9 +268,9 @@ final class HintReplayer: Sendable {
     }
 
     private func send(
-        _ message: ReplicaRequest, isDelete: Bool, to holder: String
+        _ message: ReplicaRequest, isDelete: Bool, to location: String
     ) async -> Problem? {
-        switch await peers.send(message, to: holder) {
+        switch await peers.send(message, to: location) {
         case .failure(let error): return Problem(text: error.description, isWaiting: true)
         // A file with another cookie is another file.
         case .success(let answer) where isDelete && answer.status == 400: return nil
@@ -279,13 +280,13 @@ final class HintReplayer: Sendable {
                 hintLog.learn(message.id, newest)
             }
             return message.problem(answer).map {
-                Problem(text: "\(holder): \($0)", isExpected: LegacyError.isConcurrentChange($0))
+                Problem(text: "\(location): \($0)", isExpected: LegacyError.isConcurrentChange($0))
             }
         }
     }
 
     /// Looks up a volume that is being copied, and records hints for the changes that new replicas may lack.
-    private func meetHolders(of volume: VolumeID) async {
+    private func recordHintsForNewReplicas(of volume: VolumeID) async {
         guard hintLog.withCopied({ $0.volumes.contains(volume) }) else { return }
         locationCache.doubt(volume)
         guard case .success(let found) = await locationCache.find(volume, copies: 1) else { return }

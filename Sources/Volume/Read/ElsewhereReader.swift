@@ -43,10 +43,10 @@ struct ElsewhereReader: ChunkFetcher {
     ///
     /// `fallback` supplies a reader if none of them answers before the first byte.
     func reader(
-        of chunk: FileID, at holders: [String], on loop: Loop, fallback: ChunkOpener? = nil
+        of chunk: FileID, at locations: [String], on loop: Loop, fallback: ChunkOpener? = nil
     ) -> any ContentReader {
         RemoteChunk(
-            chunk, holders: holders.shuffled(), self, token: token(chunk), on: loop,
+            chunk, locations: locations.shuffled(), self, token: token(chunk), on: loop,
             fallback: fallback)
     }
 
@@ -56,9 +56,9 @@ struct ElsewhereReader: ChunkFetcher {
     ) {
         locationCache.find(chunk.volume, copies: 1, on: loop) { result in
             switch result {
-            case .success(let holders) where holders.isEmpty:
+            case .success(let locations) where locations.isEmpty:
                 then(.failure(ChunkError(status: 404, fileID: chunk)))
-            case .success(let holders): then(.success(reader(of: chunk, at: holders, on: loop)))
+            case .success(let locations): then(.success(reader(of: chunk, at: locations, on: loop)))
             case .failure(let error):
                 let reason = error.message(for: chunk.volume, copies: 1)
                 then(.failure(ChunkError(status: 503, fileID: chunk, reason: reason)))
@@ -76,21 +76,21 @@ private final class RemoteChunk: ContentReader {
     private let reader: ElsewhereReader
     private let token: String?
     private let loop: Loop
-    private var holders: [String]
+    private var locations: [String]
     /// The servers that it began with, until the master has been asked for others.
-    private var firstHolders: [String]?
+    private var initialLocations: [String]?
     /// Until a server has said something of the chunk.
     private var fallback: ChunkOpener?
     private var replacement: (any ContentReader)?
 
     init(
-        _ chunk: FileID, holders: [String], _ reader: ElsewhereReader, token: String?,
+        _ chunk: FileID, locations: [String], _ reader: ElsewhereReader, token: String?,
         on loop: Loop,
         fallback: ChunkOpener?
     ) {
         self.chunk = chunk
-        self.holders = holders
-        firstHolders = holders
+        self.locations = locations
+        initialLocations = locations
         self.reader = reader
         self.token = token
         self.loop = loop
@@ -101,7 +101,7 @@ private final class RemoteChunk: ContentReader {
         at offset: UInt64, count: Int, then: @escaping (Result<ByteBuffer, any Error>) -> Void
     ) {
         if let replacement { return replacement.read(at: offset, count: count, then: then) }
-        guard let holder = holders.first else {
+        guard let location = locations.first else {
             return then(.failure(ChunkError(status: 404, fileID: chunk)))
         }
         var headers = [
@@ -109,9 +109,9 @@ private final class RemoteChunk: ContentReader {
         ]
         if let token { headers.append((name: "Authorization", value: "Bearer \(token)")) }
         var request = ClientRequest(
-            address: holder,
+            address: location,
             head: ClientRequest.head(
-                "GET", "/\(chunk)?proxied=true", to: holder, headers: headers))
+                "GET", "/\(chunk)?proxied=true", to: location, headers: headers))
         request.timeout = CopyMessage.timeout
         reader.client.send(request, on: loop) { [self] result in
             if case .success(let answer) = result, answer.status != 503 { fallback = nil }
@@ -127,14 +127,14 @@ private final class RemoteChunk: ContentReader {
             case .failure(let fault):
                 error = ChunkError(status: 502, fileID: chunk, reason: fault.description)
             }
-            // The next holder is asked, now and for the rest of the chunk.
-            guard holders.count > 1 else {
+            // The next replica is asked, now and for the rest of the chunk.
+            guard locations.count > 1 else {
                 return findAnother { isFound in
                     isFound
                         ? self.read(at: offset, count: count, then: then) : then(.failure(error))
                 }
             }
-            holders.removeFirst()
+            locations.removeFirst()
             read(at: offset, count: count, then: then)
         }
     }
@@ -147,9 +147,9 @@ private final class RemoteChunk: ContentReader {
                 then(replacement != nil)
             }
         }
-        guard let tried = firstHolders.take() else { return then(false) }
+        guard let tried = initialLocations.take() else { return then(false) }
         reader.locationCache.find(chunk.volume, besides: tried, on: loop) { [self] others in
-            if !others.isEmpty { holders = others }
+            if !others.isEmpty { locations = others }
             then(!others.isEmpty)
         }
     }

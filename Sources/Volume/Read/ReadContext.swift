@@ -33,7 +33,7 @@ final class ReadContext: Sendable {
     /// Finds the chunks of large files.
     let chunks: any ChunkFetcher
     /// Knows where other volumes are; `nil` on a server without a master.
-    let holders: LocationCache?
+    let locationCache: LocationCache?
     /// Fetches from other servers; without one, `proxy` answers 404 for what is not here.
     let forwarder: ElsewhereReader?
     /// Resizes images; `nil` if that is disabled.
@@ -43,7 +43,8 @@ final class ReadContext: Sendable {
 
     init(
         store: VolumeStore, replicas: ReplicaHost, directories: Directories, readMode: ReadMode,
-        serverHeader: String, holders: LocationCache?, logger: Logger, chunks: any ChunkFetcher,
+        serverHeader: String, locationCache: LocationCache?, logger: Logger,
+        chunks: any ChunkFetcher,
         forwarder: ElsewhereReader?, imageWorkers: Int
     ) {
         self.store = store
@@ -55,7 +56,7 @@ final class ReadContext: Sendable {
             "Server: \(serverHeader)\r\nAccess-Control-Allow-Origin: *\r\nAccept-Ranges: bytes\r\n"
                 .utf8)
         self.chunks = chunks
-        self.holders = holders
+        self.locationCache = locationCache
         self.forwarder = forwarder
         images = imageWorkers > 0 ? ImageProcessor(workers: imageWorkers, logger: logger) : nil
         failures = ReadFailureLog(logger)

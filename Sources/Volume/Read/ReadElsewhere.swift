@@ -61,17 +61,17 @@ enum ReadElsewhere {
         let job = ReadJob(
             request: request, ask: ask, exchange: exchange, fileID: fileID, context: context)
         let missing = missing(job)
-        guard let holders = context.holders else { return giveUp(job, missing) }
-        guard holders.mayForward(request, for: fileID.volume) else {
-            return giveUpIfUnknown(job, missing, holders)
+        guard let locationCache = context.locationCache else { return giveUp(job, missing) }
+        guard locationCache.mayForward(request, for: fileID.volume) else {
+            return giveUpIfUnknown(job, missing, locationCache)
         }
         let mode = modeElsewhere(job)
         guard mode != nil || missing.status == 404 else { return giveUp(job, missing) }
-        holders.find(fileID.volume, copies: 1, on: exchange.loop) { result in
+        locationCache.find(fileID.volume, copies: 1, on: exchange.loop) { result in
             switch result {
             case .success(let locations):
-                if locations.isEmpty, missing.status == 404, holders.isNamed(fileID.volume) {
-                    return giveUpIfUnknown(job, missing, holders)
+                if locations.isEmpty, missing.status == 404, locationCache.isNamed(fileID.volume) {
+                    return giveUpIfUnknown(job, missing, locationCache)
                 }
                 guard let mode else { return giveUp(job, missing) }
                 answer(job, locations, mode, else: missing)
@@ -130,13 +130,13 @@ enum ReadElsewhere {
         }
     }
 
-    /// Asks the other holders for a file whose copy here is missing or damaged, and sends `failure`
+    /// Asks the other replicas for a file whose copy here is missing or damaged, and sends `failure`
     /// when none has it.
     ///
     /// `false`: there is nobody to ask.
     static func tryOthers(_ job: ReadJob, else failure: ReadAnswer) -> Bool {
         let context = job.context
-        guard let holders = context.holders, let forwarder = context.forwarder,
+        guard let locationCache = context.locationCache, let forwarder = context.forwarder,
             let volume = context.store.volume(job.fileID.volume), !job.request.isFromServer
         else { return false }
         let ask = { (locations: [String]) in
@@ -147,7 +147,9 @@ enum ReadElsewhere {
             return true
         }
         guard volume.replication.copies > 1 else { return false }
-        holders.find(volume.id, copies: 1, on: job.exchange.loop) { ask((try? $0.get()) ?? []) }
+        locationCache.find(volume.id, copies: 1, on: job.exchange.loop) {
+            ask((try? $0.get()) ?? [])
+        }
         return true
     }
 
@@ -182,14 +184,14 @@ enum ReadElsewhere {
     /// Answers another server, which takes 404 for "no such file": that is said only of a volume that
     /// exists nowhere.
     private static func giveUpIfUnknown(
-        _ job: ReadJob, _ missing: ReadAnswer, _ holders: LocationCache
+        _ job: ReadJob, _ missing: ReadAnswer, _ locationCache: LocationCache
     ) {
         guard missing.status == 404 else { return giveUp(job, missing) }
         let volume = job.fileID.volume
         let finish = job.exchange.loop.returning { (isUnknown: Bool) in
             job.send(isUnknown ? missing : .failure(503))
         }
-        Task { finish(await holders.isUnknown(volume)) }
+        Task { finish(await locationCache.isUnknown(volume)) }
     }
 
     private static func answer(
@@ -197,7 +199,7 @@ enum ReadElsewhere {
     ) {
         guard !locations.isEmpty else { return giveUp(job, missing) }
         guard mode != .proxy else { return proxy(job, locations, mayRetry: true, else: missing) }
-        let servers = job.context.holders?.publicURLs(job.fileID.volume).compactMap {
+        let servers = job.context.locationCache?.publicURLs(job.fileID.volume).compactMap {
             // A plaintext client of a public port may not trust the cluster's CA.
             job.exchange.isEncrypted || locations.contains($0)
                 ? PublicURL(server: $0) : PublicURL($0)
@@ -217,7 +219,7 @@ enum ReadElsewhere {
         _ job: ReadJob, _ locations: [String], mayRetry: Bool, else missing: ReadAnswer
     ) {
         let (context, volume) = (job.context, job.fileID.volume)
-        guard let forwarder = context.forwarder, let holders = context.holders else {
+        guard let forwarder = context.forwarder, let locationCache = context.locationCache else {
             return giveUp(job, missing)
         }
         forwarder.forward(job, to: locations.shuffled()) { misses in
@@ -230,7 +232,7 @@ enum ReadElsewhere {
             }
             let failure = missing.status == 404 ? .failure(502) : missing
             guard mayRetry else { return job.send(failure) }
-            holders.find(volume, besides: locations, on: job.exchange.loop) { others in
+            locationCache.find(volume, besides: locations, on: job.exchange.loop) { others in
                 guard !others.isEmpty else { return job.send(failure) }
                 proxy(job, others, mayRetry: false, else: missing)
             }

@@ -7,7 +7,7 @@ import Needles
 import Platform
 import Sockets
 
-/// What another holder is told so that it stores the very bytes and fields that are stored here.
+/// What another replica is told so that it stores the very bytes and fields that are stored here.
 ///
 /// Servers of either kind understand it: an upload with `type=replicate`, raw where that says
 /// everything, else a form.
@@ -36,7 +36,7 @@ struct CopyMessage: Sendable {
 
     /// Bodies up to this size leave in one write with the head.
     static let joinedBytes = 64 << 10
-    /// How long a holder may be silent over a change.
+    /// How long a replica may be silent over a change.
     static let timeout = Duration.seconds(10)
     /// The same for a large body, which it first has to bring to its disk.
     static let largeTimeout = Duration.seconds(60)

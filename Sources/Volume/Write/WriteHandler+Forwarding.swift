@@ -22,10 +22,10 @@ extension WriteHandler {
             case .failure(let error):
                 self.respond(
                     exchange, to: request, 500, error: error.message(for: volume, copies: 1))
-            case .success(let holders) where holders.isEmpty:
+            case .success(let locations) where locations.isEmpty:
                 self.respond(exchange, to: request, 500, error: missing)
-            case .success(let holders):
-                self.proxyWrite(request, exchange, volume, to: holders.shuffled()[...])
+            case .success(let locations):
+                self.proxyWrite(request, exchange, volume, to: locations.shuffled()[...])
             }
         }
     }
@@ -91,8 +91,8 @@ extension WriteHandler {
             case .failure(let error):
                 let text = error.message(for: id.volume, copies: 1)
                 self.deleted(request, exchange, .failure(.replicas(text)))
-            case .success(let holders):
-                self.forwardDelete(request, exchange, id, holders.shuffled(), problem: nil)
+            case .success(let locations):
+                self.forwardDelete(request, exchange, id, locations.shuffled(), problem: nil)
             }
         }
     }
@@ -112,18 +112,18 @@ extension WriteHandler {
     }
 
     private func forwardDelete(
-        _ request: HTTPRequest, _ exchange: Exchange, _ id: FileID, _ holders: [String],
+        _ request: HTTPRequest, _ exchange: Exchange, _ id: FileID, _ locations: [String],
         problem: String?
     ) {
-        guard let holder = holders.first else {
+        guard let location = locations.first else {
             guard let problem else { return refuseDelete(request, exchange, id.volume) }
             return deleted(request, exchange, .failure(.replicas(problem)))
         }
         let headers = Forwarding.headers(of: request) + [(name: "Content-Length", value: "0")]
         var message = ClientRequest(
-            address: holder,
+            address: location,
             head: ClientRequest.head(
-                "DELETE", Forwarding.path(of: request), to: holder, headers: headers))
+                "DELETE", Forwarding.path(of: request), to: location, headers: headers))
         message.timeout = Forwarding.timeout
         path.peers.http.send(message, on: exchange.loop) { result in
             switch result {
@@ -135,7 +135,7 @@ extension WriteHandler {
                         request, exchange, .failure(.replicas(error.description)))
                 }
                 self.forwardDelete(
-                    request, exchange, id, Array(holders.dropFirst()),
+                    request, exchange, id, Array(locations.dropFirst()),
                     problem: error.description)
             }
         }

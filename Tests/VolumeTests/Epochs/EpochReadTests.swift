@@ -44,9 +44,9 @@ struct EpochReadTests {
         "without a leader, a replica serves its own content unless a peer has stored a newer epoch")
     func rememberedMembers() async throws {
         try await CopiesFixture.withCatalog(2) { cluster in
-            try await FakeHolder.run { _, exchange in
+            try await FakeReplica.run { _, exchange in
                 exchange.loop.after(.seconds(30)) { exchange.respond(500, body: .empty) }
-            } _: { silent, holder in
+            } _: { silent, replica in
                 for index in 0..<2 {
                     try await cluster.plant([UInt8(index)], as: Self.changed, on: index)
                     var content = ReplicaFile(directory: 1, wasActive: true)
@@ -61,7 +61,7 @@ struct EpochReadTests {
                 for _ in 0..<3 {
                     #expect(try await cluster[0].send("GET", "/\(Self.changed)").body == [0])
                 }
-                #expect(holder.requests.count == 1)
+                #expect(replica.requests.count == 1)
             }
         }
     }

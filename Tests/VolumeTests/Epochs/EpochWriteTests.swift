@@ -164,7 +164,7 @@ struct EpochWriteTests {
         "an answer without the epoch, or with another checksum, is no confirmation",
         arguments: [false, true])
     func unconfirmed(knowsEpochs: Bool) async throws {
-        try await FakeHolder.run({ _, exchange in
+        try await FakeReplica.run({ _, exchange in
             exchange.respond(201, body: .empty) {
                 let body = NeedleContent.Body.bytes(ByteBuffer(bytes: [knowsEpochs ? 2 : 1]))
                 $0.add("Etag", "\"\(PreparedUpload.eTag(body.checksum))\"")

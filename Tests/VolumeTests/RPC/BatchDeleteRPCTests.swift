@@ -55,7 +55,7 @@ struct BatchDeleteRPCTests {
         }
     }
 
-    @Test("a batch of deletes changes nothing while a holder is missing, as other deletes")
+    @Test("a batch of deletes changes nothing while a replica is missing, as other deletes")
     func batchWithTooFew() async throws {
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])

@@ -11,9 +11,9 @@ import Testing
 
 @testable import Volume
 
-@Suite("Holders that fail, and what is pending for them")
-struct CopiesHolderTests {
-    @Test("a holder that answers wrongly is a failure that is not forgotten")
+@Suite("Replicas that fail, and what is pending for them")
+struct FailingReplicaTests {
+    @Test("a replica that answers wrongly is a failure that is not forgotten")
     func badAnswers() async throws {
         let answers: [@Sendable (HTTPRequest, Exchange) -> Void] = [
             { _, exchange in exchange.respond(500, body: .empty) },
@@ -25,7 +25,7 @@ struct CopiesHolderTests {
             { _, exchange in exchange.respond(302, body: .empty) { $0.add("Location", "/x") } },
         ]
         for answer in answers {
-            try await FakeHolder.run(answer) { address, _ in
+            try await FakeReplica.run(answer) { address, _ in
                 try await CopiesFixture.run(1) { cluster in
                     try await cluster.makeVolume(3, on: [0])
                     cluster.master.set(3, [cluster[0].service.url, address])
@@ -39,7 +39,7 @@ struct CopiesHolderTests {
         }
     }
 
-    @Test("a holder that is slow is waited for, and one that breaks off is not")
+    @Test("a replica that is slow is waited for, and one that breaks off is not")
     func slowAndBroken() async throws {
         let slow: @Sendable (HTTPRequest, Exchange) -> Void = { _, exchange in
             exchange.readBody(limit: 1 << 20) { _ in
@@ -50,12 +50,12 @@ struct CopiesHolderTests {
                 }
             }
         }
-        try await FakeHolder.run(slow) { address, holder in
+        try await FakeReplica.run(slow) { address, replica in
             try await CopiesFixture.run(1) { cluster in
                 try await cluster.makeVolume(3, on: [0])
                 cluster.master.set(3, [cluster[0].service.url, address])
                 #expect(try await cluster[0].post("/3,01637037d6", [7]).status == 201)
-                let request = try #require(holder.requests.first)
+                let request = try #require(replica.requests.first)
                 #expect(request.hasPrefix("POST /3,01637037d6?type=replicate&ts="))
             }
         }

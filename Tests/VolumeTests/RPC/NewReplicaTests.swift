@@ -8,8 +8,8 @@ import WireMessages
 
 @testable import Volume
 
-@Suite("Changes that pass a new holder by", .timeLimit(.minutes(2)))
-struct NewHolderTests {
+@Suite("Changes that pass a new replica by", .timeLimit(.minutes(2)))
+struct NewReplicaTests {
     /// Has server `target` copy volume 3 from server `source`.
     private func copy(_ cluster: CopiesFixture, from source: Int, to target: Int) async throws {
         let channels = PeerChannels(loops: .shared)
@@ -71,7 +71,7 @@ struct NewHolderTests {
         }
     }
 
-    @Test("A new holder gets hints for what changed until all know it, and then nothing more")
+    @Test("A new replica gets hints for what changed until all know it, and then nothing more")
     func recordsHints() throws {
         let ids = (1...4).map { FileID(volume: 3, key: NeedleKey($0), cookie: 9) }
         let start = ContinuousClock.now
@@ -81,7 +81,7 @@ struct NewHolderTests {
         copied.change(ids[0], isLeader: true)
         copied.change(ids[1], isLeader: false)
         copied.change(FileID(volume: 4, key: 1, cookie: 9), isLeader: true)
-        // an address that held it before is no holder while it copies
+        // an address that held it before is no replica while it copies
         #expect(copied.meet(["new:1"], of: 3, now: start) == .init())
         copied.end(3, to: "new:1", now: start)
         #expect(copied.meet(["old:1"], of: 3, now: start) == .init())
