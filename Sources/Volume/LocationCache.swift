@@ -35,7 +35,7 @@ final class LocationCache: Sendable {
     static let shortageTime = Duration.milliseconds(200)
     /// How long an answer is used although a replica failed: a master that does not know yet is not
     /// asked for every request that fails.
-    static let doubtTime = Duration.milliseconds(50)
+    static let invalidatedTime = Duration.milliseconds(50)
     /// How long an answer is used when no master gives another one: later the volume may have got a new copy
     /// for the one here, which would miss the change.
     static let lastTime = Duration.seconds(60)
@@ -52,7 +52,7 @@ final class LocationCache: Sendable {
         var isNamed: Bool
         var learnt: ContinuousClock.Instant
         /// A replica failed since.
-        var isDoubted = false
+        var isInvalidated = false
 
         /// Replicas that count for a change: not this server if the master names others instead.
         func count(for copies: Int) -> Int {
@@ -62,7 +62,7 @@ final class LocationCache: Sendable {
         /// How long it is used: a volume that nobody has may be back in a moment.
         var usableTime: Duration {
             if others.isEmpty { return LocationCache.shortageTime }
-            return isDoubted ? LocationCache.doubtTime : LocationCache.usableTime
+            return isInvalidated ? LocationCache.invalidatedTime : LocationCache.usableTime
         }
     }
 
@@ -117,7 +117,7 @@ final class LocationCache: Sendable {
         if let others = known(volume, copies: copies) { return .success(others) }
         let now = now()
         let shortage = state.withLock { state -> Int? in
-            guard let entry = state.entries[volume], !entry.isDoubted,
+            guard let entry = state.entries[volume], !entry.isInvalidated,
                 case let count = entry.count(for: copies), count < copies,
                 now < entry.learnt + LocationCache.shortageTime
             else { return nil }
@@ -157,7 +157,7 @@ final class LocationCache: Sendable {
         _ volume: VolumeID, besides tried: [String], on loop: Loop,
         _ completion: @escaping ([String]) -> Void
     ) {
-        doubt(volume)
+        invalidate(volume)
         find(volume, copies: 1, on: loop) { result in
             completion(((try? result.get()) ?? []).filter { !tried.contains($0) })
         }
@@ -170,7 +170,7 @@ final class LocationCache: Sendable {
 
     /// Whether the master knows of no such volume, connected or not; only then do its files not exist.
     func isUnknown(_ volume: VolumeID) async -> Bool {
-        doubt(volume)
+        invalidate(volume)
         guard case .success(let others) = await find(volume, copies: 1) else { return false }
         return others.isEmpty && !isNamed(volume)
     }
@@ -195,8 +195,8 @@ final class LocationCache: Sendable {
     }
 
     /// A replica failed: the master is asked before the next change.
-    func doubt(_ volume: VolumeID) {
-        state.withLock { $0.entries[volume]?.isDoubted = true }
+    func invalidate(_ volume: VolumeID) {
+        state.withLock { $0.entries[volume]?.isInvalidated = true }
     }
 
     /// The volume moves: what was known counts no more.

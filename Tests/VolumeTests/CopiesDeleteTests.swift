@@ -50,7 +50,7 @@ struct CopiesDeleteTests {
                 volume.setReadOnly("asked for", canDelete: false)
             } else {
                 cluster.master.set(3, [service.url])
-                service.locationCache.doubt(3)
+                service.locationCache.invalidate(3)
                 // what the master said a moment ago is still used
                 while case .success = await service.locationCache.find(3, copies: 2) {
                     try await Task.sleep(for: .milliseconds(10))

@@ -106,7 +106,7 @@ struct ReplicaSafetyTests {
                 cluster.master.set(3, [service.url, address])
                 _ = await service.locationCache.find(3, copies: 2)
                 cluster.master.set(3, [service.url])
-                try await Task.sleep(for: LocationCache.doubtTime)
+                try await Task.sleep(for: LocationCache.invalidatedTime)
                 _ = try await cluster[0].send("DELETE", Self.path)
                 // on a slow machine the cached replicas expire first, and nothing is deleted
                 #expect(

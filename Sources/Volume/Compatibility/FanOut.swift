@@ -83,7 +83,7 @@ struct FanOut: Sendable {
     }
 
     private func unlock(_ slot: Int, _ outcome: Outcome, _ replicas: [String]) {
-        if !outcome.failures.isEmpty { locationCache.doubt(id.volume) }
+        if !outcome.failures.isEmpty { locationCache.invalidate(id.volume) }
         let result = result(of: outcome)
         let end = { @Sendable in
             hintLog.end(id, slot)
@@ -104,7 +104,7 @@ struct FanOut: Sendable {
         guard !outcome.needsHint, (try? outcome.local.get())?.deletedSize != nil,
             outcome.answers.contains(where: { $0.status == 404 })
         else { return then(outcome.needsHint) }
-        locationCache.doubt(id.volume)
+        locationCache.invalidate(id.volume)
         locationCache.find(id.volume, copies: replicas.count + 1, on: change.loop) { found in
             then((try? found.get()).map { Set($0) } != Set(replicas))
         }

@@ -231,7 +231,7 @@ final class HintReplayer: Sendable {
         defer { admission.end() }
         guard let slot = hintLog.beginReplay(hint) else { return nil }
         let problem = await makeEqual(hint, volume, locations)
-        if problem != nil { locationCache.doubt(hint.volume) }
+        if problem != nil { locationCache.invalidate(hint.volume) }
         hintLog.endReplay(hint, slot, isEqual: problem == nil)
         return problem
     }
@@ -288,7 +288,7 @@ final class HintReplayer: Sendable {
     /// Looks up a volume that is being copied, and records hints for the changes that new replicas may lack.
     private func recordHintsForNewReplicas(of volume: VolumeID) async {
         guard hintLog.withCopied({ $0.volumes.contains(volume) }) else { return }
-        locationCache.doubt(volume)
+        locationCache.invalidate(volume)
         guard case .success(let found) = await locationCache.find(volume, copies: 1) else { return }
         let finding = hintLog.withCopied { $0.meet(found, of: volume, now: .now) }
         for id in finding.files { hintLog.recordHint(for: id) {} }

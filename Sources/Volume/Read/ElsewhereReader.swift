@@ -196,12 +196,12 @@ private struct ReadFailover {
                 return relay(head, proxy.stream(head))
             }
             // The server may no longer have the volume.
-            if head.status == 503 { reader.locationCache.doubt(volume) }
+            if head.status == 503 { reader.locationCache.invalidate(volume) }
             proxy.discard(head)
             send(to: locations.dropFirst(), after: misses.adding(head))
         } onFailure: { [deadline] _ in
             deadline?.cancel()
-            reader.locationCache.doubt(volume)
+            reader.locationCache.invalidate(volume)
             send(to: locations.dropFirst(), after: misses.adding(nil))
         }
     }

@@ -135,7 +135,7 @@ extension Undelete {
         }
         switch result {
         case .failure(let error):
-            service.locationCache.doubt(id.volume)
+            service.locationCache.invalidate(id.volume)
             throw Failure(status: 503, text: error.description)
         case .success(let answer):
             let body = Data(answer.body.readableBytesView.prefix(4096))
@@ -147,7 +147,7 @@ extension Undelete {
             // Other releases take the path for a malformed file id.
             let reason = answer.status == 400 ? "it has no undelete" : CopyMessage.reason(answer)
             let status = [404, 503].contains(answer.status) ? answer.status : 500
-            if status == 404 { service.locationCache.doubt(id.volume) }
+            if status == 404 { service.locationCache.invalidate(id.volume) }
             throw Failure(status: status, text: "\(server): \(reason)")
         }
     }

@@ -24,7 +24,7 @@ struct ChangeForwarder: Sendable {
         var attempt = ForwardAttempt(mutation: mutation)
         if let outcome = await attempt.send(to: members, self) { return outcome }
         guard hasMaster else { return .failure(attempt.failure ?? absence(of: id)) }
-        if store.volume(id) != nil { locationCache.doubt(id) }
+        if store.volume(id) != nil { locationCache.invalidate(id) }
         // The second lookup is fresh: a failure invalidates the cached one.
         for _ in 0..<2 {
             switch await locationCache.find(id, copies: 1) {
@@ -92,7 +92,7 @@ private struct ForwardAttempt {
                 failure = .replicas(error.description)
                 if !error.isBeforeSending { mutation.isRepeated = true }
             }
-            forwarder.locationCache.doubt(mutation.id.volume)
+            forwarder.locationCache.invalidate(mutation.id.volume)
         }
         return nil
     }

@@ -65,7 +65,7 @@ extension WriteHandler {
             case .upstream(.tooLarge):
                 fail("response from a replica of volume \(volume) is too large")
             case .upstream(let error):
-                locationCache.doubt(volume)
+                locationCache.invalidate(volume)
                 guard error.isBeforeSending, !proxy.hasReadBody else {
                     return fail(error.description)
                 }
@@ -129,7 +129,7 @@ extension WriteHandler {
             switch result {
             case .success(let answer): self.relay(answer, exchange, request)
             case .failure(let error):
-                self.locationCache.doubt(id.volume)
+                self.locationCache.invalidate(id.volume)
                 guard error.isBeforeSending else {
                     return self.deleted(
                         request, exchange, .failure(.replicas(error.description)))

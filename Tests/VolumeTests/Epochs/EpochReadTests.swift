@@ -99,7 +99,7 @@ struct EpochReadTests {
             #expect(try await cluster[2].send("GET", "/\(Self.changed)").body == [2])
             try await cluster.standBy(0, 1, isMember: false, witnesses: [1])
             cluster.master.set(3, [cluster[1].service.url])
-            try await Task.sleep(for: LocationCache.doubtTime)
+            try await Task.sleep(for: LocationCache.invalidatedTime)
             #expect(try await cluster[2].send("GET", "/\(Self.changed)").body == [2])
         }
     }

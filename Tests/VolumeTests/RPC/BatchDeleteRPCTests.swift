@@ -76,7 +76,7 @@ struct BatchDeleteRPCTests {
             #expect(refused.error.contains("try again"))
             #expect(try cluster.stored(0, "3,01637037d6") != nil)
             cluster.master.set(3, [0, 1].map { cluster[$0].service.url })
-            service.locationCache.doubt(3)
+            service.locationCache.invalidate(3)
             #expect(try await delete()?.status == 202)
             #expect(try cluster.stored(0, "3,01637037d6") == nil)
         }
