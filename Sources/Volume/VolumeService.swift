@@ -153,7 +153,7 @@ public final class VolumeService: Sendable {
             loops: loops, peers: peers)
         replicas = ReplicaHost(
             replicaEnvironment, masters: master == nil ? .withoutCatalog : .unknown)
-        let elsewhere = ElsewhereReader(
+        let peerReader = PeerReader(
             client: peers.http, locationCache: locationCache, instruments: instruments,
             access: configuration.access)
         reads = ReadContext(
@@ -163,8 +163,8 @@ public final class VolumeService: Sendable {
             logger: logger,
             chunks: LocalChunkFetcher(
                 store: store, replicas: replicas, directories: directories,
-                remote: master == nil ? nil : elsewhere),
-            forwarder: elsewhere, imageWorkers: configuration.imageWorkers)
+                remote: master == nil ? nil : peerReader),
+            forwarder: peerReader, imageWorkers: configuration.imageWorkers)
         compatibility = CompatibilityReplicator(
             hintLog: hintLog, directories: directories, replicas: replicas,
             locationCache: locationCache, peers: peers, address: address, instruments: instruments,

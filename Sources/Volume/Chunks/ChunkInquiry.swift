@@ -3,14 +3,14 @@ import Model
 import Sockets
 import Synchronization
 
-extension ElsewhereReader {
+extension PeerReader {
     /// Chunks on other servers that are asked for before an answer; later ones when they are read.
     static let checkLimit = 256
     /// Chunks asked for at a time.
     static let checkWidth = 8
 
     func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (ChunkError?) -> Void) {
-        let unknown = seen.unknown(of: chunks.prefix(ElsewhereReader.checkLimit))
+        let unknown = seen.unknown(of: chunks.prefix(PeerReader.checkLimit))
         ChunkInquiry(self, unknown, on: loop, then).begin()
     }
 }
@@ -19,7 +19,7 @@ extension ElsewhereReader {
 ///
 /// Confined to its event loop.
 private final class ChunkInquiry {
-    private let reader: ElsewhereReader
+    private let reader: PeerReader
     private let loop: Loop
     private let then: (ChunkError?) -> Void
     private var waiting: ArraySlice<FileID>
@@ -27,7 +27,7 @@ private final class ChunkInquiry {
     private var isOver = false
 
     init(
-        _ reader: ElsewhereReader, _ chunks: [FileID], on loop: Loop,
+        _ reader: PeerReader, _ chunks: [FileID], on loop: Loop,
         _ then: @escaping (ChunkError?) -> Void
     ) {
         self.reader = reader
@@ -37,7 +37,7 @@ private final class ChunkInquiry {
     }
 
     func begin() {
-        for _ in 0..<ElsewhereReader.checkWidth { next() }
+        for _ in 0..<PeerReader.checkWidth { next() }
     }
 
     private func next() {

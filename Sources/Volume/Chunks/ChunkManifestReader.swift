@@ -41,12 +41,12 @@ struct LocalChunkFetcher: ChunkFetcher {
     private let store: VolumeStore
     private let replicas: ReplicaHost
     private let directories: Directories
-    private let remote: ElsewhereReader?
+    private let remote: PeerReader?
 
     /// A fetcher; without `remote`, chunks of volumes that are not here are not found.
     init(
         store: VolumeStore, replicas: ReplicaHost, directories: Directories,
-        remote: ElsewhereReader?
+        remote: PeerReader?
     ) {
         self.store = store
         self.replicas = replicas

@@ -35,7 +35,7 @@ final class ReadContext: Sendable {
     /// Knows where other volumes are; `nil` on a server without a master.
     let locationCache: LocationCache?
     /// Fetches from other servers; without one, `proxy` answers 404 for what is not here.
-    let forwarder: ElsewhereReader?
+    let forwarder: PeerReader?
     /// Resizes images; `nil` if that is disabled.
     let images: ImageProcessor?
     /// Where faults are told.
@@ -45,7 +45,7 @@ final class ReadContext: Sendable {
         store: VolumeStore, replicas: ReplicaHost, directories: Directories, readMode: ReadMode,
         serverHeader: String, locationCache: LocationCache?, logger: Logger,
         chunks: any ChunkFetcher,
-        forwarder: ElsewhereReader?, imageWorkers: Int
+        forwarder: PeerReader?, imageWorkers: Int
     ) {
         self.store = store
         self.replicas = replicas

@@ -53,7 +53,7 @@ struct ReadJob: Sendable {
         let (key, cookie) = (fileID.key, fileID.cookie)
         guard !mayBeOutdated else {
             let answer = ReadAnswer.failure(500, message: volume.gapRefusal + "\n")
-            if !ReadElsewhere.tryOthers(self, else: answer) { send(answer) }
+            if !RemoteRead.tryOthers(self, else: answer) { send(answer) }
             return
         }
         do {
@@ -117,7 +117,7 @@ struct ReadJob: Sendable {
         guard let volume, volume.replication.copies > 1,
             context.replicas.members(of: volume) == nil,
             (try? volume.isKnown(fileID.key)) != true,
-            ReadElsewhere.tryOthers(self, else: .failure(404))
+            RemoteRead.tryOthers(self, else: .failure(404))
         else { return send(.failure(404)) }
     }
 
@@ -256,18 +256,18 @@ struct ReadJob: Sendable {
     func fail(_ error: any Error) {
         // The volume has moved away since the read began.
         if case .closed? = error as? NeedleError, context.store.volume(fileID.volume) == nil {
-            return ReadElsewhere.serve(request, exchange, fileID: fileID, context: context)
+            return RemoteRead.serve(request, exchange, fileID: fileID, context: context)
         }
         if let busy = error as? PoolBusy {
             var answer = ReadAnswer.failure(503, message: "\(busy)\n")
             answer.extras = ReadAnswer.unavailable.extras
-            if !ReadElsewhere.tryOthers(self, else: answer) { send(answer) }
+            if !RemoteRead.tryOthers(self, else: answer) { send(answer) }
             return
         }
         context.failures.report(fileID, error)
         let message = (error as? ChunkManifestError).map { "\($0)\n" } ?? ""
         let answer = ReadAnswer.failure(500, message: message)
-        if error is NeedleError, ReadElsewhere.tryOthers(self, else: answer) { return }
+        if error is NeedleError, RemoteRead.tryOthers(self, else: answer) { return }
         send(answer)
     }
 }

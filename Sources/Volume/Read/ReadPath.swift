@@ -18,7 +18,7 @@ enum ReadPath {
         context: ReadContext
     ) {
         guard let volume = context.store.volume(fileID.volume) else {
-            ReadElsewhere.serve(request, exchange, fileID: fileID, context: context)
+            RemoteRead.serve(request, exchange, fileID: fileID, context: context)
             return
         }
         let job = ReadJob(
@@ -28,9 +28,9 @@ enum ReadPath {
             switch rule {
             case .local: job.read(volume)
             case .unconfirmed, .pending: job.unconfirmed.read(volume)
-            case .remembered(let members): ReadElsewhere.ask(remembered: members, of: volume, job)
+            case .remembered(let members): RemoteRead.ask(remembered: members, of: volume, job)
             case .witnesses(let witnesses, let isMember):
-                ReadElsewhere.ask(witnesses, job) { _ in
+                RemoteRead.ask(witnesses, job) { _ in
                     isMember ? job.unconfirmed.read(volume) : job.send(.unavailable)
                 }
             }

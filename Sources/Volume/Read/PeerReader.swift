@@ -10,7 +10,7 @@ import Sockets
 import Synchronization
 
 /// Reads files and chunks from the servers that hold them.
-struct ElsewhereReader: ChunkFetcher {
+struct PeerReader: ChunkFetcher {
     let client: HTTPClient
     let locationCache: LocationCache
     let instruments: Instruments
@@ -73,7 +73,7 @@ typealias ChunkOpener = (@escaping (Result<any ContentReader, any Error>) -> Voi
 /// Reads a chunk on another server, a range at a time.
 private final class RemoteChunk: ContentReader {
     private let chunk: FileID
-    private let reader: ElsewhereReader
+    private let reader: PeerReader
     private let token: String?
     private let loop: Loop
     private var locations: [String]
@@ -84,7 +84,7 @@ private final class RemoteChunk: ContentReader {
     private var replacement: (any ContentReader)?
 
     init(
-        _ chunk: FileID, locations: [String], _ reader: ElsewhereReader, token: String?,
+        _ chunk: FileID, locations: [String], _ reader: PeerReader, token: String?,
         on loop: Loop,
         fallback: ChunkOpener?
     ) {
@@ -162,7 +162,7 @@ private struct ReadFailover {
     /// How long a response may make no progress.
     private static let timeout = Duration.seconds(20)
 
-    let reader: ElsewhereReader
+    let reader: PeerReader
     let request: HTTPRequest
     let exchange: Exchange
     let volume: VolumeID

@@ -48,7 +48,7 @@ private struct VolumeUnusable: Error, CustomStringConvertible {
 }
 
 /// Answers reads that this server cannot answer from its own disk.
-enum ReadElsewhere {
+enum RemoteRead {
     /// Answers a read of a volume that does not serve here: 404, or what another server has, as the
     /// read mode says; for one that is here and cannot be used, or not yet, others are always asked.
     ///
@@ -65,7 +65,7 @@ enum ReadElsewhere {
         guard locationCache.mayForward(request, for: fileID.volume) else {
             return giveUpIfUnknown(job, missing, locationCache)
         }
-        let mode = modeElsewhere(job)
+        let mode = remoteMode(job)
         guard mode != nil || missing.status == 404 else { return giveUp(job, missing) }
         locationCache.find(fileID.volume, copies: 1, on: exchange.loop) { result in
             switch result {
@@ -87,7 +87,7 @@ enum ReadElsewhere {
     }
 
     /// How a file is fetched whose volume does not serve here; `nil`: not at all.
-    private static func modeElsewhere(_ job: ReadJob) -> ReadMode? {
+    private static func remoteMode(_ job: ReadJob) -> ReadMode? {
         let context = job.context
         var mode = context.readMode
         if mode == .local {
