@@ -8,20 +8,20 @@ import Sockets
 /// has priority and keeps resending. The other server ends its attempt, pauses and starts over, which
 /// overwrites its partial result on every replica.
 struct ConflictBackoff {
-    /// Until when others are waited for.
+    /// The deadline for all attempts.
     let until = ContinuousClock.now + CopyMessage.timeout
-    /// What is waited before the change is begun anew.
+    /// The delay before the next attempt.
     private(set) var pause = Duration.milliseconds(20)
 
     /// The longest pause between two tries.
     static let longestPause = Duration.milliseconds(320)
 
-    /// Whether a change that ended so is to be begun anew.
+    /// Returns whether a round lost a conflict and there is still time to retry.
     func mustRepeat<Local: Sendable>(_ outcome: FanOutRound<Local>.Outcome) -> Bool {
         outcome.givesWay && ContinuousClock.now < until
     }
 
-    /// The next try.
+    /// The schedule for the next attempt.
     var next: ConflictBackoff {
         var next = self
         next.pause = min(pause * 2, ConflictBackoff.longestPause)
@@ -30,9 +30,9 @@ struct ConflictBackoff {
 }
 
 extension HintLog {
-    /// Ends a change that has to be begun anew, and calls `again` on `loop` after a pause.
+    /// Ends an attempt that lost a conflict, and calls `again` on `loop` after a pause.
     ///
-    /// Copies differ until then, which is written down first.
+    /// A hint is recorded first, because the replicas differ until the retry succeeds.
     func giveWay(
         _ id: FileID, _ slot: Int, _ backoff: ConflictBackoff, on loop: Loop,
         again: @escaping @Sendable () -> Void

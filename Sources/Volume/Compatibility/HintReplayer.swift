@@ -8,10 +8,9 @@ import Replication
 import Sockets
 import Synchronization
 
-/// Replays the hints of a server in the background: makes the copies on other servers what the one
-/// here is.
+/// Replays hints in the background, by sending the local state of each hinted file to the other replicas.
 final class HintReplayer: Sendable {
-    /// Files compared at a time.
+    /// The number of hints that are replayed concurrently.
     static let width = 8
     /// Hints looked at in one round; the rest waits for the next.
     static let roundLimit = 4096
@@ -60,7 +59,6 @@ final class HintReplayer: Sendable {
         firstPause = seconds
     }
 
-    /// Begins.
     func start() {
         let pause = UInt64(firstPause * 1e9)
         let work = Task { [self] in
@@ -76,7 +74,7 @@ final class HintReplayer: Sendable {
         task.withLock { $0 = work }
     }
 
-    /// Begins no more.
+    /// Prevents further rounds from starting.
     func cancel() { task.withLock { $0 }?.cancel() }
 
     /// Waits for the hints being replayed.
@@ -113,14 +111,16 @@ final class HintReplayer: Sendable {
         }
     }
 
-    /// Tries to replay what is pending for a volume that is about to be deleted here: afterwards nobody could.
+    /// Tries to replay all hints of a volume before its local replica, their only source, is deleted.
+    ///
+    /// Does nothing unless the replayer is running.
     func replayBeforeDelete(_ volume: VolumeID) async {
         guard task.withLock({ $0 != nil }) else { return }
         await recordHintsForNewReplicas(of: volume)
         var before = Int.max
         while true {
             let hints = hintLog.hints.filter { $0.key.volume == volume }
-            // a file that is being changed right now is not replayed: no use in waiting for it for ever
+            // A file that is being changed is skipped, so stop when a round makes no progress.
             guard !hints.isEmpty, hints.count < before else { return }
             before = hints.count
             let due = hints.prefix(HintReplayer.roundLimit).map { ($0.key, $0.value) }
@@ -158,16 +158,16 @@ final class HintReplayer: Sendable {
     /// Why hints are not replayed.
     private struct Problem {
         var text: String
-        /// It ends when a replica or a master is back; until then the other hints would fail alike.
+        /// Whether a replica or master is down, so that the remaining hints would fail too.
         var isWaiting = false
-        /// Nothing to tell anybody.
+        /// Whether the problem is routine, and so is not logged.
         var isExpected = false
     }
 
     private static let inactive = Problem(
         text: "the replica waits for the masters", isWaiting: true, isExpected: true)
 
-    /// Replays hints of one volume; what went wrong, or `nil`.
+    /// Replays hints of one volume; returns `nil` on success.
     private func replay(_ hints: [(Hint, UInt64)], of volume: VolumeID) async -> Problem? {
         guard let local = directories.store.volume(volume) else {
             let since = absentSince.withLock {
@@ -193,7 +193,7 @@ final class HintReplayer: Sendable {
             return nil
         default: return HintReplayer.inactive
         }
-        // After a failure of the disk nobody knows what is on it.
+        // After a disk failure the local data cannot be trusted.
         guard !local.isFrozen else { return Problem(text: "the volume is read only here") }
         let copies = local.replication.copies
         let locations: [String]
@@ -205,7 +205,7 @@ final class HintReplayer: Sendable {
         case .failure(let error):
             return Problem(text: error.message(for: volume, copies: copies), isWaiting: true)
         }
-        // what the others have may be newer than what is here
+        // The other replicas may be newer than an excluded one.
         guard !locationCache.isLeftOut(volume) else {
             return Problem(
                 text: "the master has excluded this replica", isWaiting: true, isExpected: true)
@@ -236,7 +236,7 @@ final class HintReplayer: Sendable {
         return problem
     }
 
-    /// Sends every replica the local state of a file; what went wrong, or `nil`.
+    /// Sends every replica the local state of a file; returns `nil` on success.
     private func makeEqual(_ hint: Hint, _ volume: Volume, _ locations: [String]) async -> Problem?
     {
         let id = hint.fileID
@@ -257,7 +257,7 @@ final class HintReplayer: Sendable {
             version: hintLog.newVersion(id),
             appendedAt: expires ? needle?.appendedAtNanoseconds : nil)
         var problem: Problem?
-        // one replica that fails must not keep the others from being repaired
+        // One failing replica must not keep the others from being repaired.
         for location in locations {
             guard let failure = await send(message, isDelete: needle == nil, to: location) else {
                 continue

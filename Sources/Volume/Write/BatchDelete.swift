@@ -6,10 +6,10 @@ import Platform
 import Wire
 
 extension WriteHandler {
-    /// Why a chunk manifest is not deleted with many other files: its chunks would stay.
+    /// The error for a chunk manifest in a batch, whose deletion would orphan its chunks.
     static let manifestInBatch = "ChunkManifest: not allowed in batch delete mode."
 
-    /// Answers `/delete?fid=…&fid=…`: deletes many files and tells of each what came of it.
+    /// Answers `/delete?fid=…&fid=…`: deletes many files and reports a result for each.
     func batchDelete(_ request: HTTPRequest, _ exchange: Exchange) {
         let (ids, inputEnd) = (request.query.all("fid"), exchange.inputEnd)
         Task {
@@ -46,7 +46,7 @@ extension WriteHandler {
             case nil, .notMember?: break
             case let error?: return (text, 0, error.description)
             }
-            // what cannot be read can still be deleted
+            // An unreadable file can still be deleted.
             do {
                 let look = { @Sendable in WriteHandler.manifest(id, volume) != nil }
                 if try await directories[volume].disk.run(look) {

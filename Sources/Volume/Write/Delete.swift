@@ -49,7 +49,7 @@ extension WriteHandler {
         guard case .local = replicas.readRule(of: volume) else { return deleteWithChunks() }
         switch try? volume.readCached(id.key, cookie: id.cookie) {
         case .found(let needle)? where needle.isChunkManifest: deleteWithChunks()
-        // What cannot be read can still be deleted.
+        // An unreadable file can still be deleted.
         case .found?, .notFound?, nil: deleteFile()
         case .wouldBlock?:
             let look = { @Sendable in try volume.isChunkManifest(id.key, cookie: id.cookie) }
@@ -64,7 +64,7 @@ extension WriteHandler {
         }
     }
 
-    /// A chunk manifest; `nil` for what is none, of which no more than the flags are read.
+    /// Returns the file if it is a chunk manifest; for other files only the flags are read.
     static func manifest(_ id: FileID, _ volume: Volume) -> StoredNeedle? {
         guard (try? volume.isChunkManifest(id.key, cookie: id.cookie)) == true else { return nil }
         return (try? volume.read(id.key, cookie: id.cookie)) ?? nil
@@ -98,13 +98,14 @@ extension WriteHandler {
         }
         guard !mutation.isAbandoned else { return .success(.failure(ChangeClient.refusal)) }
         guard let needle = manifest else { return .success(await path.submit(mutation)) }
-        // Its chunks go first, so afterwards it is too late to refuse.
+        // Check the conditions now: once the chunks are deleted, it is too late to refuse.
         guard mutation.conditions?.allowChange(of: needle) != false else {
             return .success(.failure(.local(.conditionFailed(id.volume, id.key))))
         }
         let chunks = ChunksAnywhere(path: path)
         let deleted = await ManifestDeletion.run(needle, pool: pool, chunks: chunks)
-        // Without its chunks it has to go, however late. A file that has replaced it stays.
+        // A manifest without chunks must be deleted even if the client has given up, but a file that
+        // has replaced it must stay.
         var rest = mutation
         if rest.isAbandoned {
             (rest.client, rest.conditions) = (nil, ConditionalRequest())
@@ -120,7 +121,7 @@ extension WriteHandler {
         }
     }
 
-    /// Answers with the size deleted, or with why nothing was.
+    /// Responds with the deleted size, or with the error.
     func deleted(_ request: HTTPRequest, _ exchange: Exchange, _ outcome: Mutation.Outcome) {
         var size: UInt64?
         switch outcome {
