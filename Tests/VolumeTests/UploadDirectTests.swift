@@ -15,7 +15,7 @@ struct UploadDirectTests {
             let direct: @Sendable (HTTPRequest, Exchange) -> Void = { request, exchange in
                 let target = request.withPath { Target(path: $0) }
                 guard case .file(let id, _, _) = target,
-                    service.uploadDirectly(request, exchange, id)
+                    service.writeHandler.uploadDirectly(request, exchange, id)
                 else { return exchange.respond(599, body: .empty) }
             }
             try await FakeReplica.run(direct) { address, _ in
