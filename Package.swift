@@ -200,7 +200,7 @@ let package = Package(
             "WeedTests",
             [
                 "weed", "Access", "Bytes", "Flags", "Log", "Model", "Platform", "RPC", "Raft",
-                "Security", "Sockets", "TestSupport", "ClusterClient",
+                "Security", "Sockets", "TestSupport", "ClusterClient", "Volume",
             ]),
         tests(
             "ProcessTests",

@@ -83,6 +83,8 @@ package struct CallResult: Sendable, Hashable {
     package var files: UInt64
     /// What ``ServerCall/measureGarbage(_:)`` found, 0 to 1.
     package var garbage: Double
+    /// The volume's size in bytes after ``ServerCall/commitCompaction(_:)``.
+    package var size: UInt64 = 0
 
     package init(files: UInt64 = 0, garbage: Double = 0) {
         self.files = files

@@ -28,20 +28,10 @@ public struct Limits: Sendable {
     /// Creates the default limits.
     public init() {}
 
-    /// `headTimeout` in seconds.
-    public var headSeconds: Int {
-        get { headTimeout.wholeSeconds }
-        set { headTimeout = .seconds(newValue) }
-    }
     /// `idleTimeout` in seconds.
     public var idleSeconds: Int {
         get { idleTimeout.wholeSeconds }
         set { idleTimeout = .seconds(newValue) }
-    }
-    /// `stallTimeout` in seconds.
-    public var stallSeconds: Int {
-        get { stallTimeout.wholeSeconds }
-        set { stallTimeout = .seconds(newValue) }
     }
 
     /// The maximum number of header lines.

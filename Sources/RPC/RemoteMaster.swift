@@ -30,27 +30,22 @@ public struct RemoteMaster: MasterPeer {
     }
 
     /// Hands the report to the stream; throws when no master takes reports.
-    public func report(
-        _ report: ServerReport, from peer: any VolumeServerPeer
-    ) async throws(PeerError) -> ReportReply {
+    public func report(_ report: ServerReport) async throws(PeerError) -> ReportReply {
         heartbeat.update(report)
         guard let membership = await heartbeat.joined(within: RemoteMaster.joinTime) else {
             throw PeerError(.unreachable, heartbeat.problem)
         }
         replicas.update(report.volumes) { await locations(of: $0) }
         let memory = heartbeat.memory
-        var reply = ReportReply(
+        return ReportReply(
             volumeSizeLimit: membership.volumeSizeLimit, topologyID: memory.topologyID,
             masters: memory.masters.isEmpty ? [membership.master.http] : memory.masters,
             closedDirectories: membership.closedDirectories)
-        reply.catalogAuthority = membership.catalogAuthority
-        return reply
     }
 
     /// Has `observer` called with the catalog authority of every heartbeat response, in order.
-    public func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) -> Bool {
+    public func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) {
         heartbeat.observeCatalogAuthority(observer)
-        return true
     }
 
     /// Asks the leader to add or remove a replica on the calling server, and returns when that is done.
@@ -69,12 +64,7 @@ public struct RemoteMaster: MasterPeer {
         await heartbeat.stop(within: RemoteMaster.farewellTime)
     }
 
-    /// `host:port` of the servers that hold a volume; empty when none is known.
-    public func locations(of volume: VolumeID) async throws(PeerError) -> [String] {
-        try await places(of: volume).map(\.url)
-    }
-
-    /// The same for many volumes, as far as the leader knows them.
+    /// Looks up the replica addresses of many volumes in one call; `nil` if the call fails.
     private func locations(of volumes: [VolumeID]) async -> [VolumeID: [String]]? {
         guard let master = heartbeat.mastersToAsk.first,
             let answer = try? await channels.call(

@@ -53,12 +53,10 @@ extension VolumeService {
     /// Starts the reports, and with every pulse the look for volumes whose time is over.
     func beginReports() {
         let period = Duration.seconds(max(1, configuration.pulseSeconds))
-        let isObserved =
-            master?.observeCatalogAuthority { [replicas] in replicas.follow(.init(authority: $0)) }
-            == true
+        master?.observeCatalogAuthority { [replicas] in replicas.follow(.init(authority: $0)) }
         // held until the stop: with a weak reference to it, each request's use of the service is slower
         let reporter = Reporter(every: period) {
-            await self.report(followsReply: !isObserved)
+            await self.sendReport()
         } check: {
             await self.expiredVolumes.deleteDue()
             await self.checkMissingVolumes()
@@ -205,12 +203,10 @@ extension VolumeService {
         return info
     }
 
-    private func report(followsReply: Bool) async {
+    private func sendReport() async {
         guard let master, !isStopping else { return }
         do {
-            let reply = try await master.report(makeReport(), from: VolumePeer(service: self))
-            if followsReply { replicas.follow(.init(authority: reply.catalogAuthority)) }
-            take(reply)
+            take(try await master.report(makeReport()))
         } catch {
             state.withLock { $0.unheard = ($0.unheard?.since ?? .now, "\(error)") }
             logger.warning("heartbeat failed, retrying: \(error)")

@@ -3,7 +3,7 @@ public import HTTPServer
 public import Needles
 
 /// What a volume server does with a read of a volume it does not hold.
-public enum MissingVolumeMode: String, Sendable, CaseIterable {
+package enum ReadMode: String, Sendable, CaseIterable {
     /// Answers 404.
     case local
     /// Fetches the file from a server that holds the volume and passes it on.
@@ -33,7 +33,7 @@ public struct VolumeConfiguration: Sendable {
     /// Bytes of one file, as received; larger uploads are refused.
     public var fileSizeLimit: UInt64 = 256 << 20
     /// What happens to reads of volumes that are elsewhere.
-    public var readMode = MissingVolumeMode.proxy
+    package var readMode = ReadMode.proxy
     /// Who may do what.
     public var access = AccessControl()
     /// Addresses of the masters, for messages and pages.

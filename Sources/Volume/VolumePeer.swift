@@ -1,12 +1,14 @@
 import Log
-public import Model
+import Model
 import Needles
 import Platform
 import Replication
-public import Wire
+import Wire
 
-/// What a master may ask of a volume server, carried out on threads that may wait for the disk.
-public struct VolumePeer: VolumeServerPeer {
+/// Executes a master's requests on this server's volumes.
+///
+/// The `async` methods do their disk I/O on the worker pools.
+struct VolumePeer: Sendable {
     let service: VolumeService
 
     /// The peer of a running server.
@@ -41,25 +43,25 @@ public struct VolumePeer: VolumeServerPeer {
     }
 
     /// Deletes every volume of a collection.
-    public func deleteCollection(_ name: String) async throws(PeerError) {
+    func deleteCollection(_ name: String) async throws(PeerError) {
         try await run { store in _ = try store.deleteCollection(name) }
     }
 
-    /// The share of garbage in a volume, 0 to 1.
-    public func vacuumCheck(_ id: VolumeID) async throws(PeerError) -> Double {
+    /// Returns the fraction of a volume that is garbage, from 0 to 1.
+    func vacuumCheck(_ id: VolumeID) async throws(PeerError) -> Double {
         try await run(for: id) { store in try volume(id, store).info.garbageRatio }
     }
 
-    /// Copies the live needles of a volume aside; the volume keeps serving.
-    public func vacuumCompact(_ id: VolumeID) async throws(PeerError) {
+    /// Writes a compacted copy of a volume, which keeps serving meanwhile.
+    func vacuumCompact(_ id: VolumeID) async throws(PeerError) {
         try await run(for: id) { store in
             let volume = try volume(id, store)
             try service.instruments.compactions.measure { try volume.compact() }
         }
     }
 
-    /// Switches the volume to the copy.
-    public func vacuumCommit(
+    /// Replaces a volume with its compacted copy, and returns its state afterwards.
+    func vacuumCommit(
         _ id: VolumeID
     ) async throws(PeerError) -> (isReadOnly: Bool, size: UInt64) {
         try await run(for: id) { store in
@@ -74,8 +76,8 @@ public struct VolumePeer: VolumeServerPeer {
         }
     }
 
-    /// Discards the copy.
-    public func vacuumCleanup(_ id: VolumeID) async throws(PeerError) {
+    /// Discards a volume's compacted copy.
+    func vacuumCleanup(_ id: VolumeID) async throws(PeerError) {
         try await run(for: id) { store in try volume(id, store).discardCompaction() }
     }
 
@@ -84,7 +86,8 @@ public struct VolumePeer: VolumeServerPeer {
         return volume
     }
 
-    private func run<T: Sendable>(
+    /// Runs `work` on the pool of the volume's directory, or on the shared pool if `id` is `nil`.
+    func run<T: Sendable>(
         for id: VolumeID? = nil, _ work: @escaping @Sendable (VolumeStore) throws -> T
     ) async throws(PeerError) -> T {
         let (store, directories) = (service.store, service.directories)

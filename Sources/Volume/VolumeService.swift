@@ -236,9 +236,6 @@ public final class VolumeService: Sendable {
         }
     }
 
-    /// Connections to the gRPC ports of other volume servers.
-    var peerChannels: PeerChannels { replicaEnvironment.channels }
-
     /// The port requests are answered on.
     public var port: Int { state.withLock { $0.server?.port } ?? configuration.port }
 

@@ -9,7 +9,7 @@ import Wire
 /// A volume server that keeps its volumes in memory and does as the test says.
 ///
 /// It behaves as SeaweedFS does until it is told to take directives.
-final class FakeServer: DirectivePeer, VolumeServerCalls {
+final class FakeServer: VolumeServerPeer {
     struct State {
         var volumes: [VolumeID: VolumeInfo] = [:]
         var garbage: [VolumeID: Double] = [:]
@@ -50,11 +50,11 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
     let slots: [String: Int]
     let state = Mutex(State())
     /// Called in every allocation, before it takes effect.
-    let onAllocate: (@Sendable (AllocateVolume) async -> Void)?
+    let onAllocate: (@Sendable (VolumeInfo) async -> Void)?
 
     init(
         _ url: String, dataCenter: String = "", rack: String = "", slots: [String: Int] = ["": 8],
-        onAllocate: (@Sendable (AllocateVolume) async -> Void)? = nil
+        onAllocate: (@Sendable (VolumeInfo) async -> Void)? = nil
     ) {
         id = "id-\(url)"
         self.url = url
@@ -63,8 +63,6 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
         self.slots = slots
         self.onAllocate = onAllocate
     }
-
-    var peer: any VolumeServerPeer { self }
 
     var report: ServerReport {
         let state = state.withLock { $0 }
@@ -106,7 +104,41 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
         return result
     }
 
-    func allocateVolume(_ request: AllocateVolume) async throws(PeerError) {
+    func call(
+        _ call: ServerCall, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
+    ) async throws(PeerError) -> CallResult {
+        var result = CallResult()
+        switch call {
+        case .create(let info, _, _): try await allocateVolume(info)
+        case .copy(let id, let source, let isJoining):
+            try await copyVolume(id, from: source, isJoining: isJoining, progress: progress)
+        case .delete(let id, .emptyReplica): try await deleteEmptyVolume(id)
+        case .delete(let id, _): try await deleteVolume(id)
+        case .configure(let id, let replication):
+            update { $0.volumes[id]?.replication = replication }
+        case .resume(let id):
+            update { state in
+                state.calls.append("resume \(id)")
+                state.held.remove(id)
+            }
+        case .countUniqueFiles(let comparison):
+            result.files = try await countUniqueFiles(comparison)
+        case .measureGarbage(let id): result.garbage = state.withLock { $0.garbage[id] ?? 0 }
+        case .compact(let id): try await vacuumCompact(id)
+        case .commitCompaction(let id):
+            // As in SeaweedFS, no heartbeat follows.
+            state.withLock { state in
+                state.calls.append("commit \(id)")
+                state.garbage[id] = 0
+                state.volumes[id]?.size = 100
+            }
+            result.size = 100
+        case .discardCompaction(let id): state.withLock { $0.calls.append("cleanup \(id)") }
+        }
+        return result
+    }
+
+    func allocateVolume(_ request: VolumeInfo) async throws(PeerError) {
         await onAllocate?(request)
         let refusal = update { state -> PeerError? in
             state.calls.append("allocate \(request.id)")
@@ -127,8 +159,6 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
         }
     }
 
-    func deleteReplica(_ id: VolumeID) async throws(PeerError) { try await deleteVolume(id) }
-
     func deleteEmptyVolume(_ id: VolumeID) async throws(PeerError) {
         let isEmpty = update { state in
             let isEmpty = state.volumes[id].map { $0.fileCount <= $0.deleteCount } ?? true
@@ -146,10 +176,6 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
         }
     }
 
-    func vacuumCheck(_ id: VolumeID) async throws(PeerError) -> Double {
-        state.withLock { $0.garbage[id] ?? 0 }
-    }
-
     func vacuumCompact(_ id: VolumeID) async throws(PeerError) {
         state.withLock {
             $0.calls.append("compact \(id)")
@@ -163,29 +189,6 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
             return state.compactFailure
         }
         if let failure { throw failure }
-    }
-
-    func vacuumCommit(
-        _ id: VolumeID
-    ) async throws(PeerError) -> (isReadOnly: Bool, size: UInt64) {
-        // Without a heartbeat, as in SeaweedFS.
-        state.withLock { state in
-            state.calls.append("commit \(id)")
-            state.garbage[id] = 0
-            state.volumes[id]?.size = 100
-        }
-        return (false, 100)
-    }
-
-    func vacuumCleanup(_ id: VolumeID) async throws(PeerError) {
-        state.withLock { $0.calls.append("cleanup \(id)") }
-    }
-
-    func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64) async throws(PeerError) {
-        update { state in
-            state.calls.append("\(step) \(id)")
-            if step == .resume { state.held.remove(id) }
-        }
     }
 
     private func volume(_ id: VolumeID, on address: PeerAddress) -> VolumeInfo? {
@@ -203,10 +206,6 @@ final class FakeServer: DirectivePeer, VolumeServerCalls {
         if let failure = state.withLock({ $0.copyFailure }) { throw failure }
         progress(volume.size)
         update { $0.open(volume, isJoining: isJoining) }
-    }
-
-    func configure(_ id: VolumeID, _ replication: ReplicaPlacement) async throws(PeerError) {
-        update { $0.volumes[id]?.replication = replication }
     }
 
     /// Files are numbered from 1, so a replica has those of any with fewer.

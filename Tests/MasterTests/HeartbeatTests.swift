@@ -25,7 +25,7 @@ import Wire
     }
 
     private func link(_ connection: ConnectionID) -> ServerLink {
-        ServerLink(connection: connection, calls: FakeServer("any"))
+        ServerLink(connection: connection, peer: FakeServer("any"))
     }
 
     private func refusal(

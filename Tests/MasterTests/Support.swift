@@ -96,7 +96,7 @@ extension Heartbeat {
 
 extension ServerLink {
     /// The link of a server that has no stream.
-    init(_ server: FakeServer) { self.init(connection: 0, calls: server) }
+    init(_ server: FakeServer) { self.init(connection: 0, peer: server) }
 }
 
 extension Topology {

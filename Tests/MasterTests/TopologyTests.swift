@@ -158,7 +158,7 @@ import Wire
         (beat.volumes, beat.isStopping) = ([], event == "stopping")
         if event == "directory failed" { beat.server.disks = [""] }
         try topology.take(
-            beat, from: ServerLink(connection: event == "restarted" ? 1 : 0, calls: server))
+            beat, from: ServerLink(connection: event == "restarted" ? 1 : 0, peer: server))
         let key = try #require(topology.serverKey(server.id))
         #expect(topology.absence(of: 3, on: key) == absence)
         #expect(topology.connectedServers.isEmpty == (event == "stopping"))
@@ -274,7 +274,7 @@ import Wire
             beat.maxVolumes = ["": slots]
             beat.problems = slots == 0 ? ["/d": "disk full"] : [:]
             try topology.take(
-                beat, from: ServerLink(connection: connection, calls: server))
+                beat, from: ServerLink(connection: connection, peer: server))
         }
         #expect(topology.free("") == free)
         let key = try #require(topology.serverKey(server.id))

@@ -2,6 +2,7 @@ import Model
 import RPC
 import ReplicaControl
 import Sockets
+import Synchronization
 import Testing
 import Wire
 import WireMessages
@@ -82,11 +83,17 @@ import WireMessages
     func missingResults() async throws {
         let server = try await Quiet.serve(Careless())
         let channels = PeerChannels(loops: .shared)
-        let peer = GRPCVolumeServerPeer(Quiet.address(server.port), channels: channels)
-        let results = try await peer.perform(
-            [DirectiveTests.directive(), DirectiveTests.directive()], timeout: .seconds(60))
-        #expect(#expect(throws: StepError.self) { try results[0].get() }?.kind == .unreachable)
-        #expect(results.dropFirst() == [.failure(StepError(.stale, "first"))])
+        let peer = RemoteVolumeServer(Quiet.address(server.port), channels: channels)
+        let received = Mutex<[Int: [DirectiveResult]]>([:])
+        let directives = [DirectiveTests.directive(), DirectiveTests.directive()]
+        let error = await #expect(throws: PeerError.self) {
+            try await peer.direct(directives, timeout: .seconds(60)) { index, result in
+                received.withLock { $0[index, default: []].append(result) }
+            }
+        }
+        let results = received.withLock { $0 }
+        #expect(error?.kind == .unreachable)
+        #expect(results == [1: [.failure(StepError(.stale, "first"))]])
         await channels.close()
         await server.shutdown(grace: .seconds(1))
     }

@@ -22,7 +22,7 @@ import WireMessages
         }
         defer { go.kill() }
         let channels = PeerChannels(loops: .shared)
-        let peer = GRPCVolumeServerPeer(
+        let peer = RemoteVolumeServer(
             PeerAddress(host: "127.0.0.1", port: go.volumePort), channels: channels)
         for id in 901...903 as ClosedRange<UInt32> {
             try await peer.allocateVolume(

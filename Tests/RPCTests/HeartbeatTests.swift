@@ -318,15 +318,14 @@ import WireMessages
         return try await body()
     }
 
-    @Test("Over the seam: reports wait for a leader, and fail with a reason")
+    @Test("Reports wait for a leader, and fail with a reason")
     func remoteMaster() async throws {
         let pair = try await HeartbeatPair()
         pair.master.react(.member(.with { $0.volumeSizeLimit = 9 }))
         let remote = RemoteMaster(
             HeartbeatConfiguration(masters: [pair.address]), channels: pair.channels,
             logger: .silent)
-        let volumes = GRPCVolumeServerPeer(pair.address, channels: pair.channels)
-        let reply = try await Self.patiently { try await remote.report(report([]), from: volumes) }
+        let reply = try await Self.patiently { try await remote.report(report([])) }
         #expect(reply.volumeSizeLimit == 9 && reply.masters == [pair.address.http])
         let places = try await Self.patiently { try await remote.locations(of: 7) }
         #expect(places == ["10.0.0.9:8080"])
@@ -340,7 +339,7 @@ import WireMessages
             HeartbeatConfiguration(masters: [nowhere]), channels: pair.channels,
             logger: .silent)
         let error = await #expect(throws: PeerError.self) {
-            try await lost.report(report([]), from: volumes)
+            try await lost.report(report([]))
         }
         #expect(error?.kind == .unreachable)
         #expect(error?.description.contains("127.0.0.1:1") == true)

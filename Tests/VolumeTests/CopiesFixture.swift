@@ -12,11 +12,11 @@ import Wire
 @testable import Volume
 
 /// A master that says what a test wants, and counts the questions.
-final class ScriptedMaster: MasterPeer {
+final class ScriptedMaster: FakeMaster {
     private let state = Mutex<(locations: [VolumeID: [String]], questions: Int, isDown: Bool)>(
         ([:], 0, false))
     private let delay: UInt64
-    private let authority: UInt64
+    let authority: UInt64?
 
     /// With an `authority`, it claims to keep a catalog.
     init(delayMilliseconds: UInt64 = 0, authority: UInt64 = 0) {
@@ -33,17 +33,7 @@ final class ScriptedMaster: MasterPeer {
     /// Answers no more questions.
     func fail() { state.withLock { $0.isDown = true } }
 
-    func report(
-        _ report: ServerReport, from peer: any VolumeServerPeer
-    ) async throws(PeerError) -> ReportReply {
-        var reply = ReportReply(volumeSizeLimit: 1 << 30, topologyID: "topology", masters: [])
-        reply.catalogAuthority = authority
-        return reply
-    }
-
-    func disconnected(_ serverID: String) async {}
-
-    func locations(of volume: VolumeID) async throws(PeerError) -> [String] {
+    func addresses(of volume: VolumeID) async throws(PeerError) -> [String] {
         if delay > 0 { try? await Task.sleep(nanoseconds: delay) }
         let answer = state.withLock { state in
             state.questions += 1

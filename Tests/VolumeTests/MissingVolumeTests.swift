@@ -8,18 +8,10 @@ import Wire
 
 /// What a server tells its master of its disks.
 @Suite struct MissingVolumeTests {
-    private final class Master: MasterPeer {
+    private final class Master: FakeMaster {
         let places = Mutex<[String]>([])
 
-        func report(
-            _ report: ServerReport, from peer: any VolumeServerPeer
-        ) async throws(PeerError) -> ReportReply {
-            ReportReply(volumeSizeLimit: 1 << 30, topologyID: "topology", masters: [])
-        }
-
-        func disconnected(_ serverID: String) async {}
-
-        func locations(of volume: VolumeID) async throws(PeerError) -> [String] {
+        func addresses(of volume: VolumeID) async throws(PeerError) -> [String] {
             places.withLock { $0 }
         }
     }

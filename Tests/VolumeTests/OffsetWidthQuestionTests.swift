@@ -8,17 +8,8 @@ import Wire
 @Suite("The build of the original")
 struct OffsetWidthQuestionTests {
     /// A master of a cluster whose servers have these versions.
-    private struct Cluster: MasterPeer {
+    private struct Cluster: FakeMaster {
         let versions: [String]
-
-        func report(
-            _ report: ServerReport, from peer: any VolumeServerPeer
-        ) async throws(PeerError) -> ReportReply {
-            ReportReply(volumeSizeLimit: 1 << 30, topologyID: "topology", masters: [])
-        }
-
-        func disconnected(_ serverID: String) async {}
-        func locations(of volume: VolumeID) async throws(PeerError) -> [String] { [] }
 
         func firstVersion<Found: Sendable>(
             _ body: @Sendable (String) -> Found?

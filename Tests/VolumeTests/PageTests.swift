@@ -95,11 +95,10 @@ struct PageTests {
 }
 
 /// A master that takes no reports.
-private struct SilentMaster: MasterPeer {
-    func report(
-        _ report: ServerReport, from peer: any VolumeServerPeer
-    ) async throws(PeerError) -> ReportReply { throw PeerError(.unreachable, "<nobody> is there") }
+private struct SilentMaster: FakeMaster {
+    let authority: UInt64? = nil
 
-    func disconnected(_ serverID: String) async {}
-    func locations(of volume: VolumeID) async throws(PeerError) -> [String] { [] }
+    func report(_ report: ServerReport) async throws(PeerError) -> ReportReply {
+        throw PeerError(.unreachable, "<nobody> is there")
+    }
 }

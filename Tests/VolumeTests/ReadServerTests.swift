@@ -228,18 +228,10 @@ struct ReadServerTests {
 }
 
 /// A master that knows where volume 9 is.
-private struct KnowingMaster: MasterPeer {
+private struct KnowingMaster: FakeMaster {
     let locations: [String]
 
-    func report(
-        _ report: ServerReport, from peer: any VolumeServerPeer
-    ) async throws(PeerError) -> ReportReply {
-        ReportReply(volumeSizeLimit: 1 << 30, topologyID: "topology", masters: [])
-    }
-
-    func disconnected(_ serverID: String) async {}
-
-    func locations(of volume: UInt32) async throws(PeerError) -> [String] {
+    func addresses(of volume: UInt32) async throws(PeerError) -> [String] {
         volume == 9 ? locations : []
     }
 }

@@ -93,7 +93,7 @@ extension VolumeService {
 }
 
 /// A master that remembers what it was told.
-final class RecordingMaster: MasterPeer {
+final class RecordingMaster: FakeMaster {
     private let state = Mutex<(reports: [ServerReport], gone: [String])>(([], []))
     private let arrivals: AsyncStream<ServerReport>
     private let arrived: AsyncStream<ServerReport>.Continuation
@@ -108,9 +108,7 @@ final class RecordingMaster: MasterPeer {
         return nil
     }
 
-    func report(
-        _ report: ServerReport, from peer: any VolumeServerPeer
-    ) async throws(PeerError) -> ReportReply {
+    func report(_ report: ServerReport) async throws(PeerError) -> ReportReply {
         state.withLock { $0.reports.append(report) }
         arrived.yield(report)
         return ReportReply(
@@ -118,6 +116,4 @@ final class RecordingMaster: MasterPeer {
     }
 
     func disconnected(_ serverID: String) async { state.withLock { $0.gone.append(serverID) } }
-
-    func locations(of volume: VolumeID) async throws(PeerError) -> [String] { [] }
 }

@@ -1,6 +1,7 @@
 import Access
 import Model
 import Testing
+import Volume
 
 @testable import weed
 

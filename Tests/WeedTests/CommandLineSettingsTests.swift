@@ -3,6 +3,7 @@ import Access
 import Model
 import RPC
 import Testing
+import Volume
 
 @testable import weed
 

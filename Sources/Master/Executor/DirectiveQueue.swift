@@ -72,7 +72,7 @@ final class DirectiveQueue: Sendable {
     ) async {
         var failure = StepError(.unreachable, "the directive got no result")
         do throws(PeerError) {
-            try await peer.perform(batch.map(\.directive), timeout: timeout) { index, result in
+            try await peer.direct(batch.map(\.directive), timeout: timeout) { index, result in
                 batch[index].slot.fill(result)
             }
         } catch {

@@ -92,7 +92,7 @@ final class LeaderEnvironment: ClusterEnvironment {
     func perform(
         _ directive: Directive, on server: ServerFacts, timeout: Duration
     ) async throws(StepError) -> DirectiveReply {
-        let peer = try await link(to: server, within: timeout).calls.peer
+        let peer = try await link(to: server, within: timeout).peer
         return try await directives.perform(directive, on: server.key, peer, timeout: timeout)
     }
 

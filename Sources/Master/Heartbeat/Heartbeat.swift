@@ -11,7 +11,7 @@ typealias ConnectionID = UInt64
 struct ServerLink: Sendable {
     /// Grows with every stream; of two for one server the later counts.
     let connection: ConnectionID
-    let calls: any VolumeServerCalls
+    let peer: any VolumeServerPeer
     /// The numeric address its heartbeats come from.
     var host = ""
 }

@@ -74,11 +74,6 @@ struct AdminLocks: Sendable {
         holder(AdminLocks.cut(name), now: now).map { ($0.client, $0.message) }
     }
 
-    /// Whether somebody holds any lock.
-    func isAnyHeld(now: Int64) -> Bool {
-        locks.values.contains { now - $0.time < AdminLocks.lease }
-    }
-
     private func holder(_ name: String, now: Int64) -> Lock? {
         locks[name].flatMap { now - $0.time < AdminLocks.lease ? $0 : nil }
     }

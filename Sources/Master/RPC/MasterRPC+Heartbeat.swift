@@ -149,7 +149,7 @@ extension MasterRPC {
         }
         if beat.isOrphaned, try await core.takesIn(beat) { return .takenIn }
         let link = ServerLink(
-            connection: connection, calls: peers.volumeServer(address), host: context.caller.address
+            connection: connection, peer: peers.volumeServer(address), host: context.caller.address
         )
         let isInSync = try await core.take(beat, from: link) { try await greet(beat.server.id) }
         return .taken(beat, isInSync: isInSync)

@@ -6,7 +6,7 @@ import WireMessages
 /// What a master calls other servers for.
 struct RemoteCalls: Sendable {
     /// A volume server at an address.
-    let volumeServer: @Sendable (PeerAddress) -> any VolumeServerCalls
+    let volumeServer: @Sendable (PeerAddress) -> any VolumeServerPeer
     /// Asks a server of a type for its time, unix nanoseconds.
     let ping: @Sendable (PeerAddress, String) async throws -> Int64
     /// Asks the leader for file ids.
@@ -37,7 +37,7 @@ extension RemoteCalls {
         lookUp = {
             try await RemoteCalls.pass(MasterPb_Seaweed.lookupVolume, $1, to: $0, channels)
         }
-        volumeServer = { RemoteVolumeServer(address: $0, channels: channels) }
+        volumeServer = { RemoteVolumeServer($0, channels: channels) }
         ping = { address, type in
             try await channels.call(address, timeout: RemoteCalls.pingTimeout) { client in
                 switch type {

@@ -108,7 +108,7 @@ struct ServerNode {
         target = AssignTarget(server: key, url: identity.url, publicURL: identity.publicURL)
     }
 
-    var peer: any VolumeServerPeer { link.calls.peer }
+    var peer: any VolumeServerPeer { link.peer }
 
     var isSilent: Bool { silentSeconds >= ServerNode.silenceLimit }
 

@@ -29,7 +29,7 @@ extension VolumeRPCService {
                 results.wake.finish()
             }
             group.addTask {
-                while (try? await Task.sleep(for: GRPCVolumeServerPeer.directiveKeepalive)) != nil {
+                while (try? await Task.sleep(for: RemoteVolumeServer.directiveKeepalive)) != nil {
                     results.wake.yield()
                 }
             }

@@ -153,11 +153,11 @@ extension VolumeRPCService {
         }
         try await run { store in
             do {
-                let volume = try store.create(
-                    request.volumeID, collection: request.collection, replication: replication,
+                let volume = AllocateVolume(
+                    id: request.volumeID, collection: request.collection, replication: replication,
                     ttl: ttl, diskType: DiskTypeName.inner(request.diskType),
                     preallocate: UInt64(clamping: request.preallocate))
-                service.replicas.claim(volume)
+                try peer.create(volume, in: store)
             } catch NeedleError.exists(let id) {
                 throw RPCError(code: .unknown, message: "Volume Id \(id) already exists!")
             }

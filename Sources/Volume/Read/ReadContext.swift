@@ -6,16 +6,6 @@ internal import Platform
 import Replication
 import Synchronization
 
-/// What to do with a read of a volume that is not here.
-enum ReadMode: String, Sendable, CaseIterable {
-    /// Answer 404.
-    case local
-    /// Fetch it from a server that has it.
-    case proxy
-    /// Send the client to a server that has it.
-    case redirect
-}
-
 /// What serving reads takes; one per server.
 final class ReadContext: Sendable {
     /// The volumes here.

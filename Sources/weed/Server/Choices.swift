@@ -1,4 +1,5 @@
 internal import Flags
+internal import Volume
 
 /// When an answer to a write may leave.
 enum SyncChoice: Sendable, Equatable, FlagValue, CustomStringConvertible {
@@ -43,10 +44,7 @@ enum SyncChoice: Sendable, Equatable, FlagValue, CustomStringConvertible {
     }
 }
 
-/// What happens to reads of volumes that are elsewhere.
-enum ReadModeChoice: String, Sendable, CaseIterable, FlagValue {
-    case local, proxy, redirect
-}
+extension ReadMode: FlagValue {}
 
 /// The free space below which a directory takes nothing more, as the Go original writes it: a number
 /// up to 100 is percent, anything else bytes, `10GiB`.

@@ -3,31 +3,31 @@ internal import RPC
 internal import Synchronization
 internal import Wire
 
-/// A volume server's way to its masters: opened when its own gRPC port is known, closed when it leaves.
+/// A volume server's connection to the masters.
+///
+/// Reports are sent only after the server's gRPC port is known, and until the server leaves the cluster.
 final class MasterLink: MasterPeer {
-    /// The masters themselves.
     let remote: RemoteMaster
     private let state = Mutex(State())
 
     private struct State {
-        /// The port that is told to masters; `nil` before it is known.
+        /// The port that reports announce; `nil` until it is bound.
         var grpcPort: Int?
         var hasLeft = false
         var reply = ReportReply(volumeSizeLimit: 0, topologyID: "", masters: [])
     }
 
-    /// A link over `remote`.
     init(_ remote: RemoteMaster) { self.remote = remote }
 
-    /// Lets reports go, which say that gRPC is served on `grpcPort`.
+    /// Starts to send reports, which announce `grpcPort`.
     func open(grpcPort: Int) { state.withLock { $0.grpcPort = grpcPort } }
 
-    /// Whether a master takes reports, after waiting for it at most so long.
+    /// Waits up to `limit` for a leader to accept this server, and returns whether one has.
     func joined(within limit: Duration) async -> Bool {
         await remote.heartbeat.joined(within: limit) != nil
     }
 
-    /// Tells the master that this server goes; it is given no more to do, and goes on serving.
+    /// Leaves the cluster but keeps serving requests; returns whether the server had joined.
     func leave() async -> Bool {
         let wasMember = remote.heartbeat.membership != nil
         state.withLock { $0.hasLeft = true }
@@ -35,20 +35,18 @@ final class MasterLink: MasterPeer {
         return wasMember
     }
 
-    func report(
-        _ report: ServerReport, from peer: any VolumeServerPeer
-    ) async throws(PeerError) -> ReportReply {
+    func report(_ report: ServerReport) async throws(PeerError) -> ReportReply {
         let (grpcPort, last) = state.withLock { ($0.grpcPort, $0.reply) }
-        // before its port is known, and after it has left, there is nothing to tell
+        // No report is sent before the port is known or after the server has left.
         guard let port = grpcPort, !state.withLock({ $0.hasLeft }) else { return last }
         var report = report
         report.grpcPort = port
         do throws(PeerError) {
-            let reply = try await remote.report(report, from: peer)
+            let reply = try await remote.report(report)
             state.withLock { $0.reply = reply }
             return reply
         } catch {
-            // one that left while it was looking for a master has nothing to complain about
+            // The failure is expected if the server left while it was looking for a master.
             if let last = state.withLock({ $0.hasLeft ? $0.reply : nil }) { return last }
             throw error
         }
@@ -60,15 +58,11 @@ final class MasterLink: MasterPeer {
         try await remote.places(of: volume)
     }
 
-    func locations(of volume: VolumeID) async throws(PeerError) -> [String] {
-        try await remote.locations(of: volume)
-    }
-
     func requestReplicaChange(_ change: ReplicaChange) async throws(PeerError) {
         try await remote.requestReplicaChange(change)
     }
 
-    func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) -> Bool {
+    func observeCatalogAuthority(_ observer: @escaping @Sendable (UInt64) -> Void) {
         remote.observeCatalogAuthority(observer)
     }
 

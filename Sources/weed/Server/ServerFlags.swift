@@ -1,4 +1,5 @@
 internal import Flags
+internal import Volume
 
 /// Flags of every server.
 struct ProcessFlags {
@@ -185,7 +186,7 @@ struct VolumeFlags {
     let max: String?
     let indexDirectory: String?
     let disk: String
-    let readMode: ReadModeChoice
+    let readMode: ReadMode
     let fileSizeLimitMB: Int
     let compactionMBps: Int
     let maintenanceMBps: Int

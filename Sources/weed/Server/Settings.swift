@@ -5,6 +5,7 @@ internal import Needles
 internal import Platform
 internal import Raft
 internal import Security
+internal import Volume
 
 /// The validated settings common to all server commands.
 struct ProcessSettings: Sendable {

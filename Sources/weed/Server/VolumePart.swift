@@ -221,7 +221,7 @@ extension VolumeConfiguration {
         imageWorkers = settings.images.workers
         fixesOrientation = settings.images.fixesOrientation
         fileSizeLimit = settings.fileSizeLimit
-        readMode = MissingVolumeMode(settings.readMode)
+        readMode = settings.readMode
         access = process.access.control
         masters = settings.masters.addresses
         limits.idleSeconds = process.idleSeconds
@@ -245,16 +245,6 @@ extension FreeSpaceFloor {
         case .percent(let percent): self = .percent(percent)
         case .bytes(let bytes): self = .bytes(bytes)
         case .each: return nil
-        }
-    }
-}
-
-extension MissingVolumeMode {
-    fileprivate init(_ choice: ReadModeChoice) {
-        switch choice {
-        case .local: self = .local
-        case .proxy: self = .proxy
-        case .redirect: self = .redirect
         }
     }
 }

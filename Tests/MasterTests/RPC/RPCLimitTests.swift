@@ -67,7 +67,7 @@ extension RPCTests {
         // Without a leader, which would go on adopting them while other tests run.
         var topology = Topology(volumeSizeLimit: 1 << 20, acceptedVolumeID: .max)
         let server = FakeServer("s:1")
-        let link = ServerLink(connection: 1, calls: server)
+        let link = ServerLink(connection: 1, peer: server)
         let half = VolumeID(Topology.serverVolumeLimit / 2)
         func part(_ ids: Range<VolumeID>) -> Heartbeat {
             var beat = Heartbeat(server: ServerIdentity(id: "s:1", url: "s:1"))
@@ -91,7 +91,7 @@ extension RPCTests {
     @Test(arguments: ["a\nb", "a\0b", "\u{7f}"])
     func namesThatCannotBePrintedAreRefused(_ name: String) async throws {
         let core = try await makeCore()
-        let link = ServerLink(connection: 1, calls: FakeServer("s:1"))
+        let link = ServerLink(connection: 1, peer: FakeServer("s:1"))
         for change in [
             { $0.id = name }, { $0.rack = name }, { $0.dataCenter = name }, { $0.publicURL = name },
         ] as [(inout ServerIdentity) -> Void] {

@@ -10,7 +10,7 @@ import Wire
 @testable import Volume
 
 /// A leader with a catalog, whose decisions a test makes.
-final class CatalogMaster: MasterPeer {
+final class CatalogMaster: FakeMaster {
     typealias Decision = @Sendable (ReplicaChange) async throws(PeerError) -> Void
 
     private struct State {
@@ -19,6 +19,7 @@ final class CatalogMaster: MasterPeer {
         var decide: Decision = { _ in }
     }
 
+    let authority: UInt64? = 1000
     private let state = Mutex(State())
 
     /// What it was asked for.
@@ -35,13 +36,9 @@ final class CatalogMaster: MasterPeer {
         }
     }
 
-    func report(
-        _ report: ServerReport, from peer: any VolumeServerPeer
-    ) async throws(PeerError) -> ReportReply {
+    func report(_ report: ServerReport) async throws(PeerError) -> ReportReply {
         state.withLock { $0.last = report }
-        var reply = ReportReply(volumeSizeLimit: 1 << 30, topologyID: "topology", masters: [])
-        reply.catalogAuthority = 1000
-        return reply
+        return ReportReply(volumeSizeLimit: 1 << 30, topologyID: "topology", masters: [])
     }
 
     func requestReplicaChange(_ change: ReplicaChange) async throws(PeerError) {
@@ -51,10 +48,6 @@ final class CatalogMaster: MasterPeer {
         }
         try await decide(change)
     }
-
-    func disconnected(_ serverID: String) async {}
-
-    func locations(of volume: VolumeID) async throws(PeerError) -> [String] { [] }
 
     /// Runs `body` with a server that has volume 3 and follows such a leader.
     static func run(

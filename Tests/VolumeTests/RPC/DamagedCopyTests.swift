@@ -13,18 +13,8 @@ import WireMessages
     typealias Remote = VolumeRPCTests.Remote
 
     /// A master that names one replica.
-    private struct Master: MasterPeer {
+    private struct Master: FakeMaster {
         let replica: PeerAddress
-
-        func report(
-            _ report: ServerReport, from peer: any VolumeServerPeer
-        ) async throws(PeerError) -> ReportReply {
-            ReportReply(volumeSizeLimit: 1 << 30, topologyID: "topology", masters: [])
-        }
-
-        func disconnected(_ serverID: String) async {}
-
-        func locations(of volume: VolumeID) async throws(PeerError) -> [String] { [] }
 
         func places(of volume: VolumeID) async throws(PeerError) -> [VolumePlace] {
             let url = "\(replica.host):\(replica.port + 1)"

@@ -17,15 +17,14 @@ import WireMessages
             action: .fence(resetsChanges: false))
     }
 
-    @Test("Each directive of a batch has its own result", arguments: [true, false])
-    func batch(isRemote: Bool) async throws {
+    @Test("Each directive of a batch has its own result")
+    func batch() async throws {
         try await CatalogMaster.run { remote, master in
             let service = remote.fixture.service
-            let peer: any VolumeServerPeer = isRemote ? remote.peer : VolumePeer(service: service)
             let report = service.makeReport()
             var stale = fence(3, in: report)
             stale.openID ^= 2
-            let results = try await peer.perform(
+            let results = try await remote.peer.perform(
                 [fence(4, in: report), fence(3, in: report), stale], timeout: .seconds(60))
             let kinds = results.map { result -> StepError.Kind? in
                 if case .failure(let error) = result { error.kind } else { nil }
@@ -36,17 +35,16 @@ import WireMessages
         }
     }
 
-    @Test("A replica that cannot finish its fence delays no other", arguments: [true, false])
-    func stuckReplica(isRemote: Bool) async throws {
+    @Test("A replica that cannot finish its fence delays no other")
+    func stuckReplica() async throws {
         try await CatalogMaster.run { remote, _ in
             let service = remote.fixture.service
-            let peer: any VolumeServerPeer = isRemote ? remote.peer : VolumePeer(service: service)
-            try await peer.allocateVolume(AllocateVolume(id: 4))
+            try await remote.peer.allocateVolume(AllocateVolume(id: 4))
             let volume = try #require(service.store.volume(3))
             let change = try #require(service.replicas.admitAlone(volume))
             let (order, arrived) = AsyncStream.makeStream(of: Int.self)
             let report = service.makeReport()
-            try await peer.perform(
+            try await remote.peer.direct(
                 [fence(3, in: report), fence(4, in: report)], timeout: .seconds(60)
             ) { index, _ in
                 arrived.yield(index)

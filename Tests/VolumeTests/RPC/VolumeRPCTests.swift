@@ -20,7 +20,7 @@ typealias Pb = VolumeServerPb_VolumeServer
         let fixture: ServiceFixture
         let channels: PeerChannels
         let address: PeerAddress
-        var peer: GRPCVolumeServerPeer { GRPCVolumeServerPeer(address, channels: channels) }
+        var peer: RemoteVolumeServer { RemoteVolumeServer(address, channels: channels) }
 
         func call<R: Sendable>(
             _ body: @Sendable (RPCClient) async throws -> R

@@ -1,38 +1,6 @@
+import ReplicaControl
 import Replication
-package import ReplicaControl
-import Synchronization
-package import Wire
-
-extension VolumePeer: DirectivePeer {
-    package func direct(
-        _ directives: [Directive], timeout: Duration,
-        receive: @escaping @Sendable (Int, DirectiveResult) -> Void
-    ) async throws(PeerError) {
-        // A task of its own, because a replica that waits for its disk cannot be interrupted.
-        let (results, continuation) = AsyncStream.makeStream(of: (Int, DirectiveResult).self)
-        let work = Task { [service] in
-            await service.perform(count: directives.count) {
-                directives[$0]
-            } receive: {
-                continuation.yield(($0, $1))
-            }
-            continuation.finish()
-        }
-        let timer = Task {
-            try? await Task.sleep(for: timeout)
-            continuation.finish()
-        }
-        defer { for task in [work, timer] { task.cancel() } }
-        var missing = directives.count
-        for await (index, result) in results {
-            missing -= 1
-            receive(index, result)
-        }
-        guard missing == 0 else {
-            throw PeerError(.unreachable, "\(service.url): \(missing) directives got no result")
-        }
-    }
-}
+import Wire
 
 extension VolumeService {
     /// How long a request waits for the first response to a heartbeat.

@@ -4,12 +4,17 @@ internal import Synchronization
 package import Wire
 internal import WireMessages
 
-extension GRPCVolumeServerPeer: DirectivePeer {
-    /// How often a server that works on directives sends a message.
+extension RemoteVolumeServer {
+    /// The interval of the keepalive messages that a server sends while it executes directives.
     package static let directiveKeepalive = Duration.seconds(2)
-    /// A server that sent none for so long, or up to twice as long, is given up.
+    /// A call fails after the server has been silent for one to two times this duration.
     static let directiveSilence = Duration.seconds(15)
 
+    /// Executes directives concurrently, and passes each result with its directive's index to `receive`.
+    ///
+    /// Results are delivered as they arrive, so a stuck replica delays no other. Unless the call throws,
+    /// `receive` is called exactly once per directive, and it is never called after the return. Running
+    /// directives are cancelled at the timeout, or with the calling task.
     package func direct(
         _ directives: [Directive], timeout: Duration,
         receive: @escaping @Sendable (Int, DirectiveResult) -> Void
@@ -23,7 +28,7 @@ extension GRPCVolumeServerPeer: DirectivePeer {
                 group.addTask { try await read(request, client, activity, receive) }
                 group.addTask {
                     repeat {
-                        try await Task.sleep(for: GRPCVolumeServerPeer.directiveSilence)
+                        try await Task.sleep(for: Self.directiveSilence)
                     } while activity.isRecent.exchange(false, ordering: .relaxed)
                     throw PeerError(.unreachable, "\(address): the server stopped responding")
                 }

@@ -1,0 +1,69 @@
+import Cluster
+import Model
+import ReplicaControl
+import Wire
+
+extension LeaderEnvironment {
+    private typealias Outcome = Result<CallResult, PeerError>
+
+    func call(
+        _ call: ServerCall, on server: ServerFacts, progress: @escaping @Sendable (UInt64) -> Void
+    ) async throws(StepError) -> CallResult {
+        let (link, term) = try change {
+            ($0.topology.servers[server.key]?.link, $0.leader?.term.term ?? 0)
+        }
+        guard let peer = link?.peer else { throw StepError(.unreachable, "it has disconnected") }
+        @Sendable func send() async -> Outcome {
+            do throws(PeerError) {
+                return .success(try await peer.call(call, term: term, progress: progress))
+            } catch {
+                return .failure(error)
+            }
+        }
+        let outcome: Outcome
+        switch call {
+        case .create(_, _, let timeout): outcome = await withTimeout(timeout, send)
+        case .commitCompaction(let id):
+            outcome = await commitCompaction(of: id, on: server.key, send)
+        // A separate task does not inherit cancellation, so a stopped job still cleans up.
+        case .discardCompaction: outcome = await Task { await send() }.value
+        default: outcome = await send()
+        }
+        return try outcome.mapError { StepError($0) }.get()
+    }
+
+    /// Records the new size at once, since a SeaweedFS server reports it only seconds later.
+    private func commitCompaction(
+        of id: VolumeID, on key: ServerKey, _ send: () async -> Outcome
+    ) async -> Outcome {
+        let revision = try? change { $0.topology.servers[key]?.volumes[id]?.info.compactRevision }
+        let outcome = await send()
+        guard case .success(let result) = outcome else { return outcome }
+        _ = try? change { shared in
+            shared.topology.withServer(key) { server in
+                server.withReplica(of: id) { replica in
+                    guard replica.info.compactRevision == revision else { return }
+                    replica.info.compactRevision &+= 1
+                    (replica.info.size, replica.info.deletedByteCount) = (result.size, 0)
+                }
+            }
+            shared.topology.refresh(id)
+        }
+        return outcome
+    }
+
+    private func withTimeout(
+        _ timeout: Duration, _ send: @escaping @Sendable () async -> Outcome
+    ) async -> Outcome {
+        let timedOut = Outcome.failure(PeerError(.unreachable, "timed out after \(timeout)"))
+        return await withTaskGroup(of: Outcome.self) { group in
+            group.addTask { await send() }
+            group.addTask {
+                try? await Task.sleep(for: timeout)
+                return timedOut
+            }
+            defer { group.cancelAll() }
+            return await group.next() ?? timedOut
+        }
+    }
+}

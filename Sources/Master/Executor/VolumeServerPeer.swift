@@ -1,0 +1,24 @@
+import Cluster
+import ReplicaControl
+import Wire
+
+/// The calls that the leader makes to one volume server.
+///
+/// `RemoteVolumeServer` makes them over gRPC; tests substitute a server in memory.
+protocol VolumeServerPeer: Sendable {
+    /// Performs one operation for the leader of the Raft term `term`.
+    ///
+    /// During a copy, `progress` receives the number of bytes copied so far.
+    func call(
+        _ call: ServerCall, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
+    ) async throws(PeerError) -> CallResult
+
+    /// Executes directives concurrently, and passes each result with its directive's index to `receive`.
+    func direct(
+        _ directives: [Directive], timeout: Duration,
+        receive: @escaping @Sendable (Int, DirectiveResult) -> Void
+    ) async throws(PeerError)
+
+    /// Deletes every volume of a collection.
+    func deleteCollection(_ name: String) async throws(PeerError)
+}

@@ -1,0 +1,60 @@
+import Cluster
+import ClusterClient
+import Model
+import RPC
+import ReplicaControl
+import Wire
+
+extension RemoteVolumeServer: VolumeServerPeer {
+    func call(
+        _ call: ServerCall, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void
+    ) async throws(PeerError) -> CallResult {
+        var result = CallResult()
+        switch call {
+        case .create(let info, let preallocate, _):
+            try await allocateVolume(
+                AllocateVolume(
+                    id: info.id, collection: info.collection, replication: info.replication,
+                    ttl: info.ttl, diskType: info.diskType, preallocate: preallocate))
+        case .copy(let id, let source, let isJoining):
+            try await copyVolume(id, from: source, isJoining: isJoining, progress: progress)
+        case .delete(let id, let scope):
+            try await deleteVolume(
+                id, onlyEmpty: scope == .emptyReplica, keepsDuplicate: scope == .replica)
+        case .configure(let id, let replication): try await configure(id, replication)
+        case .resume(let id): try await hold(id, .resume, term: term)
+        case .countUniqueFiles(let comparison):
+            result.files = try await countUniqueFiles(comparison)
+        case .measureGarbage(let id): result.garbage = try await vacuumCheck(id)
+        case .compact(let id): try await vacuumCompact(id)
+        case .commitCompaction(let id): result.size = try await vacuumCommit(id).size
+        case .discardCompaction(let id): try await vacuumCleanup(id)
+        }
+        return result
+    }
+
+    /// Counts the files and deletes of this server's replica that the most complete other replica lacks.
+    ///
+    /// A thorough comparison stops early, so its count is a lower bound.
+    private func countUniqueFiles(_ comparison: LegacyComparison) async throws(PeerError) -> UInt64
+    {
+        let own = ReplicaAudit.Replica(address: address, isStale: !comparison.isMember)
+        var audit = await ReplicaAudit(
+            of: comparison.volume,
+            [own] + comparison.others.map { .init(address: $0, isStale: false) },
+            scrubbing: comparison.isThorough ? [address] : [], channels: channels)
+        var least = Int.max
+        do throws(ClientFailure) {
+            for other in comparison.others where least > 0 {
+                let count =
+                    comparison.isThorough
+                    ? try await audit.losses(of: address, beside: other).count
+                    : try await audit.estimateLosses(of: address, beside: other)
+                least = min(least, count)
+            }
+        } catch {
+            throw PeerError(.failed, error.description)
+        }
+        return UInt64(least)
+    }
+}

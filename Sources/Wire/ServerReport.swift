@@ -1,0 +1,128 @@
+public import Model
+package import ReplicaControl
+
+/// A volume server's complete state, from which its heartbeats are built.
+public struct ServerReport: Sendable, Hashable {
+    /// Masters assign only keys below this limit; a larger key was chosen by a client.
+    public static let masterKeyLimit: NeedleKey = 1 << 63
+
+    /// The server's identity, stable over restarts and moves.
+    public var id: String
+    /// The `host:port` that other servers connect to.
+    public var url: String
+    /// The `host:port` that clients connect to.
+    public var publicURL: String
+    /// The port of the server's gRPC service.
+    public var grpcPort: Int
+    /// The server's data center; empty for the default.
+    public var dataCenter: String
+    /// The server's rack; empty for the default.
+    public var rack: String
+    /// How many volumes each data directory may hold, in the order of ``VolumeInfo/diskID``.
+    public var directorySlots: [DirectorySlots]
+    /// The volumes that the server is serving.
+    public var volumes: [VolumeInfo]
+    /// Why a directory accepts no new volumes or has unserved ones, by directory.
+    public var directoryProblems: [String: String]
+    /// The total and free bytes by disk type; empty if unknown.
+    public var diskSpace: [String: DiskSpace] = [:]
+    /// The persistent id of each data directory, in the order of ``directorySlots``.
+    ///
+    /// An unusable directory has an empty id. The list is empty if only ``id`` is known.
+    public var directoryIDs: [String] = []
+    /// The paths of the directories, in the same order.
+    public var directoryPaths: [String] = []
+    /// The volumes that are on disk but are not served yet.
+    public var openingVolumes: [VolumeID] = []
+    /// The volumes whose writes are paused until a move ends.
+    public var heldVolumes: [VolumeID] = []
+    /// Ids of the directories that get no new volumes, as a ``ReportReply`` asked.
+    public var closedDirectories: Set<String> = []
+    /// Whether the server is in maintenance mode, in which it accepts no new volumes.
+    public var isInMaintenance = false
+    /// The number of times that an operator has changed ``isInMaintenance``.
+    public var stateVersion: UInt32 = 0
+    /// Whether the server executes directives, and so reports ``statuses`` and ``absences``.
+    package var takesDirectives = false
+    /// The status of each of ``volumes``.
+    package var statuses: [VolumeID: ReplicaStatus] = [:]
+    /// Why each volume that is or was on the server is missing from ``volumes``.
+    package var absences: [VolumeID: Absence] = [:]
+    /// The volumes that an operator or a tool marked read-only.
+    package var markedReadOnly: Set<VolumeID> = []
+    /// Why the server cannot replicate writes to other servers, by their `host:port`.
+    package var peerFailures: [String: String] = [:]
+    /// The `TokenKeys.marks` of the server's write tokens.
+    package var keyMarks: [UInt32] = []
+
+    /// Creates a report.
+    public init(
+        id: String, url: String, publicURL: String, grpcPort: Int, dataCenter: String = "",
+        rack: String = "", directorySlots: [DirectorySlots], volumes: [VolumeInfo],
+        directoryProblems: [String: String] = [:]
+    ) {
+        self.id = id
+        self.url = url
+        self.publicURL = publicURL
+        self.grpcPort = grpcPort
+        self.dataCenter = dataCenter
+        self.rack = rack
+        self.directorySlots = directorySlots
+        self.volumes = volumes
+        self.directoryProblems = directoryProblems
+    }
+
+    /// The maximum number of volumes by disk type ("" is `hdd`).
+    public var maxVolumes: [String: Int] {
+        directorySlots.reduce(into: [:]) { $0[$1.diskType, default: 0] += $1.maxVolumes }
+    }
+}
+
+/// The volume capacity of one data directory.
+public struct DirectorySlots: Sendable, Hashable {
+    /// The disk type ("" is `hdd`).
+    public var diskType: String
+    /// The maximum number of volumes.
+    public var maxVolumes: Int
+
+    /// Creates the capacity of a directory.
+    public init(diskType: String, maxVolumes: Int) {
+        self.diskType = diskType
+        self.maxVolumes = maxVolumes
+    }
+}
+
+/// The combined size of one or more file systems.
+public struct DiskSpace: Sendable, Hashable {
+    /// The total and the free bytes.
+    public var total, free: UInt64
+
+    /// Creates a value from byte counts.
+    public init(total: UInt64 = 0, free: UInt64 = 0) {
+        self.total = total
+        self.free = free
+    }
+}
+
+/// The leader's response to a ``ServerReport``.
+public struct ReportReply: Sendable, Hashable {
+    /// The size in bytes above which a volume gets no more assigns.
+    public var volumeSizeLimit: UInt64
+    /// The cluster's identity; a volume server remembers it and refuses others.
+    public var topologyID: String
+    /// The addresses of all known masters.
+    public var masters: [String]
+    /// Ids of the server's directories that are being drained.
+    public var closedDirectories: Set<String>
+
+    /// Creates a response.
+    public init(
+        volumeSizeLimit: UInt64, topologyID: String, masters: [String],
+        closedDirectories: Set<String> = []
+    ) {
+        self.closedDirectories = closedDirectories
+        self.volumeSizeLimit = volumeSizeLimit
+        self.topologyID = topologyID
+        self.masters = masters
+    }
+}
