@@ -91,18 +91,18 @@ import Wire
     @Test func requestsWaitLongerForTheSuccessorOfALeaderThatGaveUp() async throws {
         try await withMasters { masters in
             let follower = masters.cores[1]
-            func given() -> Bool { follower.masters.withLock { $0.handoverAt != nil } }
+            func given() -> Bool { follower.masters.view.handoverAt != nil }
             masters.cluster.elect(nil)
             await settled { follower.leader == nil }
             #expect(!given())
-            #expect(follower.timeLeftForLeader(since: .now) <= MasterCore.leaderTimeout)
+            #expect(follower.masters.timeLeftForLeader(since: .now) <= MasterGroup.leaderTimeout)
             let before = ContinuousClock.now
             masters.cluster.elect(nil, isHandover: true)
             await settled { given() }
-            let left = follower.timeLeftForLeader(since: before - .seconds(1))
-            #expect(left > .zero || ContinuousClock.now - before > MasterCore.leaderTimeout)
-            #expect(left <= MasterCore.handoverTimeout)
-            await settled { follower.timeLeftForLeader(since: before) <= .zero }
+            let left = follower.masters.timeLeftForLeader(since: before - .seconds(1))
+            #expect(left > .zero || ContinuousClock.now - before > MasterGroup.leaderTimeout)
+            #expect(left <= MasterGroup.handoverTimeout)
+            await settled { follower.masters.timeLeftForLeader(since: before) <= .zero }
         }
     }
 
@@ -116,13 +116,13 @@ import Wire
                 masters.cluster.elect(1)
                 await settled { masters.cores[0].isLeading }
                 masters.cluster.elect(2, serves: false, isHandover: true)
-                await settled { successor.isElected }
-                let idle = successor.standingNews.count
+                await settled { successor.masters.isElected }
+                let idle = successor.masters.standingNews.count
                 async let asked = http(
                     masters.ports[0], "POST", "/dir/assign",
                     headers: [("Content-Type", "application/x-www-form-urlencoded")],
                     body: "count=3")
-                for _ in 0..<100 where successor.standingNews.count <= idle {
+                for _ in 0..<100 where successor.masters.standingNews.count <= idle {
                     try await Task.sleep(for: .milliseconds(2))
                 }
                 masters.cluster.serve()

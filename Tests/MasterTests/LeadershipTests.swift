@@ -134,28 +134,28 @@ import Wire
         cluster.elect(nil)
         let core = try makeMember(cluster, 1)
         let began = ContinuousClock.now
-        let left = core.timeLeftForLeader(since: began)
+        let left = core.masters.timeLeftForLeader(since: began)
         #expect(
-            left > MasterCore.leaderTimeout || ContinuousClock.now - began > .milliseconds(500))
+            left > MasterGroup.leaderTimeout || ContinuousClock.now - began > .milliseconds(500))
         cluster.elect(2)
         cluster.elect(nil)
-        #expect(core.timeLeftForLeader(since: .now) <= MasterCore.leaderTimeout)
+        #expect(core.masters.timeLeftForLeader(since: .now) <= MasterGroup.leaderTimeout)
     }
 
     @Test func newsOfOtherThingsDoesNotEndTheWaitForALeader() async throws {
         let (cluster, one, _) = try pair()
         try await one.awaitCatalog()
         cluster.elect(nil)
-        async let leader = one.leader(within: .seconds(60))
-        async let successor = one.leader(within: .seconds(60), orSuccessor: true)
+        async let leader = one.masters.leader(within: .seconds(60))
+        async let successor = one.masters.leader(within: .seconds(60), orSuccessor: true)
         for members in [3, 4] as [NodeID] {
-            await settled { one.standingNews.count == 2 }
+            await settled { one.masters.standingNews.count == 2 }
             cluster.has([1: "127.0.0.1:9333", 2: "127.0.0.1:9334", members: "127.0.0.1:9335"])
         }
-        await settled { one.standingNews.count == 2 }
+        await settled { one.masters.standingNews.count == 2 }
         cluster.elect(nil, isHandover: true, successor: 2)
         #expect(await successor?.http == "127.0.0.1:9334")
-        await settled { one.standingNews.count == 1 }
+        await settled { one.masters.standingNews.count == 1 }
         cluster.elect(2)
         #expect(await leader?.http == "127.0.0.1:9334")
     }
@@ -206,20 +206,20 @@ import Wire
             logger: silent)
         core.start()
         await settled { asked.withLock { $0 } == 1 }
-        #expect(core.isMemberHost("10.0.0.3"))
+        #expect(core.masters.isMemberHost("10.0.0.3"))
         // Whoever comes and is unknown has the name looked up anew.
-        await settled { core.isMemberHost("fd00::2") }
-        #expect(core.isMemberHost("10.0.0.2") && core.isMemberHost("10.0.0.3"))
-        #expect(!core.isMemberHost("10.0.0.4"))
+        await settled { core.masters.isMemberHost("fd00::2") }
+        #expect(core.masters.isMemberHost("10.0.0.2") && core.masters.isMemberHost("10.0.0.3"))
+        #expect(!core.masters.isMemberHost("10.0.0.4"))
         #expect(asked.withLock { $0 } < 5)
     }
 
     @Test func membersAreTrustedByIdAndAddress() throws {
         let (_, one, _) = try pair()
-        #expect(one.isMember("0000000000000002", at: "127.0.0.1"))
-        #expect(!one.isMember("0000000000000002", at: "10.0.0.1"))
-        #expect(!one.isMember("0000000000000003", at: "127.0.0.1"))
-        #expect(!one.isMember("0000000000000001", at: "127.0.0.1"))
-        #expect(!one.isMember("yes", at: "127.0.0.1"))
+        #expect(one.masters.isMember("0000000000000002", at: "127.0.0.1"))
+        #expect(!one.masters.isMember("0000000000000002", at: "10.0.0.1"))
+        #expect(!one.masters.isMember("0000000000000003", at: "127.0.0.1"))
+        #expect(!one.masters.isMember("0000000000000001", at: "127.0.0.1"))
+        #expect(!one.masters.isMember("yes", at: "127.0.0.1"))
     }
 }

@@ -44,7 +44,7 @@ import Testing
     @Test func requestsWaitLongerForALeaderOnSlowDisks() async throws {
         try await withMasters { masters in
             masters.cluster.alter(isAnnounced: true) { $0.timing.sync = 5000 }
-            #expect(masters.cores[1].timeLeftForLeader(since: .now) > .seconds(10))
+            #expect(masters.cores[1].masters.timeLeftForLeader(since: .now) > .seconds(10))
         }
     }
 }

@@ -11,7 +11,7 @@ extension MasterHandler {
         let view = core.currentMasters
         let standing = view.standing
         let own = core.ownAddress
-        let peers = core.masterAddresses(of: standing).filter { $0 != own }
+        let peers = core.masters.masterAddresses(of: standing).filter { $0 != own }
         let max = core.largestVolumeID
         return .json(pretty: pretty) {
             $0.object {
@@ -91,7 +91,7 @@ extension MasterCore {
     /// Counters change without notice, so they are read anew. If the term or the leader has changed
     /// too, ``masters`` is about to follow, and is given as it is until then.
     var currentMasters: MastersView {
-        var view = masters.withLock { $0 }
+        var view = masters.view
         let standing = consensus.standing
         if standing.hasSameRoles(as: view.standing) { view.standing = standing }
         return view

@@ -111,7 +111,9 @@ struct MasterHandler: RequestHandler {
         let policy = core.policy
         let caller = Caller(exchange.remoteAddress, hasCertificate: exchange.isPeerVerified)
         if policy.grants(permission, to: caller) { return nil }
-        if let mark = request.header("x-weed-forwarded"), core.isMember(mark, at: caller.address) {
+        if let mark = request.header("x-weed-forwarded"),
+            core.masters.isMember(mark, at: caller.address)
+        {
             return nil
         }
         let refusal = policy.refusal(of: caller, on: "master")

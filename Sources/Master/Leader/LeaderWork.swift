@@ -85,7 +85,7 @@ extension MasterCore {
         }
         while let isSettled = state(), !Task.isCancelled {
             if isSettled { return }
-            await standingNews.wait(within: nil) {
+            await masters.standingNews.wait(within: nil) {
                 shared.withLock { $0.leader == nil || $0.leader?.environment != nil }
             }
         }
@@ -122,7 +122,7 @@ extension MasterCore {
             }
             let left = deadline.map { $0 - .now } ?? .seconds(1)
             guard left > .zero else { break }
-            await standingNews.wait(within: left) { consensus.standing.supportsCatalog }
+            await masters.standingNews.wait(within: left) { consensus.standing.supportsCatalog }
         }
         return false
     }
@@ -137,7 +137,7 @@ extension MasterCore {
             return true
         }
         guard isCurrent else { return }
-        standingNews.tell()
+        masters.standingNews.tell()
         await Executor(environment).run()
     }
 }

@@ -18,7 +18,7 @@ extension MasterCore {
             let (term, isNew) = shared.withLock { ($0.leader?.term, $0.topology.last.isEmpty) }
             var masters =
                 isAlone ? configuration.peers.addresses.compactMap { PeerAddress($0) } : []
-            if term != nil, isNew { masters = masterAddresses }
+            if term != nil, isNew { masters = self.masters.masterAddresses }
             let own = ownAddress
             let asking = Task { [masters = masters.filter { $0 != own }] in
                 await recall(from: masters, source, isRepeated: isAlone)
@@ -27,7 +27,7 @@ extension MasterCore {
                 topologyID.isEmpty != isAlone || shared.withLock { $0.leader?.term } != term
             }
             while !isOver(), !Task.isCancelled {
-                await standingNews.wait(within: nil, unless: isOver)
+                await self.masters.standingNews.wait(within: nil, unless: isOver)
             }
             asking.cancel()
         }

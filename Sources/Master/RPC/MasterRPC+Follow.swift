@@ -21,9 +21,9 @@ extension MasterRPC {
         var start = ContinuousClock.now
         var failed: (leader: PeerAddress, error: PeerError)?
         while true {
-            let left = core.timeLeftForLeader(since: start)
-            let pause = failed == nil ? left : min(left, MasterCore.leaderPause)
-            let leader = await core.leader(within: pause, otherThan: failed?.leader)
+            let left = core.masters.timeLeftForLeader(since: start)
+            let pause = failed == nil ? left : min(left, MasterGroup.leaderPause)
+            let leader = await core.masters.leader(within: pause, otherThan: failed?.leader)
             if core.isLeading { return nil }
             guard let leader, failed == nil || left > .zero else {
                 if left > .zero { continue }
@@ -47,7 +47,7 @@ extension MasterRPC {
             group.addTask { try await ask(leader) }
             group.addTask {
                 while core.leader == leader, !Task.isCancelled {
-                    await core.standingNews.wait(within: nil) { core.leader != leader }
+                    await core.masters.standingNews.wait(within: nil) { core.leader != leader }
                 }
                 return nil
             }
@@ -69,7 +69,7 @@ extension MasterRPC {
     ) async throws {
         let leader = try await nextLeader()
         guard let term = core.shared.withLock({ $0.leader?.term }) else {
-            return try await other(core.shown(leader))
+            return try await other(core.masters.shown(leader))
         }
         let isOver = try await withThrowingTaskGroup(of: Bool.self) { group in
             group.addTask {
@@ -89,13 +89,13 @@ extension MasterRPC {
             defer { group.cancelAll() }
             return try await group.next() ?? false
         }
-        if isOver { try await other(core.shown(nextLeader())) }
+        if isOver { try await other(core.masters.shown(nextLeader())) }
     }
 
     /// Whoever leads or is about to: that one has the stream wait, and need not be waited for here.
     private func nextLeader() async throws -> PeerAddress {
         guard
-            let leader = await core.leader(
+            let leader = await core.masters.leader(
                 within: MasterRPC.successorTimeout + core.extraWait, orSuccessor: true)
         else { throw noLeader }
         return leader

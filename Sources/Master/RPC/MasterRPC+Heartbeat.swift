@@ -47,7 +47,7 @@ extension MasterRPC {
         _ response: RPCWriter<MasterPb_HeartbeatResponse>, from context: ServerContext
     ) async throws {
         try await core.awaitCatalog()
-        let (life, connection) = (LifeSigns(), core.nextConnection())
+        let (life, connection) = (LifeSigns(), core.streams.nextConnection())
         let (greetings, greeted) = AsyncStream.makeStream(
             of: Greeted.self, bufferingPolicy: .bufferingOldest(1))
         try await withThrowingTaskGroup(of: Void.self) { group in
@@ -75,10 +75,10 @@ extension MasterRPC {
         while !Task.isCancelled {
             core.noteSent(authority: sent.catalogAuthority, to: greeted.server, on: connection)
             func isOutdated() -> Bool {
-                ![sent.masters, []].contains(core.memberNames)
+                ![sent.masters, []].contains(core.masters.memberNames)
                     || core.catalogAuthority != sent.catalogAuthority
             }
-            await core.standingNews.wait(within: nil, unless: isOutdated)
+            await core.masters.standingNews.wait(within: nil, unless: isOutdated)
             guard isOutdated() else { continue }
             sent = core.news(for: greeted.server)
             try await response.write(sent)
@@ -256,8 +256,8 @@ extension MasterCore {
             $0.volumeSizeLimit = configuration.volumeSizeLimit
             $0.leader = leader.long
             $0.topologyID = topologyID
-            $0.topologyEpoch = topologyEpoch
-            $0.masters = memberNames
+            $0.topologyEpoch = masters.topologyEpoch
+            $0.masters = masters.memberNames
             $0.catalogAuthority = catalogAuthority
             $0.acceptsDeltas = true
             guard let gateway = configuration.metricsGateway else { return }

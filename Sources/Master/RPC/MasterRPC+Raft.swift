@@ -9,7 +9,8 @@ extension MasterRPC {
     func raftListClusterServers(
         request: MasterPb_RaftListClusterServersRequest, context: ServerContext
     ) async throws -> MasterPb_RaftListClusterServersResponse {
-        let (standing, leader) = core.masters.withLock { ($0.standing, $0.shownLeader) }
+        let view = core.masters.view
+        let (standing, leader) = (view.standing, view.shownLeader)
         let own = core.ownAddress
         return .with {
             $0.clusterServers = standing.membership.members.map { member in
@@ -65,7 +66,7 @@ extension MasterRPC {
         let target = isNamed ? try member(request.targetID, request.targetAddress) : nil
         let before = core.longAddress
         try await core.consensus.transfer(to: target)
-        let after = await core.leader(
+        let after = await core.masters.leader(
             within: MasterRPC.successorTimeout + core.extraWait, otherThan: core.ownAddress)
         return .with {
             $0.previousLeader = before
@@ -101,7 +102,7 @@ extension MasterRPC {
 
     /// The member that an id or address names: 16 digits, or an address in any form.
     private func member(_ id: String, _ address: String) throws -> NodeID {
-        let standing = core.masters.withLock { $0.standing }
+        let standing = core.masters.view.standing
         let membership = standing.membership
         if let node = Hexadecimal.parse(id), membership[node] != nil { return node }
         let candidates =
@@ -118,6 +119,6 @@ extension MasterRPC {
         throw RPCError(
             code: .notFound,
             message: "\"\((id.isEmpty ? address : id).prefix(255))\" is not a member; members are "
-                + core.masterAddresses.map(\.long).joined(separator: ", "))
+                + core.masters.masterAddresses.map(\.long).joined(separator: ", "))
     }
 }

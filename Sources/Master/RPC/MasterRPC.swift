@@ -18,14 +18,14 @@ struct MasterRPC: RPCService {
 
     /// Runs a stream, unless too many are open.
     func counted(_ body: () async throws -> Void) async throws {
-        guard core.openStream() else {
+        guard core.streams.open() else {
             throw RPCError(
                 code: .resourceExhausted,
                 message:
-                    "the limit of \(MasterCore.streamLimit) open streams is reached on this "
+                    "the limit of \(StreamCounter.limit) open streams is reached on this "
                     + "master: close some")
         }
-        defer { core.closeStream() }
+        defer { core.streams.close() }
         try await body()
     }
 
@@ -45,7 +45,7 @@ struct MasterRPC: RPCService {
             $0.metricsIntervalSeconds = UInt32(gateway?.intervalSeconds ?? 15)
             let replication = core.configuration.defaultReplication
             $0.defaultReplication = replication == .single ? "" : replication.description
-            $0.leader = core.shownLeader?.long ?? ""
+            $0.leader = core.masters.shownLeader?.long ?? ""
             $0.volumeSizeLimitMB = UInt32(clamping: core.configuration.volumeSizeLimitMB)
             $0.maintenanceSleepMinutes = 17
             $0.topologyID = core.topologyID
@@ -275,7 +275,7 @@ extension MasterCore {
                     PeerAddress(host: $0.host, port: $0.port, grpcPort: server.grpcPort)
                 }
             case "master":
-                return masterAddresses.first { $0 == wanted }
+                return masters.masterAddresses.first { $0 == wanted }
             case "filer", "s3", "broker":
                 let clients = shared.watchers.addresses(ofType: type)
                 return clients.contains { PeerAddress($0) == wanted } ? wanted : nil

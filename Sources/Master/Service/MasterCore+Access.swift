@@ -12,7 +12,8 @@ extension MasterCore {
     /// Why a gRPC call is refused; `nil` if it is served.
     func refusal(_ permission: Permission, _ caller: Caller) -> RPCError? {
         let policy = policy
-        if policy.grants(permission, to: caller, isMaster: { isMemberHost(caller.address) }) {
+        if policy.grants(permission, to: caller, isMaster: { masters.isMemberHost(caller.address) })
+        {
             return nil
         }
         func refused(_ code: RPCError.Code) -> RPCError {

@@ -37,10 +37,6 @@ struct MasterShared {
     var watchers = Watchers()
     /// New lock rings are told soon.
     var isRingScheduled = false
-    /// Streams of volume servers and watchers that are open.
-    var openStreams = 0
-    /// The number of the last stream of a volume server.
-    var lastConnection: ConnectionID = 0
     var assigned: UInt64 = 0
     var lookedUp: UInt64 = 0
 }
@@ -56,14 +52,10 @@ final class MasterCore: Sendable {
     let events: EventLog
     let counters = MasterCounters()
     let shared: Mutex<MasterShared>
-    /// `host:port` as others reach this master; known once the port is bound.
-    let address: Mutex<(host: String, port: Int, grpcPort: Int)>
     /// Whether it leads; what is asked for with every request.
     let leading = Atomic(false)
-    /// The masters as this one sees them.
-    let masters = Mutex(MastersView())
-    /// Tells that ``masters`` changed.
-    let standingNews = Broadcast()
+    let masters: MasterGroup
+    let streams = StreamCounter()
     /// Tells that a heartbeat was taken.
     let heartbeatNews = Broadcast()
     /// Tells that ``MasterShared/news`` has grown.
@@ -71,10 +63,6 @@ final class MasterCore: Sendable {
     let intake = IntakeQueue()
     /// Where files are read, which blocks.
     let lane: WorkerPool?
-    /// Knows the addresses of other masters.
-    let hostTable: HostTable
-    /// Whether it was said that others look for another gRPC port.
-    let hasWarnedOfPort = Atomic(false)
     /// Callers that lacked a permission which earlier releases did not require.
     let unlistedCallers = UnlistedCallers()
     let followerReloads = FollowerReloads()
@@ -93,7 +81,6 @@ final class MasterCore: Sendable {
         isSuccessor =
             !configuration.hasVolumeServer && OriginalState.isThere(in: configuration.directory)
         self.lane = lane
-        self.hostTable = hostTable
         let topology = Topology(
             volumeSizeLimit: configuration.volumeSizeLimit, acceptedVolumeID: 0)
         var system = SystemRandomNumberGenerator()
@@ -101,44 +88,17 @@ final class MasterCore: Sendable {
             MasterShared(
                 topology: topology,
                 picks: SeededGenerator(seed: configuration.seed ?? system.next())))
-        address = Mutex(
-            (configuration.advertisedHost, configuration.port, configuration.grpcPort))
+        masters = MasterGroup(
+            configuration: configuration, consensus: consensus, hostTable: hostTable,
+            leaderChanges: counters.leaderChanges, logger: logger)
     }
 
-    /// `host:port` of this master.
-    var advertised: String {
-        address.withLock { "\(MasterCore.bracketed($0.host)):\($0.port)" }
-    }
-
-    /// An IPv6 address in brackets, as it stands in front of a port.
-    static func bracketed(_ host: String) -> String {
-        host.contains(":") && !host.hasPrefix("[") ? "[\(host)]" : host
-    }
-
-    /// Streams of volume servers and watchers at once; whoever opens more is refused.
-    static let streamLimit = 20_000
-
-    /// Counts a stream in.
-    ///
-    /// Returns whether there is room for it; then ``closeStream()`` counts it out.
-    func openStream() -> Bool {
-        shared.withLock { shared in
-            guard shared.openStreams < MasterCore.streamLimit else { return false }
-            shared.openStreams += 1
-            return true
-        }
-    }
-
-    /// Counts a stream out.
-    func closeStream() { shared.withLock { $0.openStreams -= 1 } }
-
-    /// A number for a new stream of a volume server.
-    func nextConnection() -> ConnectionID {
-        shared.withLock { shared in
-            shared.lastConnection += 1
-            return shared.lastConnection
-        }
-    }
+    // Shorthands for the most used properties of `masters`.
+    var topologyID: String { masters.topologyID }
+    var leader: PeerAddress? { masters.leader }
+    var whyNotLeader: String { masters.whyNotLeader }
+    var ownAddress: PeerAddress { masters.ownAddress }
+    var advertised: String { masters.advertised }
 
     /// Changes what is known, and tells the scheduler, those who wait for news, and the watchers.
     ///

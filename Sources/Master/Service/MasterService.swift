@@ -101,7 +101,7 @@ public final class MasterService: Sendable {
     private static func openNode(
         _ configuration: MasterConfiguration, _ peers: RaftGate, logger: Logger
     ) async throws -> RaftNode<MasterState> {
-        let host = MasterCore.bracketed(configuration.advertisedHost)
+        let host = MasterGroup.bracketed(configuration.advertisedHost)
         var settings = RaftNode<MasterState>.Configuration(
             directory: configuration.directory, advertise: "\(host):\(configuration.port)",
             advertiseIsExplicit: configuration.isAdvertisedExplicitly, peers: configuration.peers
@@ -135,12 +135,12 @@ public final class MasterService: Sendable {
 
     /// Waits until a leader is known, at most so long.
     public func hasLeader(within limit: Duration) async -> Bool {
-        await core.leader(within: limit) != nil
+        await core.masters.leader(within: limit) != nil
     }
 
     /// Where this master stands, one line each: its cluster, who leads or why nobody, its state.
     public var report: [String] {
-        let view = core.masters.withLock { $0 }
+        let view = core.masters.view
         let standing = view.standing
         var lines: [String] = []
         if !standing.topologyID.isEmpty {
@@ -216,14 +216,5 @@ extension MasterCore {
                 consensus.found(host: found.address)
             }
         }
-    }
-
-    /// The ports are known now; `grpcPort` 0 is the usual one.
-    func bound(port: Int, grpcPort: Int) {
-        address.withLock {
-            $0.port = port
-            $0.grpcPort = grpcPort > 0 ? grpcPort : port + PeerAddress.grpcOffset
-        }
-        addressChanged()
     }
 }

@@ -148,8 +148,8 @@ extension MasterCore {
     /// Hears from whoever leads where volumes are, until the task is cancelled.
     func followLocations(_ source: any LocationSource) async {
         while !Task.isCancelled {
-            guard let leader = otherLeader else {
-                await standingNews.wait(within: nil) { otherLeader != nil }
+            guard let leader = masters.otherLeader else {
+                await masters.standingNews.wait(within: nil) { masters.otherLeader != nil }
                 continue
             }
             await withTaskGroup(of: Void.self) { group in
@@ -163,19 +163,18 @@ extension MasterCore {
                     }
                 }
                 group.addTask {
-                    while self.otherLeader == leader, !Task.isCancelled {
-                        await self.standingNews.wait(within: nil) { self.otherLeader != leader }
+                    while self.masters.otherLeader == leader, !Task.isCancelled {
+                        await self.masters.standingNews.wait(within: nil) {
+                            self.masters.otherLeader != leader
+                        }
                     }
                 }
                 await group.next()
                 group.cancelAll()
             }
-            await standingNews.wait(within: MasterCore.followPause) { otherLeader != leader }
+            await masters.standingNews.wait(within: MasterCore.followPause) {
+                masters.otherLeader != leader
+            }
         }
-    }
-
-    /// Whoever leads, if it is not this master.
-    private var otherLeader: PeerAddress? {
-        masters.withLock { $0.isOwn ? nil : $0.leader }
     }
 }

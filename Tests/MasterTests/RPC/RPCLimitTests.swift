@@ -104,7 +104,7 @@ extension RPCTests {
 
     @Test func tooManyStreamsAreRefused() async throws {
         try await withMaster { core, channels, address in
-            core.shared.withLock { $0.openStreams = MasterCore.streamLimit }
+            for _ in 0..<StreamCounter.limit { _ = core.streams.open() }
             await #expect(throws: PeerError.self) {
                 try await channels.stream(address) { client in
                     try await client.bidirectional(
@@ -112,8 +112,7 @@ extension RPCTests {
                         answers: { for try await _ in $0 {} })
                 }
             }
-            #expect(core.shared.withLock { $0.openStreams } == MasterCore.streamLimit)
-            core.shared.withLock { $0.openStreams = 0 }
+            #expect(core.streams.count == StreamCounter.limit)
         }
     }
 
