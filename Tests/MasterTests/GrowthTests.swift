@@ -135,7 +135,7 @@ import WireMessages
         try await core.report(server.report, from: server)
         let given = try await withThrowingTaskGroup(of: FileID.self) { group in
             for _ in 0..<200 { group.addTask { try await core.assign(wish()).fid } }
-            await MasterTests.settled { core.growths.values.first?.waiters.count == 200 }
+            await MasterTests.settled { core.growths.first?.waiters.count == 200 }
             gate.open()
             return try await group.reduce(into: [FileID]()) { $0.append($1) }
         }
@@ -161,8 +161,8 @@ import WireMessages
         core.shared.withLock {
             #expect($0.topology.shownLayouts.isEmpty)
             #expect($0.topology.free("") == 16)
-            #expect($0.leader?.growths.isEmpty == true)
         }
+        #expect(core.growths.isEmpty)
         // The server recovers, and with it the cluster.
         bad.state.withLock { $0.refusal = nil }
         let given = try await core.assign(wish(replication: "001"))
@@ -308,7 +308,7 @@ import WireMessages
         let core = try await makeCore()
         let failing = FakeServer("a:1", rack: "r1") { _ in
             await MasterTests.settled {
-                core.growths.first?.value.waiters.count == 2
+                core.growths.first?.waiters.count == 2
             }
         }
         failing.state.withLock { $0.refusal = PeerError(.failed, "disk full") }

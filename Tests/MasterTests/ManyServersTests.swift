@@ -86,7 +86,8 @@ import Wire
                 let disk = Self.disks[Int.random(in: 0..<2, using: &random)]
                 let layout = LayoutKey(
                     collection: "c\(turn)", replication: want, diskType: disk)
-                let report = await core.grow(GrowthPlan(layout: layout, volumes: 4)) {}
+                let report = await core.volumeCreator.grow(GrowthPlan(layout: layout, volumes: 4)) {
+                }
                 let place = "round \(round), \(text) on \(LayoutKey.shown(disk))"
                 made += report.volumes
                 if report.volumes < 4 {
@@ -131,7 +132,7 @@ import Wire
         servers[0].state.withLock { $0.refusal = PeerError(.failed, "disk full") }
         for server in servers { try await core.report(server.report, from: server) }
         let layout = LayoutKey(replication: try ReplicaPlacement(parsing: "001"))
-        let report = await core.grow(GrowthPlan(layout: layout, volumes: 6)) {}
+        let report = await core.volumeCreator.grow(GrowthPlan(layout: layout, volumes: 6)) {}
         #expect(report.volumes == 6 && report.copies == 12)
         #expect(report.failure == nil)
         #expect(servers[0].report.volumes.isEmpty)
@@ -152,7 +153,7 @@ import Wire
         two.state.withLock { $0.refusal = PeerError(.unreachable, "no answer") }
         for server in [one, two] { try await core.report(server.report, from: server) }
         let layout = LayoutKey(replication: try ReplicaPlacement(parsing: "001"))
-        let report = await core.grow(GrowthPlan(layout: layout, volumes: 1)) {}
+        let report = await core.volumeCreator.grow(GrowthPlan(layout: layout, volumes: 1)) {}
         #expect(report.volumes == 0)
         // It had made the volume, only its answer was lost.
         await settled { core.topology.catalog[1]?.stage == .deleted }
@@ -170,7 +171,7 @@ import Wire
         beat.isInMaintenance = true
         let link = ServerLink(servers[0])
         try await core.take(beat, from: link)
-        let report = await core.grow(GrowthPlan(layout: LayoutKey(), volumes: 5)) {}
+        let report = await core.volumeCreator.grow(GrowthPlan(layout: LayoutKey(), volumes: 5)) {}
         #expect(report.volumes == 5)
         #expect(servers[0].report.volumes.isEmpty && servers[1].report.volumes.count == 5)
         #expect(
@@ -184,7 +185,7 @@ import Wire
         let servers = (0..<3).map { FakeServer("s\($0):1", slots: ["": 40]) }
         for server in servers { try await core.report(server.report, from: server) }
         let layout = LayoutKey(replication: try ReplicaPlacement(parsing: "001"))
-        _ = await core.grow(GrowthPlan(layout: layout, volumes: 12)) {}
+        _ = await core.volumeCreator.grow(GrowthPlan(layout: layout, volumes: 12)) {}
         core.disconnected(servers[0].id)
         for _ in 0..<200 {
             let given = try #require(core.assignNow(try wish(replication: "001")))

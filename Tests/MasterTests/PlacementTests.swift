@@ -88,6 +88,43 @@ import Testing
         #expect(placed > 1000 && refused > 1000, "seed \(seed)")
     }
 
+    /// `Placement`, `ReplicaPlacement.fit` and `ReplicaPlacement.allows` each implement the `xyz` rule.
+    @Test(arguments: UInt64(1)...4) func theThreePlacementRulesAgree(seed: UInt64) throws {
+        var random = SeededGenerator(seed: seed)
+        var (placed, refused) = (0, 0)
+        for round in 0..<50 {
+            let servers = PlacementTests.randomServers(&random).filter { $0.free > 0 }
+            for digits in 0..<27 {
+                let rule = try ReplicaPlacement(
+                    parsing: "\(digits / 9)\(digits / 3 % 3)\(digits % 3)")
+                let context: Comment = "round \(round), replication \(rule)"
+                func fit(_ servers: [Candidate]) -> Int {
+                    rule.fit(servers.map { Location(dataCenter: $0.dataCenter, rack: $0.rack) })
+                }
+                func allows(_ servers: [Candidate]) -> Bool {
+                    rule.allows(servers.map { ($0.dataCenter, $0.rack) })
+                }
+                let size = Int.random(in: 1...rule.copies + 1, using: &random)
+                let sample = Array(servers.shuffled(using: &random).prefix(size))
+                for pool in [servers, sample] where !pool.isEmpty {
+                    // A set of replicas is allowed exactly if each one fills a place.
+                    #expect(allows(pool) == (fit(pool) == pool.count), context)
+                    // Placement succeeds exactly if the servers can fill all places.
+                    let keys = try? Placement(pool, replication: rule).choose(random: &random)
+                    #expect((keys != nil) == (fit(pool) == rule.copies), context)
+                    guard let keys else {
+                        refused += 1
+                        continue
+                    }
+                    let chosen = pool.filter { keys.contains($0.key) }
+                    #expect(allows(chosen) && fit(chosen) == rule.copies, context)
+                    placed += 1
+                }
+            }
+        }
+        #expect(placed > 100 && refused > 100)
+    }
+
     @Test func freeSlotsAreWeights() throws {
         var random = SeededGenerator(seed: 1)
         let servers = [

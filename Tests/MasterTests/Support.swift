@@ -123,7 +123,7 @@ extension Topology {
 
 extension MasterCore {
     var remainingKeys: UInt64 { shared.withLock { $0.leader?.keys.remaining ?? 0 } }
-    var growths: [LayoutKey: GrowthInFlight] { shared.withLock { $0.leader?.growths ?? [:] } }
+    var growths: [GrowthCoordinator.Growth] { growth.inFlight }
 
     /// Takes a server's heartbeat; from then on it sends one after each call, until it is disconnected.
     func report(_ report: ServerReport, from server: FakeServer) async throws {

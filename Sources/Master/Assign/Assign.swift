@@ -219,7 +219,7 @@ extension MasterCore {
                     throw .growing(request.layout, why: why)
                 }
                 waits += 1
-                switch try await awaitGrowth(request) {
+                switch try await growth.awaitVolume(for: request) {
                 case .progressed: break
                 case .failed(let reason):
                     why = reason
@@ -240,8 +240,8 @@ extension MasterCore {
         guard now < deadline, shared.withLock({ $0.warmUpSecondsLeft }) != nil else {
             return false
         }
-        guard heartbeatNews.count < MasterCore.growthWaiters else {
-            throw .overloaded(limit: MasterCore.growthWaiters)
+        guard heartbeatNews.count < GrowthCoordinator.waiterLimit else {
+            throw .overloaded(limit: GrowthCoordinator.waiterLimit)
         }
         await heartbeatNews.wait(within: deadline - now) { shared.withLock { $0.news != news } }
         return true
@@ -250,6 +250,6 @@ extension MasterCore {
     /// Starts what an assign found to be running low.
     private func follow(_ assigned: Assigned, _ layout: LayoutKey) {
         if assigned.needsKeys { refillKeys() }
-        if assigned.needsVolumes { growAhead(layout, count: 0) }
+        if assigned.needsVolumes { growth.growAhead(layout, count: 0) }
     }
 }

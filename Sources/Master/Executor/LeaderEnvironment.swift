@@ -11,15 +11,23 @@ final class LeaderEnvironment: ClusterEnvironment {
     static let ended = StepError(.cancelled, "this master lost leadership")
     static let stopped = StepError(.cancelled, "stopped")
 
-    let core: MasterCore
+    private let shared: SharedState
+    private let consensus: any Consensus
+    private let intake: IntakeQueue
+    private let logger: Logger
     private let commits = CommitQueue()
     private let directives = DirectiveQueue()
 
-    init(_ core: MasterCore) { self.core = core }
+    init(shared: SharedState, consensus: any Consensus, intake: IntakeQueue, logger: Logger) {
+        self.shared = shared
+        self.consensus = consensus
+        self.intake = intake
+        self.logger = logger
+    }
 
     /// Changes the master's state, unless another scheduler has taken over.
     func change<R: Sendable>(_ body: (inout MasterShared) -> R) throws(StepError) -> R {
-        let result = core.change { $0.leader?.environment === self ? R?.some(body(&$0)) : nil }
+        let result = shared.change { $0.leader?.environment === self ? R?.some(body(&$0)) : nil }
         guard let result else { throw LeaderEnvironment.ended }
         return result
     }
@@ -27,7 +35,7 @@ final class LeaderEnvironment: ClusterEnvironment {
     func withState<R: Sendable>(
         _ body: (inout Scheduler, any ClusterMap, Conditions) -> R
     ) throws(StepError) -> R {
-        let hasBacklog = core.intake.count >= IntakeQueue.backlogLength
+        let hasBacklog = intake.count >= IntakeQueue.backlogLength
         return try change { shared in
             var conditions = shared.conditions
             conditions.hasHeartbeatBacklog = hasBacklog
@@ -40,7 +48,7 @@ final class LeaderEnvironment: ClusterEnvironment {
     }
 
     func waitForNews(after news: UInt64, within limit: Duration) async {
-        await core.clusterNews.wait(within: limit) { core.shared.withLock { $0.news != news } }
+        await shared.clusterNews.wait(within: limit) { shared.withLock { $0.news != news } }
     }
 
     func sleep(_ duration: Duration) async throws(StepError) {
@@ -48,7 +56,7 @@ final class LeaderEnvironment: ClusterEnvironment {
         try change { _ in }
     }
 
-    func wake() { core.change { $0.news += 1 } }
+    func wake() { shared.change { $0.news += 1 } }
 
     func commit(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome {
         if Task.isCancelled { throw LeaderEnvironment.stopped }
@@ -66,7 +74,7 @@ final class LeaderEnvironment: ClusterEnvironment {
         guard (try? change { _ in true }) != nil else { return .failure(LeaderEnvironment.ended) }
         let result: Result<[CatalogOutcome], StepError>
         do throws(ProposalError) {
-            switch try await core.consensus.propose(.changeCatalog(changes)) {
+            switch try await consensus.propose(.changeCatalog(changes)) {
             case .catalogChanged(let outcomes) where outcomes.count == changes.count:
                 result = .success(outcomes)
             case let other:
@@ -79,9 +87,9 @@ final class LeaderEnvironment: ClusterEnvironment {
         var isCurrent = true
         for start in stride(from: 0, to: changes.count, by: Topology.refreshLimit) {
             if start > 0 { await Task.yield() }
-            isCurrent = core.change { shared in
+            isCurrent = shared.change { shared in
                 guard shared.leader != nil, shared.topology.catalog.isEnabled else { return false }
-                shared.topology.catalog = core.consensus.state.catalog
+                shared.topology.catalog = consensus.state.catalog
                 shared.noteCommitted(Array(changes[start...].prefix(Topology.refreshLimit)))
                 return shared.leader?.environment === self
             }
@@ -120,10 +128,10 @@ final class LeaderEnvironment: ClusterEnvironment {
 
     func log(_ level: ClusterLogLevel, _ message: String) {
         switch level {
-        case .debug: core.logger.debug("\(message)")
-        case .info: core.logger.info("\(message)")
-        case .warning: core.logger.warning("\(message)")
-        case .error: core.logger.error("\(message)")
+        case .debug: logger.debug("\(message)")
+        case .info: logger.info("\(message)")
+        case .warning: logger.warning("\(message)")
+        case .error: logger.error("\(message)")
         }
     }
 }

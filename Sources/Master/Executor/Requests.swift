@@ -55,7 +55,7 @@ extension MasterCore {
     ///
     /// Returns whether there was one.
     func deleteCollection(_ name: String) async throws(PeerError) -> Bool {
-        await awaitGrowths(of: name)
+        await growth.awaitGrowths(of: name)
         let executor = try await requireExecutor()
         // What is made from here on belongs to a new collection of that name.
         let (ids, servers) = await ListingExecutor.run { self.contents(ofCollection: name) }

@@ -175,7 +175,7 @@ extension MasterHandler {
             $0.shortage(for: overflow ? .max : wanted, layout.diskType)
         }
         if let shortage { return .error(406, shortage, pretty: pretty) }
-        let report = await core.grow(
+        let report = await core.volumeCreator.grow(
             GrowthPlan(
                 layout: layout, whereabouts: parameters.whereabouts, volumes: Int(count),
                 preallocate: UInt64(parameters["preallocate"]) ?? 0)

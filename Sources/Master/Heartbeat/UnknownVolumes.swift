@@ -46,29 +46,6 @@ extension MasterCore {
         if range.upperBound > 0 { noteUnknownVolumes(original, beat, upTo: largest, first) }
     }
 
-    /// Skips a range of ids before a lone master's first new volume, if a server has not come back.
-    ///
-    /// The master may have been restored from a backup, and that server may have the volumes created since.
-    func skipIDsOfAbsentServers() async throws(ProposalError) {
-        guard consensus.standing.membership.members.count == 1 else { return }
-        let largest = shared.withLock { shared -> VolumeID? in
-            guard let leader = shared.leader, !leader.hasAllocatedIDs else { return nil }
-            guard
-                leader.warmUp.awaitedURLs.contains(where: { shared.topology.server(at: $0) == nil })
-            else { return nil }
-            return shared.topology.acceptedVolumeID
-        }
-        if let largest {
-            let skipped = VolumeID.random(in: configuration.unknownVolumeIDs)
-            let first = largest + min(skipped, .max - 1 - largest)
-            _ = try await consensus.propose(.raiseMaxVolumeID(first))
-            logger.notice(
-                "a volume server has not reconnected since this master started; new volume ids "
-                    + "start above \(first), in case this master's directory is out of date")
-        }
-        shared.withLock { $0.leader?.hasAllocatedIDs = true }
-    }
-
     /// Goes through the ids in a message, as far as one can follow from another.
     private func raise(
         _ largest: inout VolumeID, by steps: inout [VolumeID], toWhatIsIn beat: Heartbeat

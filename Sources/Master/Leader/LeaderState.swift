@@ -23,8 +23,6 @@ struct LeaderState {
     /// Runs the executor and the periodic work.
     var task: Task<Void, Never>?
     var keys = KeyWindows()
-    /// Volumes being made, by layout: at most one such growth each.
-    var growths: [LayoutKey: GrowthInFlight] = [:]
     var adminLocks = AdminLocks()
     /// What each drain has moved, for its report.
     var drainProgress: [PlaceID: DrainProgress] = [:]
@@ -78,7 +76,7 @@ extension MasterShared {
         return term
     }
 
-    /// Leads no more; the caller cancels the task of what it returns, and answers those who wait for volumes.
+    /// Ends the leader term; the caller cancels the returned state's task and ends the term's growths.
     mutating func endTerm() -> LeaderState? {
         news += 1
         discarded = topology

@@ -56,12 +56,10 @@ extension MasterCore {
                 _ = self.shared.withLock { $0.discarded.take() }
                 MemoryUse.trimHeap()
             }
-            for waiter in ended.growths.values.flatMap(\.waiters) {
-                waiter.resume(returning: .failed("this master lost leadership"))
-            }
+            growth.endTerm(ended.term)
             logger.warning("lost leadership", metadata: ["term": "\(ended.term.term)"])
             heartbeatNews.tell()
-            clusterNews.tell()
+            shared.clusterNews.tell()
         }
         if let begun {
             logger.info("became leader", metadata: ["term": "\(begun.term)"])

@@ -15,9 +15,7 @@ extension MasterCore {
     private static let growthSeconds = 5
 
     /// Takes requests for jobs; `nil` unless this master leads.
-    var executor: Executor? {
-        shared.withLock { $0.leader?.environment }.map { Executor($0) }
-    }
+    var executor: Executor? { shared.executor }
 
     /// Runs until the task is cancelled, which the end of the term does.
     func lead(_ term: LeaderTerm) async {
@@ -49,7 +47,7 @@ extension MasterCore {
                 change { $0.topology.updateOutdated() }
                 await Task.yield()
             } else {
-                await clusterNews.wait(within: nil, unless: hasWork)
+                await shared.clusterNews.wait(within: nil, unless: hasWork)
             }
         }
     }
@@ -73,7 +71,7 @@ extension MasterCore {
         if isLate {
             logger.warning("timed out waiting for previously known volume servers to reconnect")
         }
-        for (layout, count) in wanting { growAhead(layout, count: count) }
+        for (layout, count) in wanting { growth.growAhead(layout, count: count) }
     }
 
     /// Waits until it is settled whether the catalog is on.
@@ -130,7 +128,8 @@ extension MasterCore {
     /// Runs a new scheduler on the stored catalog, which is empty while it is off.
     private func execute(_ term: LeaderTerm) async {
         guard !Task.isCancelled else { return }
-        let environment = LeaderEnvironment(self)
+        let environment = LeaderEnvironment(
+            shared: shared, consensus: consensus, intake: intake, logger: logger)
         let isCurrent = change { shared in
             guard shared.leader?.term == term else { return false }
             shared.startExecutor(environment, consensus.state, configuration)

@@ -40,7 +40,7 @@ extension MasterCore {
                 return (term, shared.topology.drains)
             }
             if let begun { return begun }
-            await clusterNews.wait(within: nil) {
+            await shared.clusterNews.wait(within: nil) {
                 shared.withLock { $0.leader?.isChangingDrains != true }
             }
         }

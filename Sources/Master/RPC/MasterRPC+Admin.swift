@@ -135,7 +135,7 @@ extension MasterRPC {
             $0.shortage(for: overflow ? .max : wanted, layout.diskType)
         }
         if let shortage { throw RPCError(code: .unknown, message: shortage) }
-        let report = await core.grow(
+        let report = await core.volumeCreator.grow(
             GrowthPlan(
                 layout: layout,
                 whereabouts: PlacementConstraint(

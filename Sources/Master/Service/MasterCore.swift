@@ -8,60 +8,27 @@ import Raft
 import Sockets
 import Synchronization
 
-/// What the answers of a master are made from; behind one lock that is held for short steps only.
-struct MasterShared {
-    /// `nil` while this master does not lead; the topology is empty then.
-    var leader: LeaderState?
-    /// The number of the last leader term.
-    var lastLeaderTerm: UInt64 = 0
-    /// Grows with every heartbeat, commit and term: what was missing before may be there now.
-    var news: UInt64 = 0
-    var topology: Topology
-    /// That of a term that has ended, until it is freed: a large one would hold up Raft's thread.
-    var discarded: Topology?
-    /// What the last term that this master led began with.
-    var firstKeys: (term: Term, keys: Range<NeedleKey>)?
-    /// The first key in no window, as far as known here.
-    var keyCeiling: UInt64 = 1
-    var picks: SeededGenerator
-    var cookies = CookieSource()
-    /// Servers whose largest key was too large to count.
-    var oddKeyServers: Set<String> = []
-    /// Why a volume server of another cluster was refused, as long as none of this one has come.
-    var foreigner: String?
-    var identityConflicts = IdentityConflicts()
-    /// Volumes whose id was too far above the others to count.
-    var oddVolumes: Set<VolumeID> = []
-    /// Vacuum does nothing by itself.
-    var isVacuumDisabled = false
-    var watchers = Watchers()
-    /// New lock rings are told soon.
-    var isRingScheduled = false
-    var assigned: UInt64 = 0
-    var lookedUp: UInt64 = 0
-}
-
-/// The master without its network side.
+/// The master's state and logic, which the HTTP and gRPC handlers share.
 final class MasterCore: Sendable {
     let configuration: MasterConfiguration
     let consensus: any Consensus
     let logger: Logger
-    /// A master of the original had its directory.
+    /// Whether this master took over the directory of a SeaweedFS master.
     let isSuccessor: Bool
-    /// What the log said last.
+    /// The recent log messages, for the status page.
     let events: EventLog
     let counters = MasterCounters()
-    let shared: Mutex<MasterShared>
-    /// Whether it leads; what is asked for with every request.
+    let shared: SharedState
+    /// Whether this master is the leader; atomic because every request reads it.
     let leading = Atomic(false)
     let masters: MasterGroup
     let streams = StreamCounter()
-    /// Tells that a heartbeat was taken.
+    /// Notified when a heartbeat has been applied, and when a leader term ends.
     let heartbeatNews = Broadcast()
-    /// Tells that ``MasterShared/news`` has grown.
-    let clusterNews = Broadcast()
+    let volumeCreator: VolumeCreator
+    let growth: GrowthCoordinator
     let intake = IntakeQueue()
-    /// Where files are read, which blocks.
+    /// The thread for blocking file reads.
     let lane: WorkerPool?
     /// Callers that lacked a permission which earlier releases did not require.
     let unlistedCallers = UnlistedCallers()
@@ -84,13 +51,19 @@ final class MasterCore: Sendable {
         let topology = Topology(
             volumeSizeLimit: configuration.volumeSizeLimit, acceptedVolumeID: 0)
         var system = SystemRandomNumberGenerator()
-        shared = Mutex(
+        shared = SharedState(
             MasterShared(
                 topology: topology,
                 picks: SeededGenerator(seed: configuration.seed ?? system.next())))
         masters = MasterGroup(
             configuration: configuration, consensus: consensus, hostTable: hostTable,
             leaderChanges: counters.leaderChanges, logger: logger)
+        volumeCreator = VolumeCreator(
+            configuration: configuration, shared: shared, consensus: consensus,
+            creations: counters.volumeCreations, logger: logger)
+        growth = GrowthCoordinator(
+            shared: shared, masters: masters, creator: volumeCreator,
+            timeout: configuration.growthTimeout, logger: logger)
     }
 
     // Shorthands for the most used properties of `masters`.
@@ -100,36 +73,22 @@ final class MasterCore: Sendable {
     var ownAddress: PeerAddress { masters.ownAddress }
     var advertised: String { masters.advertised }
 
-    /// Changes what is known, and tells the scheduler, those who wait for news, and the watchers.
-    ///
-    /// Watchers are told while the lock is held, so that all hear it in the order it happened.
+    /// A shorthand for ``SharedState/change(_:)``.
     func change<T>(_ body: (inout MasterShared) throws(Never) -> sending T) -> sending T {
-        var hasNews = false
-        defer { if hasNews { clusterNews.tellSoon() } }
-        return shared.withLock { shared in
-            let (news, wasCurrent) = (shared.news, shared.topology.outdated.isEmpty)
-            let result = body(&shared)
-            shared.publish()
-            // Only once: waiters read the state through here, and would keep waking each other.
-            if wasCurrent, !shared.topology.outdated.isEmpty { shared.news += 1 }
-            hasNews = shared.news != news
-            return result
-        }
+        shared.change(body)
     }
 
-    /// What is known of servers and volumes now.
-    ///
-    /// A copy, so that writing all of it as text does not hold the lock.
+    /// A snapshot of the topology, so that long listings do not hold the lock.
     var topology: Topology { shared.withLock { $0.topology } }
 
     // MARK: Needle keys
 
-    /// Fetches a window in the background.
+    /// Reserves another range of needle keys in the background.
     func refillKeys() {
         if let term = shared.withLock({ $0.leader?.term }) { refillKeys(term) }
     }
 
-    /// Fetches a window for a leader term, in the background.
+    /// Reserves another range of needle keys for `term` in the background.
     func refillKeys(_ term: LeaderTerm) {
         Task {
             do {
@@ -158,7 +117,7 @@ final class MasterCore: Sendable {
         _ = try window.get()
     }
 
-    /// Takes keys from the log, past the windows.
+    /// Reserves `count` keys through Raft, above all earlier reservations.
     func reserveKeys(_ count: UInt64) async throws(ProposalError) -> Range<NeedleKey> {
         switch try await consensus.propose(.reserveKeys(count: count)) {
         case .keys(let window):

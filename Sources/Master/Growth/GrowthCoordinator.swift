@@ -1,0 +1,205 @@
+import Log
+import Model
+import Synchronization
+
+/// Grows layouts for assigns, and lets the assigns wait for the new volumes.
+///
+/// A growth creates a batch of volumes in the background. Each layout has at most one in flight, and all
+/// assigns that find no writable volume share it.
+///
+/// A growth is registered while the lock of ``SharedState`` is held, so none can be added to a term that
+/// has ended. That lock is always taken before the coordinator's own.
+final class GrowthCoordinator: Sendable {
+    /// The maximum number of requests that wait for one growth.
+    static let waiterLimit = 10_000
+
+    /// The result of waiting for a growth.
+    enum Outcome: Sendable, Hashable {
+        /// The assign should try again, usually because a volume was created.
+        case progressed
+        case failed(String)
+        case timedOut
+    }
+
+    typealias Waiter = CheckedContinuation<Outcome, Never>
+
+    struct Growth {
+        var whereabouts = PlacementConstraint()
+        /// Whether the timeout has passed; further assigns then fail without waiting.
+        var isOverdue = false
+        var waiters: [Waiter] = []
+    }
+
+    /// Includes the term, so that a growth that outlives its term cannot affect a later one.
+    private struct Key: Hashable {
+        let term: LeaderTerm
+        let layout: LayoutKey
+    }
+
+    private enum Admission {
+        case start(Key)
+        case join(hasSameConstraint: Bool)
+        case refuse(AssignRefusal)
+    }
+
+    private let shared: SharedState
+    private let masters: MasterGroup
+    private let creator: VolumeCreator
+    private let timeout: Duration
+    private let logger: Logger
+    private let growths = Mutex<[Key: Growth]>([:])
+
+    init(
+        shared: SharedState, masters: MasterGroup, creator: VolumeCreator, timeout: Duration,
+        logger: Logger
+    ) {
+        self.shared = shared
+        self.masters = masters
+        self.creator = creator
+        self.timeout = timeout
+        self.logger = logger
+    }
+
+    var inFlight: [Growth] { growths.withLock { Array($0.values) } }
+
+    /// Waits for a new volume of the request's layout, and starts a growth if none is in flight.
+    func awaitVolume(for request: AssignRequest) async throws(AssignRefusal) -> Outcome {
+        let plan = GrowthPlan(
+            layout: request.layout, whereabouts: request.whereabouts,
+            volumes: request.volumes > 0 ? request.volumes : defaultCount(for: request.layout),
+            preallocate: request.preallocate)
+        var admission = Admission.join(hasSameConstraint: true)
+        let outcome = await withCheckedContinuation { (waiter: Waiter) in
+            // The waiter is registered first, so that it receives even an immediate failure.
+            admission = shared.withLock { admit(waiter, plan, $0) }
+            switch admission {
+            case .start(let key): start(plan, key)
+            case .join: break
+            case .refuse: waiter.resume(returning: .progressed)
+            }
+        }
+        if case .refuse(let refusal) = admission { throw refusal }
+        // A failure under another placement constraint does not mean that this request would fail.
+        if case (.failed, .join(hasSameConstraint: false)) = (outcome, admission) {
+            return .progressed
+        }
+        return outcome
+    }
+
+    /// Waits until a collection has no growth in flight, or until one times out.
+    func awaitGrowths(of collection: String) async {
+        while true {
+            let outcome = await withCheckedContinuation { (waiter: Waiter) in
+                let isWaiting = growths.withLock { growths in
+                    let growth = growths.first {
+                        $0.key.layout.collection.isExactly(collection) && !$0.value.isOverdue
+                    }
+                    guard let key = growth?.key else { return false }
+                    growths[key]?.waiters.append(waiter)
+                    return true
+                }
+                if !isWaiting { waiter.resume(returning: .timedOut) }
+            }
+            guard outcome != .timedOut else { return }
+        }
+    }
+
+    /// Starts a growth without waiting, unless one is in flight; a `count` of 0 selects the default.
+    func growAhead(_ layout: LayoutKey, count: Int) {
+        let key = shared.withLock { state -> Key? in
+            if let index = state.topology.layouts.find(layout) {
+                state.topology.layouts[index].isGrowthPaused = true
+            }
+            guard let term = state.leader?.term else { return nil }
+            let key = Key(term: term, layout: layout)
+            guard growths.withLock({ $0[key] == nil }), state.warmUpSecondsLeft == nil,
+                state.topology.free(layout.diskType) > 0
+            else { return nil }
+            growths.withLock { $0[key] = Growth() }
+            return key
+        }
+        guard let key else { return }
+        let volumes = count > 0 ? count : defaultCount(for: layout)
+        start(GrowthPlan(layout: layout, volumes: volumes), key)
+    }
+
+    /// Forgets the growths of a term that has ended, and fails their waiters.
+    func endTerm(_ term: LeaderTerm) {
+        for key in growths.withLock({ Array($0.keys) }) where key.term == term {
+            resumeWaiters(of: key, with: .failed("this master lost leadership")) { $0 = nil }
+        }
+    }
+
+    /// Adds `waiter` to the layout's growth, and registers a new growth if there is none.
+    private func admit(_ waiter: Waiter, _ plan: GrowthPlan, _ state: MasterShared) -> Admission {
+        guard let term = state.leader?.term else {
+            return .refuse(.notLeader(cause: masters.whyNotLeader))
+        }
+        let key = Key(term: term, layout: plan.layout)
+        let joined = growths.withLock { growths -> Admission? in
+            guard let growth = growths[key] else { return nil }
+            if growth.isOverdue { return .refuse(.growing(plan.layout, why: nil)) }
+            guard growth.waiters.count < Self.waiterLimit else {
+                return .refuse(.overloaded(limit: Self.waiterLimit))
+            }
+            growths[key]?.waiters.append(waiter)
+            return .join(hasSameConstraint: growth.whereabouts == plan.whereabouts)
+        }
+        if let joined { return joined }
+        if let seconds = state.warmUpSecondsLeft { return .refuse(.warmingUp(seconds: seconds)) }
+        if state.topology.free(plan.layout.diskType) == 0 {
+            return .refuse(.noFreeSlots(plan.layout, why: state.whyFull(plan.layout.diskType)))
+        }
+        growths.withLock { $0[key] = Growth(whereabouts: plan.whereabouts, waiters: [waiter]) }
+        return .start(key)
+    }
+
+    /// Returns the number of volumes to create if the request specifies none.
+    private func defaultCount(for layout: LayoutKey) -> Int {
+        let (free, others) = shared.withLock { state in
+            let topology = state.topology
+            let others = topology.layouts.count { $0.volumeCount > 0 && $0.key != layout }
+            return (topology.free(layout.diskType), others)
+        }
+        return GrowthRule.volumes(copies: layout.replication.copies, free: free, others: others)
+    }
+
+    /// Runs a registered growth in the background.
+    private func start(_ plan: GrowthPlan, _ key: Key) {
+        let timer = Task {
+            guard (try? await Task.sleep(for: timeout)) != nil,
+                (try? await Task.sleep(for: creator.consensus.standing.extraWait)) != nil
+            else { return }
+            resumeWaiters(of: key, with: .timedOut) { $0?.isOverdue = true }
+        }
+        Task {
+            let report = await creator.grow(plan) { resumeWaiters(of: key, with: .progressed) }
+            timer.cancel()
+            if let failure = report.failure {
+                logger.warning(
+                    "volume growth failed",
+                    metadata: [
+                        "layout": "\(plan.layout)", "created": "\(report.volumes)",
+                        "wanted": "\(plan.volumes)", "error": "\(failure)",
+                    ])
+            }
+            let outcome: Outcome =
+                report.volumes > 0
+                ? .progressed : .failed(report.failure ?? "no volume was created")
+            resumeWaiters(of: key, with: outcome) { $0 = nil }
+        }
+    }
+
+    /// Takes a growth's waiters and applies `update` in one step, and then resumes the waiters.
+    private func resumeWaiters(
+        of key: Key, with outcome: Outcome, update: (inout Growth?) -> Void = { _ in }
+    ) {
+        let waiters = growths.withLock { growths in
+            let waiters = growths[key]?.waiters ?? []
+            growths[key]?.waiters = []
+            update(&growths[key])
+            return waiters
+        }
+        for waiter in waiters { waiter.resume(returning: outcome) }
+    }
+}

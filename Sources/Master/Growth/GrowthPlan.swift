@@ -1,0 +1,144 @@
+import Cluster
+import Model
+import Platform
+import Wire
+
+/// A request to create volumes for one layout.
+struct GrowthPlan: Sendable {
+    var layout: LayoutKey
+    var whereabouts = PlacementConstraint()
+    var volumes: Int
+    var preallocate: UInt64 = 0
+    /// The free space that each volume needs from the start, as a restored volume does.
+    var bytes: UInt64 = 0
+    /// The servers, as `host:port`, that must not get a replica.
+    var excluded: Set<String> = []
+}
+
+/// The servers chosen for the replicas of one new volume.
+struct PlannedVolume: Sendable {
+    var servers: [ServerKey]
+}
+
+extension MasterShared {
+    /// Chooses servers for up to `count` volumes, and reserves their slots.
+    ///
+    /// Servers that failed recently are chosen only if no other placement fits.
+    mutating func place(
+        _ plan: GrowthPlan, count: Int, now: ContinuousClock.Instant
+    ) -> (volumes: [PlannedVolume], refusal: PlacementRefusal?) {
+        for key in topology.servers.values.filter({ $0.avoidedUntil.map { $0 <= now } ?? false })
+            .map(\.key)
+        {
+            topology.withServer(key) { $0.avoidedUntil = nil }
+        }
+        var avoids = topology.servers.values.contains { $0.avoidedUntil != nil }
+        var placement = placement(plan, avoids: avoids)
+        var planned: [PlannedVolume] = []
+        while planned.count < count {
+            do {
+                let keys = try placement.choose(random: &picks)
+                placement.take(keys)
+                for key in keys {
+                    topology.withServer(key) { $0.reserve(plan.layout.diskType) }
+                }
+                planned.append(PlannedVolume(servers: keys))
+            } catch {
+                guard avoids else { return (planned, error) }
+                avoids = false
+                placement = self.placement(plan, avoids: false)
+            }
+        }
+        return (planned, nil)
+    }
+
+    private func placement(_ plan: GrowthPlan, avoids: Bool) -> Placement {
+        let disk = plan.layout.diskType
+        let node = PlacementConstraint(node: plan.whereabouts.node)
+        let failing =
+            plan.layout.replication.copies > 1 ? PeerFailure.serversToAvoid(in: topology) : [:]
+        let candidates = topology.servers.values.map { server in
+            var obstacle = failing[server.key]
+            if plan.excluded.contains(server.url) { obstacle = "was excluded" }
+            if let space = server.diskSpace[disk]?.free, space < plan.bytes {
+                obstacle = "has only \(Quantity.size(space)) free"
+            }
+            let free = obstacle == nil ? server.free(disk) : 0
+            let isOut = avoids && server.avoidedUntil != nil
+            return PlacementCandidate(
+                key: server.key, url: server.url, dataCenter: server.dataCenter,
+                rack: server.rack, free: isOut ? 0 : free,
+                isNamed: topology.matches(server, node),
+                state: obstacle
+                    ?? (free == 0 || server.avoidedUntil != nil ? server.whyFull(disk) : ""))
+        }
+        return Placement(
+            candidates, replication: plan.layout.replication, whereabouts: plan.whereabouts)
+    }
+
+    /// Makes placement avoid a server that failed to create a volume.
+    mutating func avoid(
+        _ key: ServerKey, _ reason: String, until: ContinuousClock.Instant
+    ) {
+        topology.withServer(key) {
+            $0.avoidedUntil = until
+            $0.avoidedFor = reason
+        }
+    }
+}
+
+extension Layout {
+    /// Whether every writable volume is nearly full and no growth was attempted recently.
+    var wantsRoom: Bool { roomy == 0 && !isGrowthPaused }
+}
+
+extension MasterShared {
+    /// How long a layout may be short of volumes before it grows, since its servers may be restarting.
+    private static let fewVolumesGrace = Duration.seconds(30)
+
+    /// Returns the layouts to grow ahead of demand, each with the number of volumes to create.
+    ///
+    /// A layout in use grows when its volumes with room have stayed below half of their peak number.
+    mutating func layoutsWanting(now: ContinuousClock.Instant) -> [(LayoutKey, Int)] {
+        var wanting: [(LayoutKey, Int)] = []
+        for index in topology.layouts.indices {
+            topology.layouts[index].isGrowthPaused = false
+            let layout = topology.layouts[index]
+            guard layout.isUsed, layout.roomy * 2 < layout.bestRoomy else {
+                topology.layouts[index].fewSince = nil
+                continue
+            }
+            let since = layout.fewSince ?? now
+            topology.layouts[index].fewSince = since
+            guard now - since >= Self.fewVolumesGrace else { continue }
+            topology.layouts[index].fewSince = nil
+            topology.layouts[index].isUsed = false
+            topology.layouts[index].bestRoomy = layout.roomy
+            wanting.append((layout.key, layout.bestRoomy - layout.roomy))
+        }
+        return wanting
+    }
+
+    /// The maximum number of servers named in an error.
+    private static let namedServers = 20
+
+    /// Explains why a disk type has fewer than `wanted` free slots; `nil` if it has enough.
+    func shortage(for wanted: Int, _ diskType: String) -> String? {
+        let free = topology.free(diskType)
+        guard free < wanted else { return nil }
+        return "only \(free) volumes left, not enough for \(wanted): \(whyFull(diskType))"
+    }
+
+    /// Explains why no server can take another volume of a disk type.
+    func whyFull(_ diskType: String) -> String {
+        // Sorting thousands would hold up other requests, and only a few are named.
+        let servers =
+            topology.servers.count > MasterShared.namedServers
+            ? topology.servers.values : topology.sortedServers
+        if servers.isEmpty {
+            return "no volume server is connected" + (foreigner.map { "; \($0)" } ?? "")
+        }
+        return servers.lazy.map { $0.whyFull(diskType) }
+            .listed(MasterShared.namedServers, separator: "; ")
+    }
+}

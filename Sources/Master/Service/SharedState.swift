@@ -1,0 +1,77 @@
+import Cluster
+import Model
+import Platform
+import Raft
+import Synchronization
+
+/// The master's in-memory state, from which it serves requests.
+struct MasterShared {
+    /// `nil` while this master does not lead; the topology is empty then.
+    var leader: LeaderState?
+    /// The number of the last leader term.
+    var lastLeaderTerm: UInt64 = 0
+    /// Increases with every heartbeat, commit and term, so that waiting tasks can detect a change.
+    var news: UInt64 = 0
+    var topology: Topology
+    /// The topology of an ended term, until a task frees it; freeing it could stall Raft's thread.
+    var discarded: Topology?
+    /// The needle keys that were reserved at the start of this master's latest term.
+    var firstKeys: (term: Term, keys: Range<NeedleKey>)?
+    /// The first key above all reservations that this master knows of.
+    var keyCeiling: UInt64 = 1
+    var picks: SeededGenerator
+    var cookies = CookieSource()
+    /// The servers whose reported largest key was ignored as implausibly large.
+    var oddKeyServers: Set<String> = []
+    /// Why a volume server of another cluster was refused; cleared when one of this cluster connects.
+    var foreigner: String?
+    var identityConflicts = IdentityConflicts()
+    /// The volumes that were ignored because their id is too far above all others.
+    var oddVolumes: Set<VolumeID> = []
+    /// Whether the periodic vacuum is switched off.
+    var isVacuumDisabled = false
+    var watchers = Watchers()
+    /// Whether an announcement of new lock rings to the watchers is pending.
+    var isRingScheduled = false
+    var assigned: UInt64 = 0
+    var lookedUp: UInt64 = 0
+}
+
+/// Guards ``MasterShared`` with one lock, and notifies waiting tasks of changes.
+///
+/// Assigns and lookups take this lock, so hold it only for short, bounded steps.
+final class SharedState: Sendable {
+    /// Notified when ``MasterShared/news`` has increased.
+    let clusterNews = Broadcast()
+    private let mutex: Mutex<MasterShared>
+
+    init(_ state: sending MasterShared) { mutex = Mutex(state) }
+
+    /// The job executor of the current leader term; `nil` unless this master leads.
+    var executor: Executor? { withLock { $0.leader?.environment }.map { Executor($0) } }
+
+    /// Runs `body` under the lock, without publishing its changes.
+    @inline(__always)
+    func withLock<T, Failure: Error>(
+        _ body: (inout sending MasterShared) throws(Failure) -> sending T
+    ) throws(Failure) -> sending T {
+        try mutex.withLock(body)
+    }
+
+    /// Runs `body` under the lock, and publishes its changes to the scheduler, waiters and watchers.
+    ///
+    /// Watchers are notified under the lock, so that they all see changes in order.
+    func change<T>(_ body: (inout MasterShared) throws(Never) -> sending T) -> sending T {
+        var hasNews = false
+        defer { if hasNews { clusterNews.tellSoon() } }
+        return mutex.withLock { shared in
+            let (news, wasCurrent) = (shared.news, shared.topology.outdated.isEmpty)
+            let result = body(&shared)
+            shared.publish()
+            // Only the transition counts: waiters call this method too, and would keep waking each other.
+            if wasCurrent, !shared.topology.outdated.isEmpty { shared.news += 1 }
+            hasNews = shared.news != news
+            return result
+        }
+    }
+}
