@@ -75,13 +75,8 @@ import Wire
 
     @Test func assignsForOneOfManyServersUseAllItsVolumes() async throws {
         let core = try await makeCore()
-        var topology = Topology(volumeSizeLimit: 1 << 20, acceptedVolumeID: 2000)
-        for (url, ids) in [("rare:1", VolumeID(1)...3), ("common:1", 4...2000)] {
-            let server = FakeServer(url)
-            for id in ids { server.add(VolumeInfo(id: id)) }
-            topology.report(server.report, from: server)
-        }
-        while !topology.outdated.isEmpty { topology.updateOutdated() }
+        let topology = Topology(
+            acceptedVolumeID: 2000, servers: ["rare:1": 1...3, "common:1": 4...2000])
         var request = try wish()
         request.whereabouts.node = "rare:1"
         let found = core.shared.withLock { [topology, request] shared in

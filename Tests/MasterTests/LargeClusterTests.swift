@@ -101,13 +101,8 @@ import Wire
     }
 
     private func largeTopology() -> Topology {
-        var topology = Topology(volumeSizeLimit: 1 << 20, acceptedVolumeID: 1000)
-        for (url, ids) in [("a:1", VolumeID(1)...300), ("b:1", 301...600)] {
-            let server = FakeServer(url)
-            for id in ids { server.add(VolumeInfo(id: id)) }
-            topology.report(server.report, from: server)
-        }
-        while !topology.outdated.isEmpty { topology.updateOutdated() }
+        var topology = Topology(
+            acceptedVolumeID: 1000, servers: ["a:1": 1...300, "b:1": 301...600])
         topology.adopt()
         return topology
     }

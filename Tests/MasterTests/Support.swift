@@ -100,6 +100,17 @@ extension ServerLink {
 }
 
 extension Topology {
+    /// Creates a topology in which each server has reported a range of volumes.
+    init(acceptedVolumeID: VolumeID, servers: KeyValuePairs<String, ClosedRange<VolumeID>>) {
+        self.init(volumeSizeLimit: 1 << 20, acceptedVolumeID: acceptedVolumeID)
+        for (url, ids) in servers {
+            let server = FakeServer(url)
+            for id in ids { server.add(VolumeInfo(id: id)) }
+            report(server.report, from: server)
+        }
+        while !outdated.isEmpty { updateOutdated() }
+    }
+
     /// Takes a heartbeat, which must not be refused.
     mutating func report(_ report: ServerReport, from server: FakeServer) {
         do {

@@ -1,5 +1,5 @@
 package import Allocation
-package import Model
+import Model
 
 /// The cluster's health report: the differences between the catalog and the servers' heartbeats.
 ///
@@ -113,12 +113,6 @@ package struct AbsentServer: Sendable {
 }
 
 extension ClusterMap {
-    /// The volumes that the catalog or a connected server has, ascending.
-    package var volumeIDs: [VolumeID] {
-        let (ids, others) = (catalog.volumeIDs, uncataloguedVolumes)
-        return others.isEmpty ? ids : (ids + others).sorted()
-    }
-
     /// Directories of the catalog that no connected server has, by address and path.
     var disconnectedDirectories: [DirectoryRow] {
         catalog.directories.values.filter { server(holding: $0.id) == nil }

@@ -31,8 +31,8 @@ package protocol ClusterMap {
     func absence(of id: VolumeID, on server: ServerKey) -> Absence?
     /// Whether ``VolumeHealth/hasNoIssue(_:in:)`` is known to hold, so that a report can skip the volume.
     func isKnownHealthy(_ id: VolumeID) -> Bool
-    /// The volumes that are open on connected servers and have no row, in any order.
-    var uncataloguedVolumes: [VolumeID] { get }
+    /// The volumes that the catalog or a connected server has, in ascending order.
+    var volumeIDs: [VolumeID] { get }
 }
 
 /// An immutable description of a connected volume server.
@@ -154,10 +154,9 @@ package enum DrainMark {
 extension ClusterMap {
     package func isKnownHealthy(_ id: VolumeID) -> Bool { false }
 
-    package var uncataloguedVolumes: [VolumeID] {
-        let catalog = catalog
+    package var volumeIDs: [VolumeID] {
         let open = connectedServers.flatMap { volumes(on: $0.key) }
-        return Array(Set(open.filter { !catalog.contains($0) }))
+        return Set(catalog.volumeIDs + open).sorted()
     }
 
     /// Returns the directories of a volume's members, as recorded in the catalog.

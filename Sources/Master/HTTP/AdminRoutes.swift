@@ -32,10 +32,12 @@ extension MasterHandler {
         case .directories:
             guard isReading else { return .methodNotAllowed("GET, HEAD") }
             let records = core.directoryRecords(of: request.query["node"] ?? "")
-            return Reply(status: 200, contentType: Reply.plain, body: DirectoryRecord.text(records))
+            return Reply(
+                status: 200, contentType: Reply.plain,
+                body: ByteBuffer(bytes: DirectoryRecord.text(records)))
         case .favicon:
             return Reply(
-                status: 200, contentType: "image/svg+xml", body: Array(Page.icon.utf8))
+                status: 200, contentType: "image/svg+xml", body: ByteBuffer(string: Page.icon))
         case .statsCounter: return counters(pretty: !(request.query["pretty"] ?? "").isEmpty)
         case .statsMemory: return memory(pretty: !(request.query["pretty"] ?? "").isEmpty)
         case .statsTLS: return tlsStatus(pretty: !(request.query["pretty"] ?? "").isEmpty)

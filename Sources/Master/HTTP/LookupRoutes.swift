@@ -204,8 +204,8 @@ extension MasterHandler {
             var reply = Reply(status: 308, location: target)
             if request.method == .get || request.method == .head {
                 reply.contentType = Reply.html
-                reply.body = Array(
-                    "<a href=\"\(HTML.escape(target))\">Permanent Redirect</a>.\n\n".utf8)
+                reply.body = ByteBuffer(
+                    string: "<a href=\"\(HTML.escape(target))\">Permanent Redirect</a>.\n\n")
             }
             reply.send(request, exchange)
         case .missing:

@@ -4,26 +4,26 @@ import Bytes
 import Sockets
 import Wire
 
-/// A whole answer, made on any thread.
+/// A complete HTTP response, which can be built on any thread.
 struct Reply: Sendable {
     var status: Int
     var contentType: String?
-    var body: [UInt8] = []
+    var body = ByteBuffer()
     /// Seconds for `Retry-After`.
     var retryAfter: Int?
     /// Target of a redirect.
     var location: String?
     /// For `Allow`.
     var allow: String?
-    /// Tells the master that passed the request on that this one does not lead.
+    /// Signals to a master that forwarded the request that this master is not the leader.
     var isNotLeading = false
     /// For `Authorization`.
     var token: String?
     /// Why access is denied, where the body is empty.
     var refusal: String?
 
-    /// All that a master says may be otherwise in a moment, and no file id may be given out twice: also a
-    /// redirect, which is kept for ever where nothing is said.
+    /// No response may be cached: a cached assign would hand out a file id twice, and clients keep a
+    /// permanent redirect forever by default.
     static let uncached = "Cache-Control: no-store\r\n"
 
     static let json = "application/json"
@@ -41,7 +41,10 @@ struct Reply: Sendable {
     ) -> Reply {
         var json = JSONWriter(pretty: pretty)
         body(&json)
-        return Reply(status: status, contentType: Reply.json, body: json.bytes)
+        // The exact capacity matters for listings, which can have hundreds of megabytes.
+        var buffer = ByteBuffer(capacity: json.bytes.count)
+        buffer.writeBytes(json.bytes)
+        return Reply(status: status, contentType: Reply.json, body: buffer)
     }
 
     /// `{"error":"…"}`.
@@ -51,16 +54,14 @@ struct Reply: Sendable {
 
     /// A path that is not served.
     static let notFound = Reply(
-        status: 404, contentType: Reply.plain, body: Array("404 page not found\n".utf8))
+        status: 404, contentType: Reply.plain, body: ByteBuffer(string: "404 page not found\n"))
 
     /// A method that a path does not take.
     static func methodNotAllowed(_ allow: String) -> Reply { Reply(status: 405, allow: allow) }
 
-    /// Sends it; call on the exchange's event loop.
-    func send(_ request: HTTPRequest, _ exchange: Exchange) { send(buffer, request, exchange) }
-
-    private func send(_ bytes: ByteBuffer, _ request: HTTPRequest, _ exchange: Exchange) {
-        exchange.respond(HTTPStatus(status), body: responseBody(bytes, request)) { headers in
+    /// Sends the response; must be called on the exchange's event loop.
+    func send(_ request: HTTPRequest, _ exchange: Exchange) {
+        exchange.respond(HTTPStatus(status), body: responseBody(request)) { headers in
             if let contentType {
                 headers.add("Content-Type", contentType)
                 headers.add("X-Content-Type-Options", "nosniff")
@@ -75,22 +76,14 @@ struct Reply: Sendable {
         }
     }
 
-    /// Sends it from another thread, which also copies the body: a listing can have hundreds of megabytes.
+    /// Sends the response from any thread.
     func sendLater(_ request: HTTPRequest, _ exchange: Exchange) {
-        var head = self
-        head.body = []
-        exchange.loop.execute { [head, buffer] in head.send(buffer, request, exchange) }
+        exchange.loop.execute { send(request, exchange) }
     }
 
-    private var buffer: ByteBuffer {
-        var buffer = ByteBuffer(capacity: body.count)
-        buffer.writeBytes(body)
-        return buffer
-    }
-
-    private func responseBody(_ bytes: ByteBuffer, _ request: HTTPRequest) -> ResponseBody {
+    private func responseBody(_ request: HTTPRequest) -> ResponseBody {
         if status == 204 { return .none }
-        if request.method == .head { return .omitted(length: UInt64(bytes.readableBytes)) }
-        return bytes.readableBytes == 0 ? .empty : .bytes(bytes)
+        if request.method == .head { return .omitted(length: UInt64(body.readableBytes)) }
+        return body.readableBytes == 0 ? .empty : .bytes(body)
     }
 }

@@ -94,6 +94,8 @@ struct Heartbeat: Sendable {
     /// The digest of all its replicas and absences once this is applied; `nil` if it sends none.
     var digest: UInt64?
     var part = Part.whole
+    /// The index of ``volumes``, if ``parts(of:after:)`` has already built it outside the lock.
+    var listIndex: VolumeListIndex?
 }
 
 extension Heartbeat {

@@ -30,7 +30,7 @@ extension Heartbeat {
         /// Some volumes that came, changed or went, and nothing else.
         case middle
         /// The rest. The entries of ``Heartbeat/volumes`` have been applied.
-        case last(VolumeListIndex?)
+        case last
     }
 
     private enum Piece {
@@ -61,14 +61,15 @@ extension Heartbeat {
             pieces += cut(unlisted).map(Piece.unlisted)
         }
         return (0..<(isShort ? 1 : pieces.count + 2)).lazy.map { [self, pieces] number in
-            guard !isShort else { return self }
             var part = self
+            part.listIndex = index
+            guard !isShort else { return part }
             (part.added, part.changed, part.removed) = ([], [], [])
             guard number <= pieces.count else {
-                part.part = .last(index)
+                part.part = .last
                 return part
             }
-            (part.volumes, part.absences) = (nil, [:])
+            (part.volumes, part.listIndex, part.absences) = (nil, nil, [:])
             (part.shards, part.addedShards, part.removedShards) = (nil, [], [])
             part.part = number == 0 ? .first(listed: volumes?.count) : .middle
             switch number == 0 ? nil : pieces[number - 1] {

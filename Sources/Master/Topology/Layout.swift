@@ -168,9 +168,14 @@ struct Layout {
         }
         let first = Int(random.next(upperBound: UInt64(slots.count)))
         let second = Int(random.next(upperBound: UInt64(slots.count)))
-        let choice = slots[first].remaining >= slots[second].remaining ? first : second
+        let choice = roomier(first, second)
         run = AssignRun(volume: slots[choice].volume, position: choice, time: time)
         return choice
+    }
+
+    /// Returns the position whose volume has more room; the first one on a tie.
+    private func roomier(_ first: Int, _ second: Int) -> Int {
+        slots[first].remaining >= slots[second].remaining ? first : second
     }
 
     /// Fitting volumes that end a search: more than one growth makes, which lie side by side.
@@ -185,7 +190,7 @@ struct Layout {
                 found = probe
                 continue
             }
-            return slots[one].remaining >= slots[probe].remaining ? one : probe
+            return roomier(one, probe)
         }
         return found
     }
@@ -207,7 +212,7 @@ struct Layout {
         guard let first = fitting.randomElement(using: &random),
             let second = fitting.randomElement(using: &random)
         else { return nil }
-        return slots[first].remaining >= slots[second].remaining ? first : second
+        return roomier(first, second)
     }
 
     /// Gives files of about `bytes` each to a volume; 0 takes the volume's average.

@@ -48,11 +48,12 @@ extension ServerNode {
             take(replica, isFirst: isFirst, &changes)
         }
         for info in beat.changed { take(listed(info), isFirst: isFirst, &changes) }
-        if case .last(let index?) = beat.part {
-            gone += endList(index, &changes)
-        } else if let list = beat.volumes {
-            let index = VolumeListIndex(list)
-            for info in index.distinct { take(listed(info), isFirst: isFirst, &changes) }
+        if let list = beat.volumes {
+            let index = beat.listIndex ?? VolumeListIndex(list)
+            // The entries of a split heartbeat were applied by its middle parts.
+            if case .whole = beat.part {
+                for info in index.distinct { take(listed(info), isFirst: isFirst, &changes) }
+            }
             gone += endList(index, &changes)
         }
         let infersRemoval = !isFirst && !isLeaving && !(takesDirectives && isManaged)

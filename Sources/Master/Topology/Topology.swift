@@ -347,13 +347,14 @@ extension Topology: ClusterMap {
         outdated.isEmpty && volumes[id]?.isHealthy == true
     }
 
-    var uncataloguedVolumes: [VolumeID] {
-        // Both ascend. A look-up of each would take a second for ten million, for every page of a listing.
+    var volumeIDs: [VolumeID] {
+        // Both lists are sorted, so one pass compares them. Ten million catalog lookups would take a second.
         let listed = catalog.volumeIDs
         var next = 0
-        return replicaServers.keys.filter { id in
+        let unlisted = replicaServers.keys.filter { id in
             while next < listed.count, listed[next] < id { next += 1 }
             return next == listed.count || listed[next] != id
         }
+        return unlisted.isEmpty ? listed : (listed + unlisted).sorted()
     }
 }
