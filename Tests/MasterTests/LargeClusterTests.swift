@@ -73,10 +73,10 @@ import Wire
         copy.add(VolumeInfo(id: 3, replication: try ReplicaPlacement(parsing: "001"), size: 500))
         try await core.report(copy.report, from: copy)
         #expect(found(core) == ["s0:1 s0:1 18080", "s1:1 s1:1 18080"])
-        #expect(core.topology.told.holders(of: 3).isEmpty)
+        #expect(core.topology.announcedLocations.holders(of: 3).isEmpty)
         core.change { $0.leader?.warmUp = WarmUp(seconds: 0, now: .now) }
         #expect(found(core) == ["copy:1 copy:1 18080"])
-        #expect(core.topology.told.holders(of: 3).map(\.url) == ["copy:1"])
+        #expect(core.topology.announcedLocations.holders(of: 3).map(\.url) == ["copy:1"])
     }
 
     @Test func theWarmUpEndsWhenServersHaveTakenEachOthersAddresses() {

@@ -110,7 +110,9 @@ import Wire
         let id = try await one.assign(wish(replication: "001")).fid.volume
         await settled { one.growths.isEmpty && cluster.state.catalog.directories.count == 2 }
         two.shared.withLock { shared in
-            for change in one.topology.allLocations { shared.topology.last.take(change) }
+            for change in one.topology.allLocations {
+                shared.topology.previousLocations.take(change)
+            }
         }
         cluster.elect(2)
         try await two.report(servers[0].report, from: servers[0])

@@ -59,11 +59,12 @@ extension MasterShared {
         lastLeaderTerm += 1
         news += 1
         let term = LeaderTerm(number: lastLeaderTerm, term: raftTerm)
-        let mayHaveVolumes = state.maxVolumeID > 0 || isSuccessor || !topology.last.isEmpty
+        let mayHaveVolumes =
+            state.maxVolumeID > 0 || isSuccessor || !topology.previousLocations.isEmpty
         topology.reset(to: state)
         let awaited =
             state.maxVolumeID == 0
-            ? nil : WarmUp.servers(in: state.catalog, remembered: topology.last.urls)
+            ? nil : WarmUp.servers(in: state.catalog, remembered: topology.previousLocations.urls)
         var leader = LeaderState(
             term: term, scheduler: Scheduler(configuration.schedulerSettings),
             warmUp: WarmUp(
@@ -99,7 +100,7 @@ extension MasterShared {
         }
         topology.isAwaitingSweep = leader?.scheduler.isAwaitingSweep ?? false
         let changes = topology.changes.take()
-        for change in changes { topology.told.take(change) }
+        for change in changes { topology.announcedLocations.take(change) }
         watchers.tell(changes)
     }
 }

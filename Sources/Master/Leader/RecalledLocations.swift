@@ -15,7 +15,9 @@ extension MasterCore {
     func recallLocations(_ source: any LocationSource) async {
         while !Task.isCancelled {
             let isAlone = topologyID.isEmpty
-            let (term, isNew) = shared.withLock { ($0.leader?.term, $0.topology.last.isEmpty) }
+            let (term, isNew) = shared.withLock {
+                ($0.leader?.term, $0.topology.previousLocations.isEmpty)
+            }
             var masters =
                 isAlone ? configuration.peers.addresses.compactMap { PeerAddress($0) } : []
             if term != nil, isNew { masters = self.masters.masterAddresses }
@@ -105,7 +107,7 @@ extension MasterShared {
     fileprivate mutating func recall(
         _ change: LocationChange, _ configuration: MasterConfiguration
     ) {
-        topology.last.take(change)
+        topology.previousLocations.take(change)
         guard topology.servers.isEmpty, warmUpSecondsLeft == nil else { return }
         leader?.warmUp = WarmUp(seconds: configuration.warmUpSeconds, now: .now)
     }

@@ -10,7 +10,7 @@ extension MasterRPC {
     ) async throws {
         // it is another master that asks, which cannot learn it from a leader
         if PassedOn.isMarked, !core.isLeading {
-            let last = core.shared.withLock { $0.topology.last }
+            let last = core.shared.withLock { $0.topology.previousLocations }
             for change in await ListingExecutor.run({ last.changes }) {
                 try await response.write(MasterPb_KeepConnectedResponse(.locations(change)))
             }

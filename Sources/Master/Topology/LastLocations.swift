@@ -92,7 +92,8 @@ extension MasterShared {
         guard places.isEmpty, retryAfter != nil, topology.catalog[id]?.stage != .deleted else {
             return places
         }
-        return awaitedMembers(of: id, collection: collection) ?? topology.last.holders(of: id)
+        return awaitedMembers(of: id, collection: collection)
+            ?? topology.previousLocations.holders(of: id)
     }
 
     /// The members that may yet be reported to a new leader; `nil` where the catalog cannot tell.
@@ -130,7 +131,7 @@ extension MasterShared {
             return places + awaited.filter { !places.contains($0) }
         }
         return places
-            + topology.last.holders(of: id).filter { earlier in
+            + topology.previousLocations.holders(of: id).filter { earlier in
                 guard !places.contains(where: { $0.url == earlier.url }) else { return false }
                 return topology.server(at: earlier.url).map { $0.absence(of: id) == .opening }
                     ?? leader?.warmUp.isAwaiting(earlier.url) ?? true
@@ -157,8 +158,10 @@ extension MasterCore {
                     try? await source.watch(leader, as: self.ownAddress.long) { change in
                         if let change { NamePrefetch.shared.add(change.server.url, refresh: true) }
                         self.shared.withLock { shared in
-                            guard let change else { return shared.topology.last.begin(now: .now) }
-                            shared.topology.last.take(change)
+                            guard let change else {
+                                return shared.topology.previousLocations.begin(now: .now)
+                            }
+                            shared.topology.previousLocations.take(change)
                         }
                     }
                 }

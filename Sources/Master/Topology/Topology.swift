@@ -41,10 +41,10 @@ struct Topology {
     /// The jobs that keep new files off volumes.
     var restrictions: [VolumeID: Job.Kind] = [:]
 
-    /// Where volumes were when a leader last told.
-    var last = LastLocations()
-    /// Where they are by what this leader has told; it becomes ``last`` when the term ends.
-    var told = LastLocations()
+    /// The volume locations that another leader, or an earlier term of this one, announced.
+    var previousLocations = LastLocations()
+    /// The locations announced in this term; they become ``previousLocations`` when it ends.
+    var announcedLocations = LastLocations()
     /// Where volumes came and went since the watchers were told.
     var changes = LocationChanges()
     /// Volumes that have changed since the scheduler was told.
@@ -77,10 +77,10 @@ struct Topology {
     mutating func reset(to state: MasterState) {
         var empty = Topology(volumeSizeLimit: volumeSizeLimit, acceptedVolumeID: state.maxVolumeID)
         empty.nextServerKey = nextServerKey
-        last.begin(now: .now)
-        for change in changes.take() { told.take(change) }
-        last.replace(servers.values.map(\.url), with: told)
-        empty.last = last
+        previousLocations.begin(now: .now)
+        for change in changes.take() { announcedLocations.take(change) }
+        previousLocations.replace(servers.values.map(\.url), with: announcedLocations)
+        empty.previousLocations = previousLocations
         (empty.catalog, empty.marks) = (state.catalog, state.holders)
         self = empty
     }
