@@ -160,7 +160,7 @@ extension MasterState {
             out.put(allocation.count)
         }
         guard version > MasterState.versionWithoutHolders else { return out.bytes }
-        out.put(holders.marks)
+        out.put(holders.members)
         out.put(holders.expected)
         guard version > MasterState.versionWithoutCatalog else { return out.bytes }
         out.put(catalog.authority)
@@ -243,9 +243,9 @@ extension ByteReader where Faults == MasterFaults {
         for (id, marks) in marks { holders.set(marks, of: id) }
         let expected = try volumeMarks()
         for (id, marks) in expected { holders.expect(marks, of: id) }
-        guard holders.marks.count == marks.count,
+        guard holders.members.count == marks.count,
             holders.expected.count == expected.count,
-            marks.allSatisfy({ holders.marks[$0.0] == $0.1 }),
+            marks.allSatisfy({ holders.members[$0.0] == $0.1 }),
             expected.allSatisfy({ holders.expected[$0.0] == $0.1 })
         else { throw .contradictory }
         return holders

@@ -49,7 +49,7 @@ package struct VolumeHolders: Sendable, Hashable {
     ///
     /// Without an entry, every replica is.
     package func include(_ holder: PlaceID, of id: VolumeID) -> Bool {
-        marks[id].map { $0.contains(holder) } ?? (expected[id]?.contains(holder) != true)
+        members[id].map { $0.contains(holder) } ?? (expected[id]?.contains(holder) != true)
     }
 
     /// Records that the volume is about to be copied to one of these directories.
@@ -69,10 +69,10 @@ package struct VolumeHolders: Sendable, Hashable {
     package mutating func set(_ holders: some Sequence<PlaceID>, of id: VolumeID) {
         expected[id] = nil
         let all = Set(holders).sorted().prefix(VolumeHolders.limit)
-        count += all.count - (marks[id]?.count ?? 0)
-        marks[id] = all.isEmpty ? nil : Array(all)
-        while count > VolumeHolders.limit, let oldest = marks.keys.filter({ $0 != id }).min() {
-            count -= marks.removeValue(forKey: oldest)?.count ?? 0
+        count += all.count - (members[id]?.count ?? 0)
+        members[id] = all.isEmpty ? nil : Array(all)
+        while count > VolumeHolders.limit, let oldest = members.keys.filter({ $0 != id }).min() {
+            count -= members.removeValue(forKey: oldest)?.count ?? 0
         }
     }
 }

@@ -80,7 +80,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     let term: Int
     var scheduler: Scheduler
     var catalog: Catalog
-    var marks: VolumeHolders
+    var legacyMembership: VolumeHolders
     var lockHolder: String?
     private(set) var hasEnded = false
     /// By address.
@@ -98,7 +98,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         node = Network.firstMaster + term % 3
         began = world.now
         scheduler = Scheduler(world.settings)
-        (catalog, marks) = (world.register.catalog, world.register.holders)
+        (catalog, legacyMembership) = (world.register.catalog, world.register.holders)
         task = world.timeline.spawn { await Executor(self).run() }
         tick()
     }

@@ -133,11 +133,11 @@ extension World {
         machine.has(id) && (isDrained(machine) || isDrained(machine.directory(of: id)))
     }
 
-    private var drains: [PlaceID] { register.holders.marks[VolumeHolders.drained] ?? [] }
+    private var drains: [PlaceID] { register.holders.members[VolumeHolders.drained] ?? [] }
 
     func setDrains(_ marks: [PlaceID]) {
         propose(.setHolders(VolumeHolders.drained, marks.sorted()))
-        leader?.marks = register.holders
+        leader?.legacyMembership = register.holders
         leader?.wake()
     }
 

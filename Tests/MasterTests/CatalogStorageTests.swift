@@ -181,13 +181,13 @@ import Testing
     @Test func aRecoveryKeepsRowsAndDrains() throws {
         let root = try unpack()
         let before = try stored(root)
-        #expect(before.state.holders.marks.count == 2)
+        #expect(before.state.holders.members.count == 2)
         let members = try #require(try RaftOffline.status(root.file("raft")).log).membership
         _ = try RaftOffline.recover(
             root.file("raft"), keep: members.voters,
             commands: RescueMargins.recovery + before.drainCommands)
         let after = try stored(root).state
         #expect(after.catalog == before.state.catalog)
-        #expect(after.holders.marks == [VolumeHolders.drained: [PlaceID("server s")]])
+        #expect(after.holders.members == [VolumeHolders.drained: [PlaceID("server s")]])
     }
 }

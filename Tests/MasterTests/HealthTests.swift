@@ -7,7 +7,7 @@ import Testing
 /// A catalog with volume 1 on the servers `a` and `b`, and a third server `c`.
 private struct FixedMap: ClusterMap {
     var catalog = Catalog()
-    var marks = VolumeHolders()
+    var legacyMembership = VolumeHolders()
     let acceptedVolumeID: VolumeID = 100
     let volumeSizeLimit: UInt64 = 1 << 20
     var connectedServers: [ServerFacts] = [0, 1, 2].map { FixedMap.server($0) }
@@ -84,7 +84,8 @@ private struct FixedMap: ClusterMap {
     }
 
     mutating func drain(_ name: String) {
-        marks.set(DrainMark.server(id: name, directories: [name]), of: VolumeHolders.drained)
+        legacyMembership.set(
+            DrainMark.server(id: name, directories: [name]), of: VolumeHolders.drained)
     }
 }
 

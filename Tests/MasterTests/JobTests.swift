@@ -170,7 +170,7 @@ struct ManagedCluster: Sendable {
             for one in marks { group.addTask { try await cluster.core.setDrained(one, true) } }
         }
         #expect(
-            cluster.masters.state.holders.marks[VolumeHolders.drained] == marks.joined().sorted())
+            cluster.masters.state.holders.members[VolumeHolders.drained] == marks.joined().sorted())
         #expect(cluster.core.topology.drainedDirectories(of: "id-s1:1") == ["id-s1:1"])
     }
 

@@ -225,7 +225,7 @@ import Testing
         // The oldest volumes make room.
         let many = (0..<UInt64(VolumeHolders.limit / 2)).map { PlaceID(bits: $0) }
         for id: VolumeID in 1...3 { _ = state.apply(.setHolders(id, many)) }
-        #expect(state.holders.marks.keys.sorted() == [2, 3])
+        #expect(state.holders.members.keys.sorted() == [2, 3])
     }
 
     @Test func damageIsAnError() {

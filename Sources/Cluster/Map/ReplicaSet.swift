@@ -43,10 +43,11 @@ package struct ReplicaSet: Sendable {
         var observed = map.replicas(of: id)
         if !isManaged { for index in observed.indices { observed[index].status = nil } }
         let stored = map.catalog[id]
-        guard var row = stored ?? ReplicaSet.firstRow(observed, map.marks, authority) else {
+        guard var row = stored ?? ReplicaSet.firstRow(observed, map.legacyMembership, authority)
+        else {
             return nil
         }
-        ReplicaSet.admit(observed, to: &row, map.marks)
+        ReplicaSet.admit(observed, to: &row, map.legacyMembership)
         var replicas = observed.map {
             Replica(
                 directory: $0.directory, role: row[$0.directory], observed: $0, server: $0.server)
@@ -71,7 +72,7 @@ package struct ReplicaSet: Sendable {
 
     /// Builds the initial row for a volume that servers report but the catalog lacks.
     private static func firstRow(
-        _ observed: [ObservedReplica], _ marks: VolumeHolders, _ authority: UInt64
+        _ observed: [ObservedReplica], _ legacyMembership: VolumeHolders, _ authority: UInt64
     )
         -> VolumeRow?
     {
@@ -81,8 +82,8 @@ package struct ReplicaSet: Sendable {
             })
         else { return nil }
         var row = VolumeRow(info, stage: .adopting, mode: .compatibility)
-        for directory in marks.marks[info.id] ?? [] { row[directory] = .member }
-        admit(observed, to: &row, marks)
+        for directory in legacyMembership.members[info.id] ?? [] { row[directory] = .member }
+        admit(observed, to: &row, legacyMembership)
         row.epoch =
             observed.map { ReplicaEvidence.newestEpoch($0, authority: authority) }.max() ?? 0
         if row.replication.copies == 1, row.members.count == 1 {
@@ -96,11 +97,13 @@ package struct ReplicaSet: Sendable {
     /// Either the volume is being adopted, or a tool has created the replica on a server that takes
     /// no directives.
     private static func admit(
-        _ observed: [ObservedReplica], to row: inout VolumeRow, _ marks: VolumeHolders
+        _ observed: [ObservedReplica], to row: inout VolumeRow, _ legacyMembership: VolumeHolders
     ) {
         for replica in observed {
             let role = row[replica.directory]
-            if row.stage == .adopting, role == nil, marks.include(replica.directory, of: row.id) {
+            if row.stage == .adopting, role == nil,
+                legacyMembership.include(replica.directory, of: row.id)
+            {
                 row[replica.directory] = .member
             } else if row.stage == .established, role == nil || role == .retired,
                 replica.status == nil, replica.isNew,

@@ -146,7 +146,9 @@ extension MasterShared {
             case .putDirectory, .dropDirectory: nil
             }
         }
-        for id in ids where topology.marks.know(id) { leader?.legacyMarks.insert(id) }
+        for id in ids where topology.legacyMembership.know(id) {
+            leader?.pendingLegacyUpdates.insert(id)
+        }
         topology.update(ids)
         news += 1
     }

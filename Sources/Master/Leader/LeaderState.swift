@@ -31,7 +31,7 @@ struct LeaderState {
     /// Whether a change of the drains is being committed.
     var isChangingDrains = false
     /// Volumes with a row and a replica set that an earlier release committed.
-    var legacyMarks: Set<VolumeID> = []
+    var pendingLegacyUpdates: Set<VolumeID> = []
 }
 
 extension MasterShared {

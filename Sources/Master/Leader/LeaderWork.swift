@@ -21,7 +21,7 @@ extension MasterCore {
     func lead(_ term: LeaderTerm) async {
         await withDiscardingTaskGroup { group in
             group.addTask { await self.schedule(term) }
-            group.addTask { await self.keepLegacyMarks(term) }
+            group.addTask { await self.syncLegacyMembership(term) }
             group.addTask { await self.updateOutdatedVolumes() }
             group.addTask { await self.trimMemory() }
             var seconds = 0
@@ -150,8 +150,9 @@ extension MasterShared {
         scheduler.isVacuumDisabled = isVacuumDisabled
         leader?.scheduler = scheduler
         leader?.environment = environment
-        let marked = Set(topology.marks.marks.keys).union(topology.marks.expected.keys)
-        leader?.legacyMarks = marked.filter { state.catalog[$0] != nil }
+        let marked = Set(topology.legacyMembership.members.keys).union(
+            topology.legacyMembership.expected.keys)
+        leader?.pendingLegacyUpdates = marked.filter { state.catalog[$0] != nil }
         (topology.catalog, topology.restrictions) = (state.catalog, [:])
         topology.updateSoon(topology.replicaServers.keys)
         news += 1

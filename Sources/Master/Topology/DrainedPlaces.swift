@@ -34,7 +34,7 @@ extension Topology {
 
     /// From now on these places are drained, and no others.
     mutating func setDrained(_ drains: [PlaceID]) {
-        marks.set(drains, of: VolumeHolders.drained)
+        legacyMembership.set(drains, of: VolumeHolders.drained)
         for (key, places) in servers.values.map({ ($0.key, drainMarks($0)) }) {
             withServer(key) { $0.drained = places }
         }

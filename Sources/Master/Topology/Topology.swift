@@ -15,7 +15,7 @@ struct Topology {
     /// What Raft has committed; while the catalog is off, only this leader has it.
     var catalog = Catalog()
     /// The drains, and the replica sets that an earlier release committed.
-    var marks = VolumeHolders()
+    var legacyMembership = VolumeHolders()
 
     private(set) var servers = ServerTable()
     /// The servers that are not about to stop, by key.
@@ -81,7 +81,7 @@ struct Topology {
         for change in changes.take() { announcedLocations.take(change) }
         previousLocations.replace(servers.values.map(\.url), with: announcedLocations)
         empty.previousLocations = previousLocations
-        (empty.catalog, empty.marks) = (state.catalog, state.holders)
+        (empty.catalog, empty.legacyMembership) = (state.catalog, state.holders)
         self = empty
     }
 

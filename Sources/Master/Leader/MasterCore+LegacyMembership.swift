@@ -4,10 +4,10 @@ import Model
 import Synchronization
 import Wire
 
-/// The marks in the masters' state that earlier releases know too: drains and replica sets.
+/// Maintains the table of drains and replica sets that release 0.1 also reads from the Raft state.
 extension MasterCore {
     /// Replica sets that are committed at a time.
-    private static let markBatch = 256
+    private static let legacyUpdateLimit = 256
 
     /// Begins to drain a server or directory, or goes back to using it; every master knows it on return.
     func setDrained(_ marks: [PlaceID], _ isDrained: Bool) async throws(PeerError) {
@@ -50,23 +50,27 @@ extension MasterCore {
     /// Keeps the replica sets of earlier releases from misleading a later adoption.
     ///
     /// A stored row replaces a set. While the catalog is off, the set follows the row instead.
-    func keepLegacyMarks(_ term: LeaderTerm) async {
+    func syncLegacyMembership(_ term: LeaderTerm) async {
         while (try? await Task.sleep(for: .seconds(1))) != nil {
-            let stale = shared.withLock { $0.takeStaleMarks(limit: MasterCore.markBatch) }
+            let stale = shared.withLock {
+                $0.takeLegacyUpdates(limit: MasterCore.legacyUpdateLimit)
+            }
             await withDiscardingTaskGroup { group in
                 for (id, members) in stale {
-                    group.addTask { await self.commitMarks(members, of: id, term) }
+                    group.addTask { await self.commitLegacyMembers(members, of: id, term) }
                 }
             }
         }
     }
 
-    private func commitMarks(_ members: [PlaceID], of id: VolumeID, _ term: LeaderTerm) async {
+    private func commitLegacyMembers(_ members: [PlaceID], of id: VolumeID, _ term: LeaderTerm)
+        async
+    {
         let isCommitted = (try? await consensus.propose(.setHolders(id, members))) != nil
         change { shared in
             guard shared.leader?.term == term else { return }
-            guard isCommitted else { return _ = shared.leader?.legacyMarks.insert(id) }
-            shared.topology.marks.set(members, of: id)
+            guard isCommitted else { return _ = shared.leader?.pendingLegacyUpdates.insert(id) }
+            shared.topology.legacyMembership.set(members, of: id)
             shared.topology.update([id])
         }
     }
@@ -74,14 +78,14 @@ extension MasterCore {
 
 extension MasterShared {
     /// Volumes whose replica set is out of date, with the one to commit.
-    fileprivate mutating func takeStaleMarks(limit: Int) -> [(VolumeID, [PlaceID])] {
+    fileprivate mutating func takeLegacyUpdates(limit: Int) -> [(VolumeID, [PlaceID])] {
         var stale: [(VolumeID, [PlaceID])] = []
-        while stale.count < limit, let id = leader?.legacyMarks.popFirst() {
+        while stale.count < limit, let id = leader?.pendingLegacyUpdates.popFirst() {
             let row = topology.catalog[id]
             // The adoption still needs the set; its end is a commit, which names the volume again.
-            guard row?.stage != .adopting, topology.marks.know(id) else { continue }
+            guard row?.stage != .adopting, topology.legacyMembership.know(id) else { continue }
             let members = topology.catalog.isEnabled ? [] : row?.members.sorted() ?? []
-            if members != topology.marks.marks[id] { stale.append((id, members)) }
+            if members != topology.legacyMembership.members[id] { stale.append((id, members)) }
         }
         return stale
     }
