@@ -53,7 +53,7 @@ final class MemoryCluster: Sendable {
     /// Says who belongs to the cluster, and where.
     func has(_ members: [NodeID: String]) {
         kept.withLock { $0.members = members }
-        tell()
+        notifyObservers()
     }
 
     /// Another leads from now on, in a new term; `nil`: nobody.
@@ -70,7 +70,7 @@ final class MemoryCluster: Sendable {
             kept.isHandover = isHandover
             kept.successor = successor
         }
-        if serves { serve() } else { tell() }
+        if serves { serve() } else { notifyObservers() }
     }
 
     /// The leader has committed an entry of its term.
@@ -83,16 +83,18 @@ final class MemoryCluster: Sendable {
         }
         opened?()
         kept.withLock { $0.serves = true }
-        tell()
+        notifyObservers()
     }
 
     /// Changes what every master is told of itself from now on.
     func alter(isAnnounced: Bool, _ body: @escaping @Sendable (inout Standing) -> Void) {
         kept.withLock { $0.alteration = body }
-        if isAnnounced { tell() }
+        if isAnnounced { notifyObservers() }
     }
 
-    private func tell() { for observer in kept.withLock({ $0.observers }) { observer() } }
+    private func notifyObservers() {
+        for observer in kept.withLock({ $0.observers }) { observer() }
+    }
 
     fileprivate func observe(_ body: @escaping @Sendable () -> Void) {
         kept.withLock { $0.observers.append(body) }
@@ -144,7 +146,7 @@ final class MemoryCluster: Sendable {
             kept.removed.append(id)
             kept.members[id] = nil
         }
-        tell()
+        notifyObservers()
     }
 }
 

@@ -64,12 +64,12 @@ import Wire
         let change = LocationChange(
             server: here, added: Array(1...VolumeID(Watchers.queueWeight)))
         // one change is taken however large it is
-        watchers.tell([change])
+        watchers.notify([change])
         let quick = try join(&watchers, ClientIdentity(type: "client", address: "quick"), 1)
-        watchers.tell([LocationChange(server: here, added: [7])])
+        watchers.notify([LocationChange(server: here, added: [7])])
         #expect(await all(slow) == [.locations(change)])
         quick.backlog.remove(.locations(LocationChange(server: here, added: [7])))
-        watchers.tell([change])
+        watchers.notify([change])
         watchers.leaveAll()
         #expect(await all(quick).count == 2)
     }
@@ -158,7 +158,7 @@ import Wire
         var watchers = Watchers()
         let slow = try join(&watchers, ClientIdentity(type: "client", address: "c"), 1)
         for id in 0..<VolumeID(Watchers.queueLimit + 10) {
-            watchers.tell([LocationChange(server: here, added: [id])])
+            watchers.notify([LocationChange(server: here, added: [id])])
         }
         #expect(await all(slow).count == Watchers.queueLimit)
         for await _ in slow.end {}

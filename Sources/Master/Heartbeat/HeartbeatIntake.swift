@@ -59,7 +59,7 @@ extension MasterCore {
         // The same list again would not help.
         let isInSync = beat.volumes != nil || beat.digest == nil || beat.digest == digest
         if !isInSync { counters.heartbeats.add("digestMismatch") }
-        heartbeatNews.tell()
+        heartbeatNews.notifyAll()
         isTaken = true
         counters.count(beat, isNew: isNew)
         guard isNew else { return isInSync }

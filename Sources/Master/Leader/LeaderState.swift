@@ -101,7 +101,7 @@ extension MasterShared {
         topology.isAwaitingSweep = leader?.scheduler.isAwaitingSweep ?? false
         let changes = topology.changes.take()
         for change in changes { topology.announcedLocations.take(change) }
-        watchers.tell(changes)
+        watchers.notify(changes)
     }
 }
 

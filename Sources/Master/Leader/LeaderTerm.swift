@@ -58,14 +58,14 @@ extension MasterCore {
             }
             growth.endTerm(ended.term)
             logger.warning("lost leadership", metadata: ["term": "\(ended.term.term)"])
-            heartbeatNews.tell()
-            shared.clusterNews.tell()
+            heartbeatNews.notifyAll()
+            shared.clusterNews.notifyAll()
         }
         if let begun {
             logger.info("became leader", metadata: ["term": "\(begun.term)"])
             if needsKeys { refillKeys(begun) }
         }
-        masters.standingNews.tell()
+        masters.standingNews.notifyAll()
     }
 
     /// Records the ports after binding them; a `grpcPort` of 0 stands for the default.

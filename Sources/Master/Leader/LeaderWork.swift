@@ -136,7 +136,7 @@ extension MasterCore {
             return true
         }
         guard isCurrent else { return }
-        masters.standingNews.tell()
+        masters.standingNews.notifyAll()
         await Executor(environment).run()
     }
 }

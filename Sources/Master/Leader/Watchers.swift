@@ -102,7 +102,7 @@ struct Watchers: Sendable {
         let backlog = Backlog()
 
         /// Whether there was room for it.
-        func tell(_ news: WatcherNews) -> Bool {
+        func notify(_ news: WatcherNews) -> Bool {
             let weight = backlog.add(news)
             if weight > Watchers.queueWeight, weight > news.weight { return false }
             if case .dropped = continuation.yield(news) { return false }
@@ -139,7 +139,7 @@ struct Watchers: Sendable {
             client: client, createdAt: now, continuation: continuation, end: ending)
         watchers[number] = watcher
         if ClientIdentity.announcedTypes.contains(client.type), !isKnown {
-            tell(.node(NodeUpdate(client: client, isAdded: true, createdAt: now)))
+            notify(.node(NodeUpdate(client: client, isAdded: true, createdAt: now)))
         }
         if client.type == "filer", !isKnown { changedGroups.insert(client.group) }
         var first = nodes("filer", group: client.group).map { WatcherNews.node($0) }
@@ -158,7 +158,7 @@ struct Watchers: Sendable {
             return
         }
         if ClientIdentity.announcedTypes.contains(gone.client.type) {
-            tell(
+            notify(
                 .node(
                     NodeUpdate(client: gone.client, isAdded: false, createdAt: gone.createdAt)))
         }
@@ -172,8 +172,8 @@ struct Watchers: Sendable {
     }
 
     /// Tells everybody where volumes came and went.
-    func tell(_ changes: [LocationChange]) {
-        for change in changes { tell(.locations(change)) }
+    func notify(_ changes: [LocationChange]) {
+        for change in changes { notify(.locations(change)) }
     }
 
     /// Clients of a type and group, each once, oldest first.
@@ -201,17 +201,17 @@ struct Watchers: Sendable {
             let ring = LockRing(group: group, servers: servers, version: version)
             // A ring without filers is kept too: its version must not go back.
             if rings.count < Watchers.limit || rings[group] != nil { rings[group] = ring }
-            tell(.ring(ring)) {
+            notify(.ring(ring)) {
                 $0.group == group && ($0.type == "filer" || $0.type == "s3")
             }
         }
         changedGroups = []
     }
 
-    private func tell(_ news: WatcherNews, to isMeant: (ClientIdentity) -> Bool = { _ in true }) {
+    private func notify(_ news: WatcherNews, to isMeant: (ClientIdentity) -> Bool = { _ in true }) {
         for watcher in watchers.values where isMeant(watcher.client) {
             // What one misses cannot be told again: it connects anew and gets everything.
-            guard !watcher.tell(news) else { continue }
+            guard !watcher.notify(news) else { continue }
             watcher.finish()
             overflows.add()
         }

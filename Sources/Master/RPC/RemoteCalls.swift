@@ -76,7 +76,7 @@ struct RemoteLocations: LocationSource {
 
     func watch(
         _ master: PeerAddress, as own: String?,
-        _ tell: @escaping @Sendable (LocationChange?) -> Void
+        _ receive: @escaping @Sendable (LocationChange?) -> Void
     ) async throws {
         let (isOpen, close) = AsyncStream.makeStream(of: Void.self)
         try await channels.stream(master) { client in
@@ -97,9 +97,9 @@ struct RemoteLocations: LocationSource {
                     let changes = LocationChange.each(message.volumeLocation)
                     if !hasBegun, !changes.isEmpty {
                         hasBegun = true
-                        tell(nil)
+                        receive(nil)
                     }
-                    for change in changes { tell(change) }
+                    for change in changes { receive(change) }
                 }
             }
         }

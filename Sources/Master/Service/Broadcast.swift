@@ -1,23 +1,22 @@
 import Synchronization
 
-/// Wakes everybody who waits for news of one kind.
+/// A condition variable for tasks: a notification resumes every waiter.
 final class Broadcast: Sendable {
     private struct State {
         var next: UInt64 = 0
         var waiting: [UInt64: CheckedContinuation<Bool, Never>] = [:]
-        var isTellingSoon = false
+        var isScheduled = false
     }
 
-    private static let few = 64
+    private static let coalescingThreshold = 64
     private static let pausePerWaiter = Duration.microseconds(20)
 
     private let state = Mutex(State())
 
-    /// How many wait.
+    /// The number of waiting tasks.
     var count: Int { state.withLock { $0.waiting.count } }
 
-    /// Wakes them.
-    func tell() {
+    func notifyAll() {
         let waiting = state.withLock { state in
             defer { state.waiting = [:] }
             return state.waiting
@@ -25,30 +24,30 @@ final class Broadcast: Sendable {
         for continuation in waiting.values { continuation.resume(returning: true) }
     }
 
-    /// Wakes them at once if they are few, else once for all news of the next milliseconds.
+    /// Resumes a few waiters immediately; with many waiters, merges notifications over a short delay.
     ///
-    /// Each of many waiters looks at the state and mostly waits again, so every piece of news would cost as
-    /// much as they are many.
-    func tellSoon() {
+    /// Most waiters check the state and wait again, so the cost of a notification grows with their number.
+    func notifyAllCoalescing() {
         let (count, isScheduled) = state.withLock { state in
             defer {
-                state.isTellingSoon = state.isTellingSoon || state.waiting.count > Broadcast.few
+                state.isScheduled =
+                    state.isScheduled || state.waiting.count > Self.coalescingThreshold
             }
-            return (state.waiting.count, state.isTellingSoon)
+            return (state.waiting.count, state.isScheduled)
         }
-        guard count > Broadcast.few else { return tell() }
+        guard count > Self.coalescingThreshold else { return notifyAll() }
         guard !isScheduled else { return }
         Task {
             try? await Task.sleep(for: min(Broadcast.pausePerWaiter * count, .milliseconds(100)))
-            state.withLock { $0.isTellingSoon = false }
-            tell()
+            state.withLock { $0.isScheduled = false }
+            notifyAll()
         }
     }
 
-    /// Waits for news, at most so long; `nil` is for ever, until the task is cancelled.
+    /// Waits for a notification, for `limit` if there is one, or for the task's cancellation.
     ///
-    /// Returns at once when `isOver` holds, which is asked for after the wait has begun, so that no news
-    /// in between is missed. Returns whether there may be news.
+    /// `isOver` is evaluated after the waiter is registered, so that no notification is missed, and ends the
+    /// wait if it is true. Returns `false` after a timeout or cancellation.
     @discardableResult
     func wait(within limit: Duration?, unless isOver: () -> Bool) async -> Bool {
         let id = state.withLock { state in
@@ -76,7 +75,7 @@ final class Broadcast: Sendable {
         }
     }
 
-    private func end(_ id: UInt64, _ hasNews: Bool = false) {
-        state.withLock { $0.waiting.removeValue(forKey: id) }?.resume(returning: hasNews)
+    private func end(_ id: UInt64, _ isNotified: Bool = false) {
+        state.withLock { $0.waiting.removeValue(forKey: id) }?.resume(returning: isNotified)
     }
 }

@@ -20,6 +20,6 @@ protocol LocationSource: Sendable {
     /// not taken for a master, so it is not sent to the leader, and hears what that master remembers.
     func watch(
         _ master: PeerAddress, as own: String?,
-        _ tell: @escaping @Sendable (LocationChange?) -> Void
+        _ receive: @escaping @Sendable (LocationChange?) -> Void
     ) async throws
 }

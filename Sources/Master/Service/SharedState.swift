@@ -63,7 +63,7 @@ final class SharedState: Sendable {
     /// Watchers are notified under the lock, so that they all see changes in order.
     func change<T>(_ body: (inout MasterShared) throws(Never) -> sending T) -> sending T {
         var hasNews = false
-        defer { if hasNews { clusterNews.tellSoon() } }
+        defer { if hasNews { clusterNews.notifyAllCoalescing() } }
         return mutex.withLock { shared in
             let (news, wasCurrent) = (shared.news, shared.topology.outdated.isEmpty)
             let result = body(&shared)
