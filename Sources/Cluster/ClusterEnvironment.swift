@@ -18,8 +18,8 @@ package protocol ClusterEnvironment: Sendable {
     func waitForNews(after news: UInt64, within limit: Duration) async
     /// Pauses without waking for news; throws when the term has ended or the task is cancelled.
     func sleep(_ duration: Duration) async throws(StepError)
-    /// Makes news.
-    func wake()
+    /// Increments ``Conditions/news``, which wakes waiting jobs.
+    func notifyStateChanged()
 
     /// Commits a change. On return the map shows it, and its volume is dirty.
     ///

@@ -26,7 +26,7 @@ package struct Executor: Sendable {
                     return (next, conditions, scheduler.waiting.count != queued)
                 }
                 guard let (next, conditions, hasTakenRequests) = state else { break }
-                if hasTakenRequests { environment.wake() }
+                if hasTakenRequests { environment.notifyStateChanged() }
                 for job in next.jobs { group.addTask { await run(job) } }
                 if next.wakeAt > conditions.now {
                     await environment.waitForNews(
@@ -58,7 +58,7 @@ package struct Executor: Sendable {
             }
         }
         try? environment.withState { [failure] in $0.finish(job, failure, $2) }
-        environment.wake()
+        environment.notifyStateChanged()
     }
 
     // MARK: Requests
@@ -78,7 +78,7 @@ package struct Executor: Sendable {
                 return job
             }
         }
-        environment.wake()
+        environment.notifyStateChanged()
         guard let result else { throw Executor.lostLeadership }
         return try result.get()
     }
@@ -119,7 +119,7 @@ package struct Executor: Sendable {
         let result = try? environment.withState { scheduler, _, conditions in
             Result { () throws(Obstacle) in try scheduler.stop(id, conditions) }
         }
-        environment.wake()
+        environment.notifyStateChanged()
         guard let result else { throw Executor.lostLeadership }
         return try result.get()
     }

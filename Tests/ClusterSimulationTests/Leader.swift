@@ -117,7 +117,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         (hasEnded, connections) = (true, [])
         task?.cancel()
         task = nil
-        wake()
+        notifyStateChanged()
     }
 
     // MARK: Heartbeats
@@ -166,7 +166,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         }
         guard !changed.isEmpty else { return true }
         markDirty(changed)
-        wake()
+        notifyStateChanged()
         return true
     }
 
@@ -180,7 +180,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     private func markDirty(_ connection: Connection) {
         let report = connection.report
         markDirty(Set(report.replicas.keys).union(report.absences.keys).sorted())
-        wake()
+        notifyStateChanged()
     }
 
     private func markDirty(_ ids: [VolumeID]) {
@@ -253,7 +253,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         try? await world.timeline.suspend(timeout: limit.ticks) { waiters.append($0) }
     }
 
-    func wake() {
+    func notifyStateChanged() {
         news += 1
         for waiter in waiters { waiter(.success(())) }
         waiters = []
@@ -277,7 +277,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
                     return
                 }
                 scheduler.markDirty([change.volume].compactMap(\.self))
-                wake()
+                notifyStateChanged()
                 world.timeline.after(world.pick(0...500)) { answer(.success(outcome)) }
             }
         }

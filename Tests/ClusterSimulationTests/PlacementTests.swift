@@ -82,7 +82,7 @@ import Testing
         World.play(racks: [1, 1, 2]) { world in
             let ids = try (0..<4).map { _ in try world.makeVolume(0, on: [0]) }
             world.leader?.scheduler.requestBalance()
-            world.leader?.wake()
+            world.leader?.notifyStateChanged()
             try world.wait(for: "the end of balancing") {
                 world.leader?.scheduler.balance.isRunning == false
             }

@@ -101,7 +101,7 @@ extension World {
             machine.start(after: faultDuration)
         case .balance:
             leader.scheduler.requestBalance()
-            leader.wake()
+            leader.notifyStateChanged()
         case .stop:
             guard let job = leader.scheduler.jobs.first(where: { $0.volume == id }) else {
                 return false
@@ -138,7 +138,7 @@ extension World {
     func setDrains(_ marks: [PlaceID]) {
         propose(.setHolders(VolumeHolders.drained, marks.sorted()))
         leader?.legacyMembership = register.holders
-        leader?.wake()
+        leader?.notifyStateChanged()
     }
 
     /// What is asked of volume servers directly.

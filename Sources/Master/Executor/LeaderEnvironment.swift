@@ -56,7 +56,7 @@ final class LeaderEnvironment: ClusterEnvironment {
         try change { _ in }
     }
 
-    func wake() { shared.change { $0.news += 1 } }
+    func notifyStateChanged() { shared.change { $0.news += 1 } }
 
     func commit(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome {
         if Task.isCancelled { throw LeaderEnvironment.stopped }
