@@ -25,8 +25,8 @@ extension Topology {
             }
     }
 
-    /// Those of them that are being drained.
-    func drainMarks(_ server: ServerNode) -> [DrainPlace] {
+    /// Returns the active drains of a server and its directories.
+    func activeDrains(_ server: ServerNode) -> [DrainPlace] {
         let drains = drains
         if drains.isEmpty { return [] }
         return drainPlaces(server).filter { $0.marks.contains(where: drains.contains) }
@@ -35,8 +35,8 @@ extension Topology {
     /// From now on these places are drained, and no others.
     mutating func setDrained(_ drains: [PlaceID]) {
         legacyMembership.set(drains, of: VolumeHolders.drained)
-        for (key, places) in servers.values.map({ ($0.key, drainMarks($0)) }) {
-            withServer(key) { $0.drained = places }
+        for (key, places) in servers.values.map({ ($0.key, activeDrains($0)) }) {
+            withServer(key) { $0.drains = places }
         }
     }
 
@@ -49,15 +49,15 @@ extension Topology {
 
 extension ServerNode {
     fileprivate var drainedDirectories: Set<String> {
-        Set(drained.compactMap { $0.directory.map { disks[$0] } })
+        Set(drains.compactMap { $0.directory.map { disks[$0] } })
     }
 
     /// Whether a drain keeps new volumes off all of it.
     ///
     /// The server chooses the directory, so that of one directory does until it says that it knows.
     var isDrained: Bool {
-        guard !drained.isEmpty else { return false }
-        return drained.contains { $0.directory == nil } || !drainedDirectories.isSubset(of: closed)
+        guard !drains.isEmpty else { return false }
+        return drains.contains { $0.directory == nil } || !drainedDirectories.isSubset(of: closed)
             || closed == directories
     }
 

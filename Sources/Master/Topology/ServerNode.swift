@@ -21,8 +21,8 @@ struct ServerNode {
     private(set) var paths: [String] = []
     /// Volumes whose changes wait there for the end of a move.
     var held: Set<VolumeID> = []
-    /// What of it volumes leave for good.
-    var drained: [DrainPlace] = []
+    /// The active drains of this server and its directories.
+    var drains: [DrainPlace] = []
     /// Ids of the directories that it puts no new volumes into, as it said last.
     private(set) var closed: Set<String> = []
     /// Its first list is being applied, so a volume that it lacks may yet come.

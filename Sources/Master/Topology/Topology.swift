@@ -125,8 +125,8 @@ struct Topology {
         let shards = Set(servers.values[index].shards.volumes.keys)
 
         let hasMoved = servers.values[index].update(beat)
-        let drained = drainMarks(servers.values[index])
-        servers.values[index].drained = drained
+        let drains = activeDrains(servers.values[index])
+        servers.values[index].drains = drains
         rememberRack(servers.values[index])
         if hasMoved {
             servers.noteAddress(of: key, was: location.url)
