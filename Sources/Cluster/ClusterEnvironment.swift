@@ -14,11 +14,11 @@ package protocol ClusterEnvironment: Sendable {
         _ body: (inout Scheduler, any ClusterMap, Conditions) -> R
     ) throws(StepError) -> R
 
-    /// Returns when ``Conditions/news`` is no longer `news`, or after `limit`.
-    func waitForNews(after news: UInt64, within limit: Duration) async
-    /// Pauses without waking for news; throws when the term has ended or the task is cancelled.
+    /// Returns when ``Conditions/stateVersion`` is no longer `stateVersion`, or after `limit`.
+    func waitForStateChange(after stateVersion: UInt64, within limit: Duration) async
+    /// Pauses without waking for state changes; throws when the term has ended or the task is cancelled.
     func sleep(_ duration: Duration) async throws(StepError)
-    /// Increments ``Conditions/news``, which wakes waiting jobs.
+    /// Increments ``Conditions/stateVersion``, which wakes waiting jobs.
     func notifyStateChanged()
 
     /// Commits a change. On return the map shows it, and its volume is dirty.
@@ -109,9 +109,9 @@ extension ClusterEnvironment {
             let end = deadline ?? conditions.now + limit
             deadline = end
             guard conditions.now < end else { return nil }
-            // The admin lock and the warm-up end without news.
-            await waitForNews(
-                after: conditions.news, within: min(end - conditions.now, .seconds(1)))
+            // The admin lock and the warm-up end without a notification.
+            await waitForStateChange(
+                after: conditions.stateVersion, within: min(end - conditions.now, .seconds(1)))
         }
     }
 }

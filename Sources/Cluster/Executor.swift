@@ -29,8 +29,8 @@ package struct Executor: Sendable {
                 if hasTakenRequests { environment.notifyStateChanged() }
                 for job in next.jobs { group.addTask { await run(job) } }
                 if next.wakeAt > conditions.now {
-                    await environment.waitForNews(
-                        after: conditions.news, within: next.wakeAt - conditions.now)
+                    await environment.waitForStateChange(
+                        after: conditions.stateVersion, within: next.wakeAt - conditions.now)
                 } else {
                     await Task.yield()
                 }

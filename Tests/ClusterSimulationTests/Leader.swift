@@ -88,7 +88,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     /// When it last asked for each volume's members to be read.
     private var verifications: [VolumeID: Ticks] = [:]
     private let began: Ticks
-    private var news: UInt64 = 0
+    private var stateVersion: UInt64 = 0
     private var waiters: [Answer<Void>] = []
     private var task: Task<Void, Never>?
 
@@ -108,7 +108,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         var conditions = Conditions(
             now: .microseconds(now - began), wallSeconds: UInt64((World.origin + now) / second))
         conditions.isWarmingUp = now - began < 3 * second
-        (conditions.lockHolder, conditions.news) = (lockHolder, news)
+        (conditions.lockHolder, conditions.stateVersion) = (lockHolder, stateVersion)
         return conditions
     }
 
@@ -248,13 +248,13 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         return body(&scheduler, self, conditions)
     }
 
-    func waitForNews(after news: UInt64, within limit: Duration) async {
-        guard news == self.news, !hasEnded else { return }
+    func waitForStateChange(after stateVersion: UInt64, within limit: Duration) async {
+        guard stateVersion == self.stateVersion, !hasEnded else { return }
         try? await world.timeline.suspend(timeout: limit.ticks) { waiters.append($0) }
     }
 
     func notifyStateChanged() {
-        news += 1
+        stateVersion += 1
         for waiter in waiters { waiter(.success(())) }
         waiters = []
     }

@@ -117,12 +117,12 @@ import Wire
                 await settled { masters.cores[0].isLeading }
                 masters.cluster.elect(2, serves: false, isHandover: true)
                 await settled { successor.masters.isElected }
-                let idle = successor.masters.standingNews.count
+                let idle = successor.masters.raftStatusChanged.count
                 async let asked = http(
                     masters.ports[0], "POST", "/dir/assign",
                     headers: [("Content-Type", "application/x-www-form-urlencoded")],
                     body: "count=3")
-                for _ in 0..<100 where successor.masters.standingNews.count <= idle {
+                for _ in 0..<100 where successor.masters.raftStatusChanged.count <= idle {
                     try await Task.sleep(for: .milliseconds(2))
                 }
                 masters.cluster.serve()

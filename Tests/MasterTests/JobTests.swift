@@ -200,7 +200,7 @@ struct ManagedCluster: Sendable {
         await settled { cluster.core.topology.catalog.volumeCount == 4 }
         cluster.core.change { shared in
             shared.leader?.scheduler.requestBalance()
-            shared.news += 1
+            shared.stateVersion += 1
         }
         await settled {
             cluster.core.shared.withLock { $0.leader?.scheduler.balance.isRunning == false }
@@ -217,7 +217,7 @@ struct ManagedCluster: Sendable {
         }
         // The request may come before the heartbeat.
         async let joined: Void = cluster.core.changeReplica(change(.join, on: "s1:1"))
-        await settled { cluster.core.heartbeatNews.count == 1 }
+        await settled { cluster.core.heartbeatApplied.count == 1 }
         cluster.servers[1].state.withLock {
             $0.open(VolumeInfo(id: 3, size: 1000, fileCount: 10), isJoining: true)
         }

@@ -141,9 +141,9 @@ import Wire
         core.shared.withLock { shared in
             shared.topology.disconnect(server.id)
             shared.publish()
-            let news = shared.news
+            let stateVersion = shared.stateVersion
             shared.publish()
-            #expect(!shared.topology.outdated.isEmpty && shared.news == news)
+            #expect(!shared.topology.outdated.isEmpty && shared.stateVersion == stateVersion)
         }
         try await core.report(server.report, from: server)
         core.disconnected(server.id)

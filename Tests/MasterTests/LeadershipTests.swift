@@ -144,20 +144,20 @@ import Wire
         #expect(core.masters.timeLeftForLeader(since: .now) <= MasterGroup.leaderTimeout)
     }
 
-    @Test func newsOfOtherThingsDoesNotEndTheWaitForALeader() async throws {
+    @Test func unrelatedChangesDoNotEndTheWaitForALeader() async throws {
         let (cluster, one, _) = try pair()
         try await one.awaitCatalog()
         cluster.elect(nil)
         async let leader = one.masters.leader(within: .seconds(60))
         async let successor = one.masters.leader(within: .seconds(60), orSuccessor: true)
         for members in [3, 4] as [NodeID] {
-            await settled { one.masters.standingNews.count == 2 }
+            await settled { one.masters.raftStatusChanged.count == 2 }
             cluster.has([1: "127.0.0.1:9333", 2: "127.0.0.1:9334", members: "127.0.0.1:9335"])
         }
-        await settled { one.masters.standingNews.count == 2 }
+        await settled { one.masters.raftStatusChanged.count == 2 }
         cluster.elect(nil, isHandover: true, successor: 2)
         #expect(await successor?.http == "127.0.0.1:9334")
-        await settled { one.masters.standingNews.count == 1 }
+        await settled { one.masters.raftStatusChanged.count == 1 }
         cluster.elect(2)
         #expect(await leader?.http == "127.0.0.1:9334")
     }

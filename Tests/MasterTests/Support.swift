@@ -144,7 +144,7 @@ extension MasterCore {
                 change { shared in
                     guard shared.topology.serverKey(server.id) != nil else { return }
                     shared.topology.report(server.report, from: server)
-                    shared.news += 1
+                    shared.stateVersion += 1
                 }
             }
         }

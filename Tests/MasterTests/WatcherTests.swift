@@ -25,10 +25,10 @@ import Wire
     }
 
     /// What waits in a stream that has ended.
-    private func all(_ watching: Watching) async -> [WatcherNews] {
-        var news: [WatcherNews] = []
-        for await one in watching.rest { news.append(one) }
-        return news
+    private func all(_ watching: Watching) async -> [WatcherEvent] {
+        var events: [WatcherEvent] = []
+        for await one in watching.rest { events.append(one) }
+        return events
     }
 
     @Test func newcomersGetEverythingAndThenChanges() async throws {
@@ -146,8 +146,8 @@ import Wire
         let last = LockRing(group: "", servers: ["f:1"], version: 101)
         #expect(late.first.last == .ring(last))
         watchers.leaveAll()
-        let rings = await all(gateway).compactMap { news -> LockRing? in
-            if case .ring(let ring) = news { ring } else { nil }
+        let rings = await all(gateway).compactMap { event -> LockRing? in
+            if case .ring(let ring) = event { ring } else { nil }
         }
         #expect(rings == [LockRing(group: "", servers: ["f:1", "f:2"], version: 100), last])
         let others = await all(tool).filter { if case .ring = $0 { true } else { false } }

@@ -189,7 +189,7 @@ extension MasterCore {
         var waits = 0
         let warmDeadline = ContinuousClock.now + configuration.warmUpTimeout
         while true {
-            let (attempt, term, news) = shared.withLock { shared in
+            let (attempt, term, stateVersion) = shared.withLock { shared in
                 // Neither keys of an earlier term are given out nor those a volume has shown since.
                 if let known = keys,
                     known.term != shared.leader?.term
@@ -198,7 +198,7 @@ extension MasterCore {
                     keys = nil
                 }
                 let attempt = shared.assign(request, key: keys?.window.lowerBound)
-                return (attempt, shared.leader?.term, shared.news)
+                return (attempt, shared.leader?.term, shared.stateVersion)
             }
             switch attempt {
             case .assigned(let assigned):
@@ -214,7 +214,7 @@ extension MasterCore {
                 }
             case .noVolume:
                 counters.failedPicks.add()
-                if try await awaitHeartbeat(after: news, until: warmDeadline) { continue }
+                if try await awaitHeartbeat(after: stateVersion, until: warmDeadline) { continue }
                 guard waits < MasterCore.growthsAwaited else {
                     throw .growing(request.layout, why: why)
                 }
@@ -234,16 +234,18 @@ extension MasterCore {
     ///
     /// Returns whether it waited; not when there is no warm-up, or too little time is left.
     private func awaitHeartbeat(
-        after news: UInt64, until deadline: ContinuousClock.Instant
+        after stateVersion: UInt64, until deadline: ContinuousClock.Instant
     ) async throws(AssignRefusal) -> Bool {
         let now = ContinuousClock.now
         guard now < deadline, shared.withLock({ $0.warmUpSecondsLeft }) != nil else {
             return false
         }
-        guard heartbeatNews.count < GrowthCoordinator.waiterLimit else {
+        guard heartbeatApplied.count < GrowthCoordinator.waiterLimit else {
             throw .overloaded(limit: GrowthCoordinator.waiterLimit)
         }
-        await heartbeatNews.wait(within: deadline - now) { shared.withLock { $0.news != news } }
+        await heartbeatApplied.wait(within: deadline - now) {
+            shared.withLock { $0.stateVersion != stateVersion }
+        }
         return true
     }
 

@@ -39,7 +39,7 @@ final class MasterGroup: Sendable {
     static let leaderPause = Duration.milliseconds(5)
 
     /// Notified when ``view`` has changed, and when a leader has started its scheduler.
-    let standingNews = Broadcast()
+    let raftStatusChanged = Broadcast()
 
     private let configuration: MasterConfiguration
     private let consensus: any Consensus
@@ -239,7 +239,7 @@ final class MasterGroup: Sendable {
             if let found, found != old { return found }
             let left = deadline - .now
             guard left > .zero, !Task.isCancelled else { return found }
-            await standingNews.wait(within: left) { known() != found }
+            await raftStatusChanged.wait(within: left) { known() != found }
         }
     }
 

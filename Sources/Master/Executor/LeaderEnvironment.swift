@@ -47,8 +47,10 @@ final class LeaderEnvironment: ClusterEnvironment {
         }
     }
 
-    func waitForNews(after news: UInt64, within limit: Duration) async {
-        await shared.clusterNews.wait(within: limit) { shared.withLock { $0.news != news } }
+    func waitForStateChange(after stateVersion: UInt64, within limit: Duration) async {
+        await shared.stateChanged.wait(within: limit) {
+            shared.withLock { $0.stateVersion != stateVersion }
+        }
     }
 
     func sleep(_ duration: Duration) async throws(StepError) {
@@ -56,7 +58,7 @@ final class LeaderEnvironment: ClusterEnvironment {
         try change { _ in }
     }
 
-    func notifyStateChanged() { shared.change { $0.news += 1 } }
+    func notifyStateChanged() { shared.change { $0.stateVersion += 1 } }
 
     func commit(_ change: CatalogChange) async throws(StepError) -> CatalogOutcome {
         if Task.isCancelled { throw LeaderEnvironment.stopped }
@@ -110,18 +112,18 @@ final class LeaderEnvironment: ClusterEnvironment {
     {
         let deadline = ContinuousClock.now + timeout
         while !Task.isCancelled {
-            let (link, isTold, news) = try change { shared in
+            let (link, isTold, stateVersion) = try change { shared in
                 let node = shared.topology.servers[server.key]
                 return (
                     node?.link, node?.sentAuthority == shared.topology.catalog.authority,
-                    shared.news
+                    shared.stateVersion
                 )
             }
             guard let link else { throw StepError(.unreachable, "it has disconnected") }
             if isTold { return link }
             let left = deadline - .now
             guard left > .zero else { throw StepError(.unreachable, "it is not responding") }
-            await waitForNews(after: news, within: left)
+            await waitForStateChange(after: stateVersion, within: left)
         }
         throw LeaderEnvironment.stopped
     }
@@ -150,7 +152,7 @@ extension MasterShared {
             leader?.pendingLegacyUpdates.insert(id)
         }
         topology.update(ids)
-        news += 1
+        stateVersion += 1
     }
 }
 

@@ -130,7 +130,7 @@ extension MasterCore {
             guard left > .zero, !Task.isCancelled else {
                 throw PeerError(.failed, "\(change.url) has not reported volume \(id)")
             }
-            await heartbeatNews.wait(within: left) { server()?.hasReplica != false }
+            await heartbeatApplied.wait(within: left) { server()?.hasReplica != false }
         }
         guard let key = server()?.key else {
             throw PeerError(.failed, "\(change.url.prefix(255)) is not connected to the leader")

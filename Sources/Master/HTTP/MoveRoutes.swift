@@ -47,7 +47,7 @@ extension MasterCore {
         if isAsked {
             change { shared in
                 shared.leader?.scheduler.requestBalance()
-                shared.news += 1
+                shared.stateVersion += 1
             }
         }
         let view = try requireLeader()

@@ -52,14 +52,16 @@ extension MasterCore {
             try change { $0.take(part, from: link) }.get()
         }
         let digest = change { shared in
-            if shared.leader?.warmUp.reported(beat.server, now: .now) == true { shared.news += 1 }
+            if shared.leader?.warmUp.reported(beat.server, now: .now) == true {
+                shared.stateVersion += 1
+            }
             shared.foreigner = nil
             return shared.topology.digest(of: beat.server.id)
         }
         // The same list again would not help.
         let isInSync = beat.volumes != nil || beat.digest == nil || beat.digest == digest
         if !isInSync { counters.heartbeats.add("digestMismatch") }
-        heartbeatNews.notifyAll()
+        heartbeatApplied.notifyAll()
         isTaken = true
         counters.count(beat, isNew: isNew)
         guard isNew else { return isInSync }
@@ -96,7 +98,7 @@ extension MasterCore {
     /// found any more.
     func disconnected(connection: ConnectionID) {
         let url = change { shared in
-            shared.news += 1
+            shared.stateVersion += 1
             return shared.topology.disconnect(connection: connection)
         }
         if let url { logger.warning("volume server disconnected", metadata: ["url": "\(url)"]) }
@@ -151,10 +153,10 @@ extension MasterShared {
         _ beat: Heartbeat, from link: ServerLink
     ) -> Result<Void, HeartbeatRefusal> {
         guard leader?.environment != nil else { return .failure(.notLeader) }
-        // Each piece of news wakes every job that waits.
+        // Each increment wakes every waiting job.
         switch beat.part {
-        case .whole: if !beat.isIdle { news += 1 }
-        case .last: news += 1
+        case .whole: if !beat.isIdle { stateVersion += 1 }
+        case .last: stateVersion += 1
         case .first, .middle: break
         }
         return Result { () throws(HeartbeatRefusal) in

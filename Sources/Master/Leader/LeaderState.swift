@@ -42,7 +42,7 @@ extension MasterShared {
             now: now - (leader?.start ?? now), wallSeconds: WallClock.seconds)
         conditions.isWarmingUp = leader?.warmUp.secondsLeft(now: now) != nil
         conditions.lockHolder = leader?.adminLocks.clients(now: AdminLocks.now).first
-        conditions.news = news
+        conditions.stateVersion = stateVersion
         return conditions
     }
 
@@ -57,7 +57,7 @@ extension MasterShared {
         isSuccessor: Bool
     ) -> LeaderTerm {
         lastLeaderTerm += 1
-        news += 1
+        stateVersion += 1
         let term = LeaderTerm(number: lastLeaderTerm, term: raftTerm)
         let mayHaveVolumes =
             state.maxVolumeID > 0 || isSuccessor || !topology.previousLocations.isEmpty
@@ -79,7 +79,7 @@ extension MasterShared {
 
     /// Ends the leader term; the caller cancels the returned state's task and ends the term's growths.
     mutating func endTerm() -> LeaderState? {
-        news += 1
+        stateVersion += 1
         discarded = topology
         topology.reset(to: MasterState())
         watchers.leaveAll()
@@ -96,7 +96,7 @@ extension MasterShared {
         if !topology.dirty.isEmpty {
             leader?.scheduler.markDirty(topology.dirty)
             topology.dirty = []
-            news += 1
+            stateVersion += 1
         }
         topology.isAwaitingSweep = leader?.scheduler.isAwaitingSweep ?? false
         let changes = topology.changes.take()

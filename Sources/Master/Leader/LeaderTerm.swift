@@ -58,14 +58,14 @@ extension MasterCore {
             }
             growth.endTerm(ended.term)
             logger.warning("lost leadership", metadata: ["term": "\(ended.term.term)"])
-            heartbeatNews.notifyAll()
-            shared.clusterNews.notifyAll()
+            heartbeatApplied.notifyAll()
+            shared.stateChanged.notifyAll()
         }
         if let begun {
             logger.info("became leader", metadata: ["term": "\(begun.term)"])
             if needsKeys { refillKeys(begun) }
         }
-        masters.standingNews.notifyAll()
+        masters.raftStatusChanged.notifyAll()
     }
 
     /// Records the ports after binding them; a `grpcPort` of 0 stands for the default.
@@ -77,7 +77,7 @@ extension MasterCore {
     /// Waits until a leader term has ended, or the task is cancelled.
     func waitForEnd(of term: LeaderTerm) async {
         while isCurrent(term), !Task.isCancelled {
-            await masters.standingNews.wait(within: nil) { !isCurrent(term) }
+            await masters.raftStatusChanged.wait(within: nil) { !isCurrent(term) }
         }
     }
 

@@ -47,7 +47,7 @@ extension MasterCore {
                 change { $0.topology.updateOutdated() }
                 await Task.yield()
             } else {
-                await shared.clusterNews.wait(within: nil, unless: hasWork)
+                await shared.stateChanged.wait(within: nil, unless: hasWork)
             }
         }
     }
@@ -83,7 +83,7 @@ extension MasterCore {
         }
         while let isSettled = state(), !Task.isCancelled {
             if isSettled { return }
-            await masters.standingNews.wait(within: nil) {
+            await masters.raftStatusChanged.wait(within: nil) {
                 shared.withLock { $0.leader == nil || $0.leader?.environment != nil }
             }
         }
@@ -120,7 +120,9 @@ extension MasterCore {
             }
             let left = deadline.map { $0 - .now } ?? .seconds(1)
             guard left > .zero else { break }
-            await masters.standingNews.wait(within: left) { consensus.standing.supportsCatalog }
+            await masters.raftStatusChanged.wait(within: left) {
+                consensus.standing.supportsCatalog
+            }
         }
         return false
     }
@@ -136,7 +138,7 @@ extension MasterCore {
             return true
         }
         guard isCurrent else { return }
-        masters.standingNews.notifyAll()
+        masters.raftStatusChanged.notifyAll()
         await Executor(environment).run()
     }
 }
@@ -155,6 +157,6 @@ extension MasterShared {
         leader?.pendingLegacyUpdates = marked.filter { state.catalog[$0] != nil }
         (topology.catalog, topology.restrictions) = (state.catalog, [:])
         topology.updateSoon(topology.replicaServers.keys)
-        news += 1
+        stateVersion += 1
     }
 }

@@ -16,7 +16,7 @@ extension MasterCore {
         defer {
             change { shared in
                 if shared.leader?.term == term { shared.leader?.isChangingDrains = false }
-                shared.news += 1
+                shared.stateVersion += 1
             }
         }
         let drains = (isDrained ? Set(before).union(marks) : Set(before).subtracting(marks))
@@ -40,7 +40,7 @@ extension MasterCore {
                 return (term, shared.topology.drains)
             }
             if let begun { return begun }
-            await shared.clusterNews.wait(within: nil) {
+            await shared.stateChanged.wait(within: nil) {
                 shared.withLock { $0.leader?.isChangingDrains != true }
             }
         }

@@ -29,7 +29,7 @@ extension MasterCore {
                 topologyID.isEmpty != isAlone || shared.withLock { $0.leader?.term } != term
             }
             while !isOver(), !Task.isCancelled {
-                await self.masters.standingNews.wait(within: nil, unless: isOver)
+                await self.masters.raftStatusChanged.wait(within: nil, unless: isOver)
             }
             asking.cancel()
         }

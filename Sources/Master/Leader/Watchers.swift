@@ -42,7 +42,7 @@ struct LockRing: Sendable, Hashable {
 }
 
 /// What a watcher is told.
-enum WatcherNews: Sendable, Hashable {
+enum WatcherEvent: Sendable, Hashable {
     case locations(LocationChange)
     case node(NodeUpdate)
     case ring(LockRing)
@@ -52,28 +52,28 @@ enum WatcherNews: Sendable, Hashable {
 struct Watching: Sendable {
     let number: UInt64
     /// Every server with all its volumes, filers of the group, the group's ring.
-    var first: [WatcherNews]
-    let rest: AsyncStream<WatcherNews>
+    var first: [WatcherEvent]
+    let rest: AsyncStream<WatcherEvent>
     /// What of `rest` waits to be taken.
     let backlog: Backlog
     /// Ends when the watcher is too slow, or is to go for another reason.
     let end: AsyncStream<Void>
 }
 
-/// How much waits for one client: volume ids, and one for each piece of news.
+/// How much waits for one client: volume ids, and one for each event.
 final class Backlog: Sendable {
     private let waiting = Atomic(0)
 
     /// More waits; returns how much by now.
-    func add(_ news: WatcherNews) -> Int {
-        waiting.add(news.weight, ordering: .relaxed).newValue
+    func add(_ event: WatcherEvent) -> Int {
+        waiting.add(event.weight, ordering: .relaxed).newValue
     }
 
     /// The client has got it.
-    func remove(_ news: WatcherNews) { waiting.subtract(news.weight, ordering: .relaxed) }
+    func remove(_ event: WatcherEvent) { waiting.subtract(event.weight, ordering: .relaxed) }
 }
 
-extension WatcherNews {
+extension WatcherEvent {
     /// What it takes of a queue's room.
     fileprivate var weight: Int {
         if case .locations(let change) = self {
@@ -87,7 +87,7 @@ extension WatcherNews {
 struct Watchers: Sendable {
     /// Clients at most.
     static let limit = 10_000
-    /// News that wait for one client; one that is further behind has to connect anew.
+    /// The maximum number of queued events per client; a client that lags further must reconnect.
     static let queueLimit = 10_000
 
     /// Volume ids in them: one that is further behind has to connect anew, unless it is the only
@@ -97,15 +97,15 @@ struct Watchers: Sendable {
     private struct Watcher {
         let client: ClientIdentity
         let createdAt: Int64
-        let continuation: AsyncStream<WatcherNews>.Continuation
+        let continuation: AsyncStream<WatcherEvent>.Continuation
         let end: AsyncStream<Void>.Continuation
         let backlog = Backlog()
 
         /// Whether there was room for it.
-        func notify(_ news: WatcherNews) -> Bool {
-            let weight = backlog.add(news)
-            if weight > Watchers.queueWeight, weight > news.weight { return false }
-            if case .dropped = continuation.yield(news) { return false }
+        func notify(_ event: WatcherEvent) -> Bool {
+            let weight = backlog.add(event)
+            if weight > Watchers.queueWeight, weight > event.weight { return false }
+            if case .dropped = continuation.yield(event) { return false }
             return true
         }
 
@@ -133,7 +133,7 @@ struct Watchers: Sendable {
         let number = next
         let isKnown = watchers.values.contains { $0.client.isSame(as: client) }
         let (stream, continuation) = AsyncStream.makeStream(
-            of: WatcherNews.self, bufferingPolicy: .bufferingOldest(Watchers.queueLimit))
+            of: WatcherEvent.self, bufferingPolicy: .bufferingOldest(Watchers.queueLimit))
         let (end, ending) = AsyncStream.makeStream(of: Void.self)
         let watcher = Watcher(
             client: client, createdAt: now, continuation: continuation, end: ending)
@@ -142,7 +142,7 @@ struct Watchers: Sendable {
             notify(.node(NodeUpdate(client: client, isAdded: true, createdAt: now)))
         }
         if client.type == "filer", !isKnown { changedGroups.insert(client.group) }
-        var first = nodes("filer", group: client.group).map { WatcherNews.node($0) }
+        var first = nodes("filer", group: client.group).map { WatcherEvent.node($0) }
         if client.type == "filer" || client.type == "s3", let ring = rings[client.group] {
             first.append(.ring(ring))
         }
@@ -208,10 +208,11 @@ struct Watchers: Sendable {
         changedGroups = []
     }
 
-    private func notify(_ news: WatcherNews, to isMeant: (ClientIdentity) -> Bool = { _ in true }) {
+    private func notify(_ event: WatcherEvent, to isMeant: (ClientIdentity) -> Bool = { _ in true })
+    {
         for watcher in watchers.values where isMeant(watcher.client) {
             // What one misses cannot be told again: it connects anew and gets everything.
-            guard !watcher.notify(news) else { continue }
+            guard !watcher.notify(event) else { continue }
             watcher.finish()
             overflows.add()
         }

@@ -204,7 +204,7 @@ extension MasterRPC {
     ) async throws -> MasterPb_ReleaseAdminTokenResponse {
         try core.requireLeadership()
         core.change {
-            $0.news += 1
+            $0.stateVersion += 1
             $0.leader?.adminLocks.release(
                 request.lockName, token: request.previousToken, time: request.previousLockTime)
         }

@@ -47,7 +47,7 @@ extension MasterRPC {
             group.addTask { try await ask(leader) }
             group.addTask {
                 while core.leader == leader, !Task.isCancelled {
-                    await core.masters.standingNews.wait(within: nil) { core.leader != leader }
+                    await core.masters.raftStatusChanged.wait(within: nil) { core.leader != leader }
                 }
                 return nil
             }

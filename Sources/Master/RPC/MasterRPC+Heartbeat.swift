@@ -78,9 +78,9 @@ extension MasterRPC {
                 ![sent.masters, []].contains(core.masters.memberNames)
                     || core.catalogAuthority != sent.catalogAuthority
             }
-            await core.masters.standingNews.wait(within: nil, unless: isOutdated)
+            await core.masters.raftStatusChanged.wait(within: nil, unless: isOutdated)
             guard isOutdated() else { continue }
-            sent = core.news(for: greeted.server)
+            sent = core.heartbeatResponse(for: greeted.server)
             try await response.write(sent)
         }
     }
@@ -96,7 +96,7 @@ extension MasterRPC {
         func greet(_ server: String) async throws {
             guard !isAnswered else { return }
             isAnswered = true
-            var greeting = core.news(for: server)
+            var greeting = core.heartbeatResponse(for: server)
             greeting.leader = core.ownAddress.long
             try await response.write(greeting)
             greeted.yield((server, greeting))
@@ -132,9 +132,9 @@ extension MasterRPC {
                 awaitsList = !isInSync || awaitsList && beat.volumes == nil
                 let drained = core.shared.withLock { $0.topology.drainedDirectories(of: id) }
                 guard asksForList || beat.closed ?? drained != drained else { continue }
-                var news = core.news(for: id)
-                news.resendFullVolumeList = asksForList
-                try await response.write(news)
+                var message = core.heartbeatResponse(for: id)
+                message.resendFullVolumeList = asksForList
+                try await response.write(message)
             }
         }
     }
@@ -237,17 +237,17 @@ extension MasterCore {
                 shared.topology.servers[key]?.link.connection == connection
             else { return }
             shared.topology.withServer(key) { $0.sentAuthority = authority }
-            shared.news += 1
+            shared.stateVersion += 1
         }
     }
 
     /// What a connected server is to know; without a leader, so that it stays where it is.
-    fileprivate func news(for server: String) -> MasterPb_HeartbeatResponse {
-        var news = greeting(ownAddress)
-        news.leader = ""
-        news.closedDirectories = shared.withLock { $0.topology.drainedDirectories(of: server) }
+    fileprivate func heartbeatResponse(for server: String) -> MasterPb_HeartbeatResponse {
+        var message = greeting(ownAddress)
+        message.leader = ""
+        message.closedDirectories = shared.withLock { $0.topology.drainedDirectories(of: server) }
             .sorted()
-        return news
+        return message
     }
 
     /// The answer to a volume server's first message, or the one that sends it to another leader.

@@ -72,9 +72,9 @@ extension MasterRPC {
         for message in first { try await response.write(message) }
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask {
-                for await news in watching.rest {
-                    watching.backlog.remove(news)
-                    try await response.write(MasterPb_KeepConnectedResponse(news))
+                for await event in watching.rest {
+                    watching.backlog.remove(event)
+                    try await response.write(MasterPb_KeepConnectedResponse(event))
                 }
             }
             // A client that does not read would hold up the writing side for ever.
@@ -125,9 +125,9 @@ extension ClientIdentity {
 }
 
 extension MasterPb_KeepConnectedResponse {
-    fileprivate init(_ news: WatcherNews) {
+    fileprivate init(_ event: WatcherEvent) {
         self.init()
-        switch news {
+        switch event {
         case .locations(let change):
             volumeLocation = .with {
                 $0.url = change.server.url

@@ -24,7 +24,7 @@ final class MasterCore: Sendable {
     let masters: MasterGroup
     let streams = StreamCounter()
     /// Notified when a heartbeat has been applied, and when a leader term ends.
-    let heartbeatNews = Broadcast()
+    let heartbeatApplied = Broadcast()
     let volumeCreator: VolumeCreator
     let growth: GrowthCoordinator
     let intake = IntakeQueue()

@@ -11,7 +11,7 @@ struct MasterShared {
     /// The number of the last leader term.
     var lastLeaderTerm: UInt64 = 0
     /// Increases with every heartbeat, commit and term, so that waiting tasks can detect a change.
-    var news: UInt64 = 0
+    var stateVersion: UInt64 = 0
     var topology: Topology
     /// The topology of an ended term, until a task frees it; freeing it could stall Raft's thread.
     var discarded: Topology?
@@ -41,8 +41,8 @@ struct MasterShared {
 ///
 /// Assigns and lookups take this lock, so hold it only for short, bounded steps.
 final class SharedState: Sendable {
-    /// Notified when ``MasterShared/news`` has increased.
-    let clusterNews = Broadcast()
+    /// Notified when ``MasterShared/stateVersion`` has increased.
+    let stateChanged = Broadcast()
     private let mutex: Mutex<MasterShared>
 
     init(_ state: sending MasterShared) { mutex = Mutex(state) }
@@ -62,15 +62,15 @@ final class SharedState: Sendable {
     ///
     /// Watchers are notified under the lock, so that they all see changes in order.
     func change<T>(_ body: (inout MasterShared) throws(Never) -> sending T) -> sending T {
-        var hasNews = false
-        defer { if hasNews { clusterNews.notifyAllCoalescing() } }
+        var hasChanged = false
+        defer { if hasChanged { stateChanged.notifyAllCoalescing() } }
         return mutex.withLock { shared in
-            let (news, wasCurrent) = (shared.news, shared.topology.outdated.isEmpty)
+            let (stateVersion, wasCurrent) = (shared.stateVersion, shared.topology.outdated.isEmpty)
             let result = body(&shared)
             shared.publish()
             // Only the transition counts: waiters call this method too, and would keep waking each other.
-            if wasCurrent, !shared.topology.outdated.isEmpty { shared.news += 1 }
-            hasNews = shared.news != news
+            if wasCurrent, !shared.topology.outdated.isEmpty { shared.stateVersion += 1 }
+            hasChanged = shared.stateVersion != stateVersion
             return result
         }
     }

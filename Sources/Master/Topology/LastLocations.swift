@@ -150,7 +150,7 @@ extension MasterCore {
     func followLocations(_ source: any LocationSource) async {
         while !Task.isCancelled {
             guard let leader = masters.otherLeader else {
-                await masters.standingNews.wait(within: nil) { masters.otherLeader != nil }
+                await masters.raftStatusChanged.wait(within: nil) { masters.otherLeader != nil }
                 continue
             }
             await withTaskGroup(of: Void.self) { group in
@@ -167,7 +167,7 @@ extension MasterCore {
                 }
                 group.addTask {
                     while self.masters.otherLeader == leader, !Task.isCancelled {
-                        await self.masters.standingNews.wait(within: nil) {
+                        await self.masters.raftStatusChanged.wait(within: nil) {
                             self.masters.otherLeader != leader
                         }
                     }
@@ -175,7 +175,7 @@ extension MasterCore {
                 await group.next()
                 group.cancelAll()
             }
-            await masters.standingNews.wait(within: MasterCore.followPause) {
+            await masters.raftStatusChanged.wait(within: MasterCore.followPause) {
                 masters.otherLeader != leader
             }
         }

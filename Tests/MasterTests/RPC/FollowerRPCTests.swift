@@ -210,7 +210,7 @@ import WireMessages
                         return ""
                     })
             }
-            await settled { masters.cores[1].masters.standingNews.count > 0 }
+            await settled { masters.cores[1].masters.raftStatusChanged.count > 0 }
             masters.cluster.serve()
             let leader = try await greeting
             #expect(leader.hasPrefix("127.0.0.1:\(masters.ports[1])."))

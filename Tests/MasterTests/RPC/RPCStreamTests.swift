@@ -163,8 +163,8 @@ import WireMessages
             }
             core.shared.withLock { $0.watchers.leaveAll() }
             var told: [[VolumeID]] = []
-            for await news in watching.rest {
-                guard case .locations(let change) = news, change.areShards else { continue }
+            for await event in watching.rest {
+                guard case .locations(let change) = event, change.areShards else { continue }
                 told.append(change.added + change.removed)
             }
             #expect(told == [[7, 8], [8], [7]])

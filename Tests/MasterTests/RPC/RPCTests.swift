@@ -228,7 +228,7 @@ import WireMessages
     @Test func clientsThatStayConnectedHearOfVolumesAndFilers() async throws {
         let server = FakeServer("127.0.0.1:8081")
         try await withMaster([server]) { core, channels, address in
-            let (news, tell) = AsyncStream.makeStream(of: MasterPb_KeepConnectedResponse.self)
+            let (responses, tell) = AsyncStream.makeStream(of: MasterPb_KeepConnectedResponse.self)
             let client = Task {
                 try await channels.stream(address) { client in
                     try await client.bidirectional(
@@ -244,7 +244,7 @@ import WireMessages
                         answers: { for try await one in $0 { tell.yield(one) } })
                 }
             }
-            var heard = news.makeAsyncIterator()
+            var heard = responses.makeAsyncIterator()
             let first = try #require(await heard.next())
             #expect(first.volumeLocation.leader == "127.0.0.1:9333.\(address.grpcPort)")
             try await core.report(server.report, from: server)
