@@ -35,7 +35,7 @@ package struct VolumeHolders: Sendable, Hashable {
     /// The directories with a valid replica of each volume.
     ///
     /// Each list is sorted and non-empty.
-    package private(set) var marks: [VolumeID: [PlaceID]] = [:]
+    package private(set) var members: [VolumeID: [PlaceID]] = [:]
     /// The targets of pending copies, which are not valid until ``set(_:of:)`` lists them.
     package private(set) var expected: [VolumeID: [PlaceID]] = [:]
     private var count = 0
@@ -43,7 +43,7 @@ package struct VolumeHolders: Sendable, Hashable {
     package init() {}
 
     /// Returns whether the volume has an entry.
-    package func know(_ id: VolumeID) -> Bool { marks[id] != nil || expected[id] != nil }
+    package func know(_ id: VolumeID) -> Bool { members[id] != nil || expected[id] != nil }
 
     /// Returns whether the replica in a directory is valid.
     ///

@@ -11,35 +11,12 @@ import Wire
 struct VolumePeer: Sendable {
     let service: VolumeService
 
-    /// The peer of a running server.
-    public init(service: VolumeService) { self.service = service }
-
-    /// Creates an empty volume; durable, directory entry included, when it returns.
-    public func allocateVolume(_ request: AllocateVolume) async throws(PeerError) {
-        try await run { store in
-            let volume = try store.create(
-                request.id, collection: request.collection, replication: request.replication,
-                ttl: request.ttl, diskType: request.diskType, preallocate: request.preallocate)
-            service.replicas.claim(volume)
-        }
-    }
-
-    /// Deletes a volume and its files.
-    public func deleteVolume(_ id: VolumeID) async throws(PeerError) {
-        // before it is gone: what waits for it is passed on at once
-        let isMoving = service.store.volume(id)?.hold == .sealed
-        service.locationCache.forget(id, hasLeft: isMoving)
-        try await run(for: id) { store in try store.delete(id) }
-    }
-
-    /// Has the changes of a volume wait, or go on.
-    public func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64) async throws(PeerError) {
-        try await service.hold(id, step, term: term)
-    }
-
-    /// Deletes a volume that holds no files; refused when it does.
-    public func deleteEmptyVolume(_ id: VolumeID) async throws(PeerError) {
-        try await run(for: id) { store in try store.delete(id, onlyEmpty: true) }
+    /// Creates an empty volume, and blocks until it is durable.
+    func create(_ request: AllocateVolume, in store: VolumeStore) throws {
+        let volume = try store.create(
+            request.id, collection: request.collection, replication: request.replication,
+            ttl: request.ttl, diskType: request.diskType, preallocate: request.preallocate)
+        service.replicas.claim(volume)
     }
 
     /// Deletes every volume of a collection.

@@ -158,7 +158,7 @@ public final class VolumeService: Sendable {
             access: configuration.access)
         reads = ReadContext(
             store: store, replicas: replicas, directories: directories,
-            readMode: ReadMode(rawValue: configuration.readMode.rawValue) ?? .local,
+            readMode: configuration.readMode,
             serverHeader: serverHeader, locationCache: master == nil ? nil : locationCache,
             logger: logger,
             chunks: LocalChunkFetcher(

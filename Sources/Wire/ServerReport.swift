@@ -54,6 +54,8 @@ public struct ServerReport: Sendable, Hashable {
     package var peerFailures: [String: String] = [:]
     /// The `TokenKeys.marks` of the server's write tokens.
     package var keyMarks: [UInt32] = []
+    /// Whether the server's last reload of its security settings failed.
+    package var hasFailedReload = false
 
     /// Creates a report.
     public init(

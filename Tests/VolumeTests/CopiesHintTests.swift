@@ -37,19 +37,12 @@ struct CopiesHintTests {
             $0.mendSeconds = 3600
         } _: { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
-            // The fixture's master keeps no catalog, and says so again with each report.
-            let replicas = cluster[1].service.replicas
-            cluster[1].service.state.withLock { $0.reporter }?.stop()
-            var id = FileID(volume: 3, key: 0, cookie: 1)
-            // Again if a report that was still under way has said so meanwhile.
-            repeat {
-                id = FileID(volume: 3, key: id.key + 1, cookie: 1)
-                let answer = try await cluster[0].post("/\(id)?type=replicate&ttl=1h", [1])
-                #expect(answer.status == 201)
-                replicas.follow(.catalog(authority: 1))
-                cluster[0].service.compatibility.hintLog.recordHint(for: id) {}
-                await cluster[0].service.compatibility.replayer.replayBeforeDelete(3)
-            } while replicas.masters != .catalog(authority: 1)
+            let id = FileID(volume: 3, key: 1, cookie: 1)
+            let answer = try await cluster[0].post("/\(id)?type=replicate&ttl=1h", [1])
+            #expect(answer.status == 201)
+            cluster[1].service.replicas.follow(.catalog(authority: 1))
+            cluster[0].service.compatibility.hintLog.recordHint(for: id) {}
+            await cluster[0].service.compatibility.replayer.replayBeforeDelete(3)
             let times = try (0..<2).map {
                 try cluster[$0].service.store.volume(3)?.read(id.key, cookie: id.cookie)?
                     .appendedAtNanoseconds

@@ -11,7 +11,7 @@ package typealias ServerKey = Int
 package protocol ClusterMap {
     var catalog: Catalog { get }
     /// The active drains, and the replica sets that an earlier release committed.
-    var marks: VolumeHolders { get }
+    var legacyMembership: VolumeHolders { get }
     /// Volumes with higher ids are not adopted yet.
     var acceptedVolumeID: VolumeID { get }
     var volumeSizeLimit: UInt64 { get }
@@ -172,7 +172,7 @@ extension ClusterMap {
     }
 
     /// The ``DrainMark`` keys of all active drains.
-    package var drains: [PlaceID] { marks.marks[VolumeHolders.drained] ?? [] }
+    package var drains: [PlaceID] { legacyMembership.members[VolumeHolders.drained] ?? [] }
 
     /// Whether a whole server is being drained.
     package func isDrained(_ server: ServerFacts) -> Bool {

@@ -35,8 +35,8 @@ package struct Conditions: Sendable {
     package var hasHeartbeatBacklog = false
     /// The tool that holds the admin lock, and may be moving volumes itself.
     package var lockHolder: String?
-    /// A counter that grows with every heartbeat, commit and ``ClusterEnvironment/wake()``.
-    package var news: UInt64 = 0
+    /// Grows with every heartbeat, commit and ``ClusterEnvironment/notifyStateChanged()``.
+    package var stateVersion: UInt64 = 0
 
     package init(now: Duration, wallSeconds: UInt64) {
         self.now = now

@@ -51,7 +51,7 @@ extension MasterHandler {
         sendListing(request, exchange) {
             let markup = StatusPage.html(core, address).markup
             let page = showsCookies ? markup : CookieMask.text(markup)
-            return Reply(status: 200, contentType: Reply.html, body: Array(page.utf8))
+            return Reply(status: 200, contentType: Reply.html, body: ByteBuffer(string: page))
         }
     }
 

@@ -30,12 +30,12 @@ extension MasterHandler {
         _ route: Route, _ request: HTTPRequest, _ exchange: Exchange,
         since start: ContinuousClock.Instant
     ) {
-        let left = core.timeLeftForLeader(since: start - MasterCore.leaderTimeout)
-        guard core.isElected, left > .zero else {
+        let left = core.masters.timeLeftForLeader(since: start - MasterGroup.leaderTimeout)
+        guard core.masters.isElected, left > .zero else {
             return noLeader(request, exchange, isForwarded: true)
         }
         Task {
-            await core.standingNews.wait(within: left) { !core.isElected }
+            await core.masters.raftStatusChanged.wait(within: left) { !core.masters.isElected }
             exchange.loop.execute {
                 guard core.isLeading else {
                     return serveSoon(route, request, exchange, since: start)
@@ -53,7 +53,7 @@ extension MasterHandler {
         if core.isLeading || core.leader == nil && isRemembered(route, request) {
             return serve(route, request, exchange)
         }
-        let left = core.timeLeftForLeader(since: start)
+        let left = core.masters.timeLeftForLeader(since: start)
         let isOver = left <= .zero
         if let leader = core.leader?.http, leader != failed?.leader || isOver {
             return send(
@@ -75,8 +75,8 @@ extension MasterHandler {
         Task {
             // A leader that was just elected does not answer for a moment.
             let seen = core.leader
-            let pause = seen == nil ? left : min(left, MasterCore.leaderPause)
-            await core.standingNews.wait(within: pause) { core.isLeading || core.leader != seen }
+            let pause = seen == nil ? left : min(left, MasterGroup.leaderPause)
+            await core.masters.raftStatusChanged.wait(within: pause) { core.isLeading || core.leader != seen }
             exchange.loop.execute {
                 forward(route, request, exchange, since: start, failed: failed.map { ("", $0.1) })
             }
@@ -135,7 +135,7 @@ extension MasterHandler {
 
     private func message(for request: HTTPRequest, to leader: String) -> ClientRequest {
         var headers = request.headers.filter { !Self.localHeaders.contains($0.name.lowercased()) }
-        headers.append(("X-Weed-Forwarded", core.nodeName))
+        headers.append(("X-Weed-Forwarded", core.masters.nodeName))
         if request.isChunked {
             headers.append(("Transfer-Encoding", "chunked"))
         } else if let length = request.contentLength {
@@ -200,7 +200,7 @@ final class ForwardedRequests: Sendable {
                     for observer in Array(lane(loop).observers.values) { observer(seen) }
                 }
             }
-            await core.standingNews.wait(within: nil) { core.leader?.http != seen }
+            await core.masters.raftStatusChanged.wait(within: nil) { core.leader?.http != seen }
         }
     }
 }

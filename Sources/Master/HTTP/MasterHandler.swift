@@ -64,7 +64,7 @@ struct MasterHandler: RequestHandler {
             let showsCookies = showsCookies(request, exchange)
             sendListing(request, exchange) {
                 var reply = simpleReply(route, request)
-                if !showsCookies { reply.body = CookieMask.json(reply.body) }
+                if !showsCookies { reply.body = ByteBuffer(bytes: CookieMask.json(reply.body.readableBytesView)) }
                 return reply
             }
         case .directories:

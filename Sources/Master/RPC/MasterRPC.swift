@@ -49,8 +49,8 @@ struct MasterRPC: RPCService {
             $0.volumeSizeLimitMB = UInt32(clamping: core.configuration.volumeSizeLimitMB)
             $0.maintenanceSleepMinutes = 17
             $0.topologyID = core.topologyID
-            $0.topologyEpoch = core.topologyEpoch
-            $0.masters = core.memberNames
+            $0.topologyEpoch = core.masters.topologyEpoch
+            $0.masters = core.masters.memberNames
             $0.isReloadFailing = core.configuration.access.hasFailedReload
         }
     }

@@ -41,7 +41,7 @@ private struct GRPCSide: RemoteSide {
             connectionLimit: Topology.serverLimit + RPCServer.connectionLimit, logger: core.logger)
         let polling = Task {
             while (try? await Task.sleep(for: FollowerReloads.interval)) != nil {
-                let followers = core.masterAddresses.filter { $0 != core.ownAddress }
+                let followers = core.masters.masterAddresses.filter { $0 != core.ownAddress }
                 await core.followerReloads.poll(core.isLeading ? followers : [], over: channels)
             }
         }

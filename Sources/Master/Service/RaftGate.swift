@@ -32,7 +32,7 @@ final class RaftGate: Sendable {
         return policy.grants(.peer, to: Caller(address)) {
             IPAddress(address)?.isLoopback == true || policy.isOwn(address)
                 || named.contains(address)
-                || core.withLock { $0.core }?.isMemberHost(address) == true
+                || core.withLock { $0.core }?.masters.isMemberHost(address) == true
         }
     }
 }

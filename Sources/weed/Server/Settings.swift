@@ -158,7 +158,7 @@ struct VolumeSettings: Sendable {
     /// The write rate above which large uploads bypass the page cache; 0 is unlimited.
     var cachedBytesPerSecond: Int
     /// How to serve reads of volumes on other servers.
-    var readMode: ReadModeChoice
+    var readMode: ReadMode
     /// The fsync policy.
     var sync: SyncChoice
     var dataCenter: String
