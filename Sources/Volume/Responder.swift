@@ -8,6 +8,7 @@ import Wire
 protocol Responder {
     /// The value of the `Server` header.
     var serverHeader: String { get }
+    var configuration: VolumeConfiguration { get }
 }
 
 extension VolumeService: Responder {}
@@ -44,7 +45,7 @@ extension Responder {
         retryAfter seconds: Int? = nil
     ) {
         var json = JSONWriter(pretty: request.wantsPretty)
-        let text = showsCookies(to: exchange) ? error : CookieMask.text(error)
+        let text = configuration.access.visibleText(error, for: exchange)
         json.object { $0.field("error", text) }
         respond(exchange, to: request, status, json: json) {
             if let seconds { $0.add("Retry-After", seconds) }

@@ -42,9 +42,6 @@ extension VolumeService {
         }
     }
 
-    /// Whether a response may show the cookies of file ids.
-    func showsCookies(to exchange: Exchange) -> Bool { policy.admits(Caller(exchange)) }
-
     /// Answers a caller that is not admitted; returns false.
     private func refuse(
         _ caller: Caller, _ policy: AccessPolicy, _ request: HTTPRequest, _ exchange: Exchange
@@ -63,6 +60,16 @@ extension VolumeService {
     /// The token for this server's change of a file on another server; `nil` without a key.
     func changeToken(_ id: FileID) -> String? {
         policy.writeTokens.sign(id.description, for: .server)
+    }
+}
+
+extension AccessControl {
+    /// Whether a response may show the cookies of file ids.
+    func showsCookies(to exchange: Exchange) -> Bool { policy.admits(Caller(exchange)) }
+
+    /// Returns an error message as the caller of an exchange may see it.
+    func visibleText(_ message: String, for exchange: Exchange) -> String {
+        showsCookies(to: exchange) ? message : CookieMask.text(message)
     }
 }
 

@@ -158,7 +158,7 @@ public final class VolumeService: Sendable {
             access: configuration.access)
         reads = ReadContext(
             store: store, replicas: replicas, directories: directories,
-            readMode: configuration.readMode,
+            access: configuration.access, readMode: configuration.readMode,
             serverHeader: serverHeader, locationCache: master == nil ? nil : locationCache,
             logger: logger,
             chunks: LocalChunkFetcher(

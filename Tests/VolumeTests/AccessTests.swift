@@ -26,6 +26,8 @@ extension VolumeConfiguration {
         ]
         try await ServiceFixture.run({ $0.restrict() }) { server async throws in
             #expect(try await server.post("/3,07c0ffee42", [1, 2, 3]).status == 201)
+            let manifest = #"{"size":3,"chunks":[{"fid":"3,07c0ffee42","offset":0,"size":3}]}"#
+            #expect(try await server.post("/3,0800000001?cm=true", Array(manifest.utf8)).status == 201)
             let data = try FileHandle(forUpdating: URL(filePath: server.directory + "/3.dat"))
             // The first byte of the body follows the superblock, the header and the length.
             try data.seek(toOffset: 8 + 16 + 4)
@@ -39,7 +41,7 @@ extension VolumeConfiguration {
 
             server.service.configuration.access.replace(
                 with: AccessPolicy(whiteList: [try #require(IPNetwork("10.0.0.0/8"))]))
-            for path in FixedRoute.allCases.map(\.rawValue) + ["/3,0700000001"] {
+            for path in FixedRoute.allCases.map(\.rawValue) + ["/3,0700000001", "/3,0800000001"] {
                 let text = try await server.send("GET", path).text
                 #expect(!text.contains("c0ffee42"), "\(path)")
                 #expect(text.contains("3,07xxxxxxxx") || !pages.contains(path), "\(path)")

@@ -101,7 +101,7 @@ extension VolumeService {
                 }
             }
         }
-        let body = showsCookies(to: exchange) ? json.bytes : CookieMask.json(json.bytes)
+        let body = configuration.access.showsCookies(to: exchange) ? json.bytes : CookieMask.json(json.bytes)
         respond(exchange, to: request, 200, type: "application/json", body: ByteBuffer(bytes: body))
         {
             $0.add("X-Content-Type-Options", "nosniff")
@@ -160,7 +160,7 @@ extension VolumeService {
                 exchange, to: request, 404, type: "text/plain; charset=utf-8",
                 body: ByteBuffer(string: text))
         }
-        let showsCookies = showsCookies(to: exchange)
+        let showsCookies = configuration.access.showsCookies(to: exchange)
         let address = PageAddress(prefixes: StatusPage.tables) { request.query[$0] }
         // beside the event loop: a server may have very many volumes
         Task {

@@ -1,3 +1,4 @@
+import Access
 import Images
 internal import Log
 internal import Model
@@ -14,6 +15,7 @@ final class ReadContext: Sendable {
     let replicas: ReplicaHost
     /// Threads for reads that may block on a disk.
     let directories: Directories
+    let access: AccessControl
     /// What to do with volumes that are not here.
     let readMode: ReadMode
     /// The value of the `Server` header.
@@ -32,7 +34,7 @@ final class ReadContext: Sendable {
     let failures: ReadFailureLog
 
     init(
-        store: VolumeStore, replicas: ReplicaHost, directories: Directories, readMode: ReadMode,
+        store: VolumeStore, replicas: ReplicaHost, directories: Directories, access: AccessControl, readMode: ReadMode,
         serverHeader: String, locationCache: LocationCache?, logger: Logger,
         chunks: any ChunkFetcher,
         forwarder: PeerReader?, imageWorkers: Int
@@ -40,6 +42,7 @@ final class ReadContext: Sendable {
         self.store = store
         self.replicas = replicas
         self.directories = directories
+        self.access = access
         self.readMode = readMode
         self.serverHeader = serverHeader
         directLines = Array(

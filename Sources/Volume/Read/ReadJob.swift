@@ -201,7 +201,7 @@ struct ReadJob: Sendable {
     func refuse(_ answer: ReadAnswer, _ error: ChunkError) {
         context.failures.report(fileID, error)
         var answer = answer
-        answer.become(500, message: "\(error)\n")
+        answer.become(500, message: context.access.visibleText("\(error)\n", for: exchange))
         send(answer)
     }
 
