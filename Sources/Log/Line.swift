@@ -110,16 +110,6 @@ extension Logger {
 enum StandardError {
     /// Writes a line in one system call if possible, so that concurrent lines do not interleave.
     static func write(_ line: String) {
-        var rest = Array(PathText.shown(line + "\n").utf8)[...]
-        while !rest.isEmpty {
-            let count = unsafe rest.withUnsafeBytes { bytes in
-                unsafe Glibc.write(STDERR_FILENO, bytes.baseAddress, bytes.count)
-            }
-            if count < 0 {
-                if errno == EINTR || errno == EAGAIN { continue }
-                return
-            }
-            rest = rest.dropFirst(count)
-        }
+        _ = Descriptor.writeAll(Array(PathText.shown(line + "\n").utf8), to: STDERR_FILENO)
     }
 }

@@ -8,13 +8,18 @@ package enum Descriptor {
 
     /// Writes all bytes, even to a non-blocking descriptor; returns `errno` on failure.
     package static func writeAll(_ bytes: [UInt8], to descriptor: CInt) -> CInt? {
-        var rest = bytes[...]
-        while !rest.isEmpty {
-            let count = unsafe rest.withUnsafeBytes { bytes in
-                unsafe Glibc.write(descriptor, bytes.baseAddress, bytes.count)
+        unsafe writeAll(bytes.span.bytes, to: descriptor)
+    }
+
+    /// Writes borrowed bytes in the same way.
+    package static func writeAll(_ bytes: RawSpan, to descriptor: CInt) -> CInt? {
+        var written = 0
+        while written < bytes.byteCount {
+            let count = unsafe bytes.withUnsafeBytes {
+                unsafe Glibc.write(descriptor, $0.baseAddress?.advanced(by: written), $0.count - written)
             }
             if count >= 0 {
-                rest = rest.dropFirst(count)
+                written += count
             } else if errno == EAGAIN {
                 var stream = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
                 _ = unsafe poll(&stream, 1, -1)

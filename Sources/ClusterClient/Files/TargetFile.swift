@@ -39,7 +39,7 @@ package final class TargetFile: Sendable {
 
     /// Appends bytes; blocks on the disk.
     package func append(_ piece: ByteBuffer) throws(ClusterError) {
-        if let code = Descriptor.writeAll(Array(piece.readableBytesView), to: file.descriptor) {
+        if let code = Descriptor.writeAll(piece.readableBytesSpan, to: file.descriptor) {
             throw .local(directory, code: code)
         }
         progress?.advance(UInt64(piece.readableBytes))
