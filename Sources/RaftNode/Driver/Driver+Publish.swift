@@ -8,7 +8,7 @@ extension Driver {
         let current = leadership(time)
         let copy = isStateNew ? state : nil
         isStateNew = false
-        let news = shared.withLock { shared -> [@Sendable (Leadership) -> Void] in
+        let observers = shared.withLock { shared -> [@Sendable (Leadership) -> Void] in
             if let copy { shared.state = copy }
             let isNews = shared.leadership.news != current.news
             shared.leadership = current
@@ -17,7 +17,7 @@ extension Driver {
         let ready = answers
         answers = []
         for answer in ready { answer() }
-        for observer in news { observer(current) }
+        for observer in observers { observer(current) }
     }
 
     private func leadership(_ time: Milliseconds) -> Leadership {
