@@ -55,13 +55,12 @@ let package = Package(
         library("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
         library("Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
         library("ReplicaControl", ["Model"]),
-        library("Wire", ["Model", "ReplicaControl"]),
         library("Pages", ["Digests", "Log", "Model"]),
         .target(name: "WireMessages", exclude: ["Protos"], swiftSettings: strict),
         library(
             "RPC",
             [
-                "Access", "Wire", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
+                "Access", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
                 "ReplicaControl",
             ]),
         library("Raft", ["Model"]),
@@ -70,7 +69,7 @@ let package = Package(
         .target(
             name: "Volume",
             dependencies: [
-                "Access", "HTTPServer", "HTTPClient", "Wire", "Metrics", "Model", "Needles",
+                "Access", "HTTPServer", "HTTPClient", "Metrics", "Model", "Needles",
                 "Platform",
                 "CGzip", "Bytes", "Sockets", "Log", "Digests", "Pages", "RPC", "WireMessages",
                 "Replication", "ReplicaControl", "Images", "ClusterClient",
@@ -82,20 +81,20 @@ let package = Package(
             [
                 "Access", "Bytes", "Cluster", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
                 "Platform",
-                "RPC", "ReplicaControl", "Sockets", "Wire", "WireMessages",
+                "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         library(
             "Backup",
             [
                 "Bytes", "Cluster", "ClusterClient", "Log", "Metrics", "Model", "Needles",
-                "Platform", "RPC", "ReplicaControl", "Wire", "WireMessages",
+                "Platform", "RPC", "ReplicaControl", "WireMessages",
             ]),
         library("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library("RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
         .target(
             name: "Master",
             dependencies: [
-                "Access", "HTTPServer", "HTTPClient", "RPC", "Wire", "WireMessages", "Metrics",
+                "Access", "HTTPServer", "HTTPClient", "RPC", "WireMessages", "Metrics",
                 "Model",
                 "Raft", "RaftLog", "RaftNode", "Allocation", "Platform", "Sockets", "Bytes", "Log",
                 "Pages", "Cluster", "ClusterClient", "ReplicaControl",
@@ -106,7 +105,7 @@ let package = Package(
                 "Access", "Bytes", "Flags", "HTTPClient", "HTTPServer", "Log", "Master", "Metrics",
                 "Model",
                 "Needles",
-                "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "Sockets", "Volume", "Wire",
+                "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "Sockets", "Volume",
                 "WireMessages", "Security", "Images", "Cluster", "ClusterClient", "ReplicaControl",
                 "Backup",
             ],
@@ -135,12 +134,12 @@ let package = Package(
         tests("HTTPClientTests", ["HTTPClient", "HTTPServer", "Bytes", "Log", "Sockets"]),
         tests("ImagesTests", ["Images", "Bytes", "Log", "Model", "TestSupport"]),
         tests("ModelTests", ["Model"]),
-        tests("WireTests", ["Wire", "Model"]),
+        tests("ReplicaControlTests", ["ReplicaControl", "Model"]),
         tests("PagesTests", ["Pages", "Digests", "Log"]),
         tests(
             "RPCTests",
             [
-                "Access", "RPC", "Wire", "WireMessages", "Model", "Sockets", "Bytes", "Log",
+                "Access", "RPC", "WireMessages", "Model", "Sockets", "Bytes", "Log",
                 "CNGHTTP2",
                 "TestSupport", "ReplicaControl",
             ]),
@@ -153,7 +152,7 @@ let package = Package(
         tests(
             "VolumeTests",
             [
-                "Access", "Volume", "HTTPServer", "HTTPClient", "Needles", "Wire", "WireMessages",
+                "Access", "Volume", "HTTPServer", "HTTPClient", "Needles", "WireMessages",
                 "RPC",
                 "Model", "Platform", "Bytes", "Sockets", "Log", "Digests", "TestSupport",
                 "Replication", "ReplicaControl", "ClusterClient",
@@ -168,14 +167,14 @@ let package = Package(
             "BackupTests",
             [
                 "Backup", "Bytes", "ClusterClient", "Log", "Model", "Needles", "Platform",
-                "ReplicaControl", "TestSupport", "Wire", "WireMessages",
+                "ReplicaControl", "TestSupport", "WireMessages",
             ]),
         tests("RaftTests", ["Raft", "RaftSupport", "Model"]),
         tests("RaftLogTests", ["Raft", "RaftLog", "LMDB", "TestSupport"]),
         .testTarget(
             name: "MasterTests",
             dependencies: [
-                "Access", "Master", "HTTPServer", "HTTPClient", "RPC", "Wire", "WireMessages",
+                "Access", "Master", "HTTPServer", "HTTPClient", "RPC", "WireMessages",
                 "Model",
                 "Raft", "RaftLog", "RaftNode", "Allocation", "Platform", "Sockets", "Bytes",
                 "Log", "TestSupport", "Cluster", "ReplicaControl",
@@ -206,7 +205,7 @@ let package = Package(
             "ProcessTests",
             [
                 "weed", "Bytes", "Flags", "HTTPServer", "Log", "Model", "RPC", "Security",
-                "Sockets", "TestSupport", "Wire", "WireMessages",
+                "Sockets", "TestSupport", "ReplicaControl", "WireMessages",
             ]),
     ],
     swiftLanguageModes: [.v6]

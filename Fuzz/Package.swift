@@ -51,12 +51,11 @@ let package = Package(
         library("Access", ["Digests", "Platform", "Sockets"]),
         library("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
         unreached("ReplicaControl", ["Model"]),
-        library("Wire", ["Model", "ReplicaControl"]),
         library("WireMessages", [], exclude: ["Protos"]),
         unreached(
             "RPC",
             [
-                "Access", "Wire", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
+                "Access", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
                 "ReplicaControl",
             ]),
         library("Raft", ["Model"]),
@@ -71,14 +70,14 @@ let package = Package(
             "ClusterClient",
             [
                 "Access", "Bytes", "Cluster", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
-                "Platform", "RPC", "ReplicaControl", "Sockets", "Wire", "WireMessages",
+                "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         unreached("Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
         unreached("Pages", ["Digests", "Log", "Model"]),
         library(
             "Volume",
             [
-                "Access", "HTTPServer", "HTTPClient", "Wire", "Metrics", "Model", "Needles",
+                "Access", "HTTPServer", "HTTPClient", "Metrics", "Model", "Needles",
                 "Platform",
                 "CGzip", "Bytes", "Sockets", "Log", "Digests", "RPC", "WireMessages", "Pages",
                 "ReplicaControl", "Replication", "Images", "ClusterClient",

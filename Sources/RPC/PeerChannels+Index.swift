@@ -1,5 +1,5 @@
 package import Model
-package import Wire
+package import ReplicaControl
 internal import WireMessages
 
 extension PeerChannels {

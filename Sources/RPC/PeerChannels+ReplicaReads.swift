@@ -1,6 +1,5 @@
 package import Model
 package import ReplicaControl
-internal import Wire
 package import WireMessages
 
 extension PeerChannels {

@@ -1,7 +1,7 @@
 public import Model
 public import Sockets
 internal import Synchronization
-public import Wire
+public import ReplicaControl
 public import WireMessages
 
 /// Connections to other servers: one per address for calls, and one of its own for each stream that carries
@@ -60,7 +60,7 @@ public final class PeerChannels: Sendable {
     /// Makes calls that may take `timeout` each; `nil` for a stream without an end.
     ///
     /// A server that cannot be reached is an error at once. Any error `body` throws is thrown as a
-    /// ``Wire/PeerError`` that names the address.
+    /// ``ReplicaControl/PeerError`` that names the address.
     public func call<R: Sendable>(
         _ address: PeerAddress, timeout: Duration?,
         _ body: (RPCClient) async throws -> R

@@ -1,5 +1,5 @@
 public import Model
-public import Wire
+public import ReplicaControl
 
 extension PeerError: RPCErrorConvertible {
     /// The status another server sees.

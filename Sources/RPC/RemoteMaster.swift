@@ -1,6 +1,6 @@
 public import Log
 public import Model
-public import Wire
+public import ReplicaControl
 internal import WireMessages
 
 /// The masters of a cluster, as a volume server sees them, over gRPC.

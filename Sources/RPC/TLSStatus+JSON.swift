@@ -1,5 +1,5 @@
 public import Sockets
-public import Wire
+public import ReplicaControl
 
 extension TLSStatus {
     /// Writes the object that masters and volume servers show at `/stats/tls`.

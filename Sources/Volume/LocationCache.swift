@@ -1,7 +1,7 @@
 import Model
 import Sockets
 import Synchronization
-import Wire
+import ReplicaControl
 
 /// Why the other replicas of a volume are not known well enough to change it.
 enum LocationError: Error, Sendable, Equatable {

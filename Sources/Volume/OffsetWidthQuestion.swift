@@ -1,5 +1,5 @@
 import Needles
-import Wire
+import ReplicaControl
 
 extension VolumeService {
     /// Finds out which build of the original there is in the cluster, if the volumes here do not tell: index

@@ -4,7 +4,7 @@ import Platform
 import Replication
 import Sockets
 import Synchronization
-import Wire
+import ReplicaControl
 
 extension VolumeService {
     /// Reports open volumes whose data file has been removed: they work until they are closed, and are gone then.

@@ -7,7 +7,6 @@ import ReplicaControl
 import Replication
 import Sockets
 import Synchronization
-import Wire
 import WireMessages
 
 /// Tells the master about this server: at start, when something changed, and every pulse.

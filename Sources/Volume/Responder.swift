@@ -2,7 +2,7 @@ import Access
 import Bytes
 import HTTPServer
 import Sockets
-import Wire
+import ReplicaControl
 
 /// A type that sends HTTP responses with a volume server's standard headers.
 protocol Responder {

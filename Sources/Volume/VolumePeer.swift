@@ -3,7 +3,7 @@ import Model
 import Needles
 import Platform
 import Replication
-import Wire
+import ReplicaControl
 
 /// Executes a master's requests on this server's volumes.
 ///

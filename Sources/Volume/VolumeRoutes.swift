@@ -2,7 +2,7 @@ import Access
 import HTTPServer
 import Model
 import Needles
-import Wire
+import ReplicaControl
 
 /// Sends every request of the server's own port where it belongs.
 struct VolumeRoutes: RequestHandler {

@@ -1,6 +1,5 @@
 import ReplicaControl
 import Replication
-import Wire
 
 extension VolumeService {
     /// How long a request waits for the first response to a heartbeat.

@@ -10,7 +10,7 @@ import RPC
 import Replication
 public import Sockets
 import Synchronization
-public import Wire
+public import ReplicaControl
 
 /// A volume server: the HTTP front of a ``Needles/VolumeStore``, and its reports to the master.
 ///

@@ -4,7 +4,7 @@ internal import Log
 internal import Model
 internal import Needles
 internal import Platform
-internal import Wire
+internal import ReplicaControl
 
 /// `weed compact`: compaction of volumes whose server is stopped.
 struct CompactCommand: Runnable {

@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 internal import RPC
 internal import Sockets
-internal import Wire
+internal import ReplicaControl
 
 /// `weed compare`: checks whether two servers or directories have the same files.
 struct CompareCommand: Runnable {

@@ -1,7 +1,7 @@
 internal import ClusterClient
 internal import Flags
 internal import Security
-internal import Wire
+internal import ReplicaControl
 
 /// `weed config`: shows the value and the source of each setting of a server.
 enum ConfigCommand {

@@ -3,7 +3,7 @@ internal import Flags
 internal import Model
 internal import Needles
 internal import Platform
-internal import Wire
+internal import ReplicaControl
 
 /// `weed fix`: rebuilds the indexes of volumes whose server is stopped.
 struct FixCommand: Runnable {

@@ -3,7 +3,7 @@ internal import Flags
 internal import Model
 internal import Needles
 internal import Platform
-internal import Wire
+internal import ReplicaControl
 
 /// `weed index`: inspects the index of a volume, even while its server is running.
 enum IndexCommand {

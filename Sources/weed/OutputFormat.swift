@@ -1,5 +1,5 @@
 internal import Flags
-internal import Wire
+internal import ReplicaControl
 
 /// The output format of a command.
 enum OutputFormat: String, CaseIterable, FlagValue {

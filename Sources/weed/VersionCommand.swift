@@ -1,5 +1,5 @@
 internal import Flags
-internal import Wire
+internal import ReplicaControl
 
 /// `weed version`.
 struct VersionCommand: Runnable {

@@ -3,7 +3,7 @@ internal import Flags
 internal import Model
 internal import Needles
 internal import Platform
-internal import Wire
+internal import ReplicaControl
 
 extension VolumeOnDisk {
     /// Writes the JSON fields that identify the volume.

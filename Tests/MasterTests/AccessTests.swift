@@ -4,7 +4,7 @@ import Model
 import Pages
 import Sockets
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 @testable import Master

@@ -5,7 +5,6 @@ import ReplicaControl
 import Synchronization
 import TestSupport
 import Testing
-import Wire
 
 @testable import Cluster
 @testable import Master

@@ -1,6 +1,6 @@
 import Model
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Master
 

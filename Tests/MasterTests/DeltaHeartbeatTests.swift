@@ -3,7 +3,6 @@ import Model
 import ReplicaControl
 import TestSupport
 import Testing
-import Wire
 import WireMessages
 
 @testable import Master

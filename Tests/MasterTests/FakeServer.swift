@@ -2,7 +2,6 @@ import Cluster
 import Model
 import ReplicaControl
 import Synchronization
-import Wire
 
 @testable import Master
 

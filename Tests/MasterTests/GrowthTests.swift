@@ -2,7 +2,7 @@ import Allocation
 import Model
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 @testable import Master

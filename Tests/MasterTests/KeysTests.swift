@@ -2,7 +2,7 @@ import Allocation
 import Model
 import Platform
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Master
 

@@ -6,7 +6,7 @@ import Raft
 import Sockets
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Master
 

@@ -5,7 +5,7 @@ import Platform
 import Synchronization
 import TestSupport
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Master
 

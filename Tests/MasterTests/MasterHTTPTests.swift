@@ -1,7 +1,7 @@
 import Model
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Master
 

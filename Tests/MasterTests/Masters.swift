@@ -1,7 +1,7 @@
 import HTTPServer
 import Raft
 import Sockets
-import Wire
+import ReplicaControl
 
 @testable import Master
 

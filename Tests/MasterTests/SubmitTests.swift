@@ -4,7 +4,7 @@ import Sockets
 import Bytes
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Master
 

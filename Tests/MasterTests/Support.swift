@@ -5,7 +5,7 @@ import Model
 import Raft
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Master
 

@@ -5,7 +5,6 @@ import Platform
 import ReplicaControl
 import Synchronization
 import Testing
-import Wire
 
 @testable import Master
 

@@ -4,7 +4,6 @@ import Model
 import ReplicaControl
 import Synchronization
 import Testing
-import Wire
 
 @testable import Master
 

@@ -3,7 +3,7 @@ import Cluster
 import Model
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Master
 

@@ -3,7 +3,7 @@ import Model
 import RPC
 import Sockets
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 /// Masters and volume servers as processes of their own, and the tools that use them.

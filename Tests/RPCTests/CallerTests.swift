@@ -1,7 +1,7 @@
 import RPC
 import Sockets
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 /// What callers see of servers beside their answers.

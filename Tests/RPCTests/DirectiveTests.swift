@@ -4,7 +4,6 @@ import ReplicaControl
 import Sockets
 import Synchronization
 import Testing
-import Wire
 import WireMessages
 
 @Suite(.timeLimit(.minutes(2))) struct DirectiveTests {

@@ -2,7 +2,7 @@ import Model
 import RPC
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 @Suite(.timeLimit(.minutes(2))) struct ForeignMasterTests {

@@ -3,7 +3,7 @@ import Model
 import RPC
 import TestSupport
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 /// A volume server and a master of the Go original, called by us.

@@ -4,7 +4,7 @@ import RPC
 import Sockets
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 
 /// A master on a free port, and a client that was told of it.
 struct HeartbeatPair {

@@ -4,7 +4,7 @@ import Model
 import RPC
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 @Suite(.timeLimit(.minutes(2))) struct HeartbeatTests {

@@ -3,7 +3,6 @@ import RPC
 import ReplicaControl
 import Synchronization
 import Testing
-import Wire
 import WireMessages
 
 @Suite(.timeLimit(.minutes(2))) struct ReplicaHeartbeatTests {

@@ -1,6 +1,6 @@
 import RPC
 import Synchronization
-import Wire
+import ReplicaControl
 import WireMessages
 
 /// A master whose answers a test gives one by one, and which tells what it heard.

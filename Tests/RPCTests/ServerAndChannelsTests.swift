@@ -5,7 +5,7 @@ import Model
 import Sockets
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 @testable import RPC

@@ -7,7 +7,7 @@ import Needles
 import Sockets
 import Synchronization
 import TestSupport
-import Wire
+import ReplicaControl
 
 @testable import Volume
 

@@ -2,7 +2,7 @@ import Foundation
 import Model
 import Needles
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Volume
 

@@ -3,7 +3,6 @@ import Needles
 import RPC
 import ReplicaControl
 import Synchronization
-import Wire
 
 @testable import Volume
 

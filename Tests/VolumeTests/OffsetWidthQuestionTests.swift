@@ -1,7 +1,7 @@
 import Model
 import Needles
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Volume
 

@@ -3,7 +3,7 @@ import Model
 import Needles
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Volume
 

@@ -3,7 +3,6 @@ import Model
 import Needles
 import ReplicaControl
 import Testing
-import Wire
 
 @testable import Volume
 

@@ -4,7 +4,7 @@ import Model
 import Needles
 import Sockets
 import Synchronization
-import Wire
+import ReplicaControl
 
 @testable import Volume
 

@@ -4,7 +4,7 @@ import Needles
 import Sockets
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Volume
 

@@ -5,7 +5,7 @@ import Needles
 import Platform
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Volume
 

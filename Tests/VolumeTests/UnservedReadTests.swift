@@ -3,7 +3,7 @@ import HTTPServer
 import Model
 import Needles
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Volume
 

@@ -1,6 +1,6 @@
 internal import ClusterClient
 internal import Model
-internal import Wire
+internal import ReplicaControl
 internal import WireMessages
 
 /// Checks whether a cluster with a new topology id is the cluster that was backed up before.

@@ -2,7 +2,7 @@ internal import Cluster
 package import ClusterClient
 package import Model
 internal import RPC
-internal import Wire
+internal import ReplicaControl
 internal import WireMessages
 
 /// A running cluster of any release or of SeaweedFS, as the source of a backup.

@@ -3,7 +3,7 @@ internal import Model
 internal import Needles
 internal import Platform
 internal import Synchronization
-internal import Wire
+internal import ReplicaControl
 
 /// Backs up volumes into one generation: chooses a replica, copies it with retries, and commits.
 struct VolumeSaver {

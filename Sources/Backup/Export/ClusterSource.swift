@@ -3,7 +3,7 @@ package import Model
 package import Needles
 internal import Platform
 internal import RPC
-internal import Wire
+internal import ReplicaControl
 internal import WireMessages
 
 /// Exports from a running cluster by downloading each volume to anonymous temporary files.

@@ -1,7 +1,7 @@
 package import ClusterClient
 package import Model
 internal import RPC
-internal import Wire
+internal import ReplicaControl
 internal import WireMessages
 
 /// A running cluster whose masters have a catalog, as the target of a restore.

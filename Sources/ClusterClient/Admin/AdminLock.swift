@@ -1,6 +1,6 @@
 internal import Glibc
 internal import Model
-internal import Wire
+internal import ReplicaControl
 internal import WireMessages
 
 extension AdminSession {

@@ -2,7 +2,7 @@ internal import HTTPClient
 package import Model
 package import RPC
 internal import Sockets
-internal import Wire
+internal import ReplicaControl
 package import WireMessages
 
 /// An admin command's connection to the leader and the volume servers, of weed or of SeaweedFS.

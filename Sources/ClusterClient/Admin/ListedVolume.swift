@@ -1,7 +1,7 @@
 internal import Cluster
 package import Model
 internal import RPC
-internal import Wire
+internal import ReplicaControl
 package import WireMessages
 
 /// A volume and its connected replicas, as listed by the leader.

@@ -1,6 +1,6 @@
 package import Model
 internal import RPC
-internal import Wire
+internal import ReplicaControl
 package import WireMessages
 
 /// The state of a volume's replicas, fetched from their servers before a command deletes any.

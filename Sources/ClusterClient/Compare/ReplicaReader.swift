@@ -1,6 +1,6 @@
 package import Model
 package import RPC
-internal import Wire
+internal import ReplicaControl
 internal import WireMessages
 
 /// A file's status, as reported by a server that has read and verified the whole file.

@@ -1,4 +1,4 @@
-internal import Wire
+internal import ReplicaControl
 
 /// The result of uploading one file; its JSON is that of SeaweedFS, plus `path`.
 package struct UploadResult: Sendable, Equatable {

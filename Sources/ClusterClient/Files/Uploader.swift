@@ -1,6 +1,6 @@
 internal import Bytes
 internal import Platform
-internal import Wire
+internal import ReplicaControl
 
 /// Stores files: small ones as they are, large ones in chunks with a manifest.
 package struct Uploader: Sendable {

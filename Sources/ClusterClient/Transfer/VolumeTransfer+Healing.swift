@@ -3,7 +3,7 @@ package import Model
 internal import Needles
 internal import RPC
 internal import Synchronization
-internal import Wire
+internal import ReplicaControl
 internal import WireMessages
 
 extension VolumeTransfer {

@@ -1,7 +1,7 @@
 package import Model
 package import Needles
 package import RPC
-internal import Wire
+internal import ReplicaControl
 package import WireMessages
 
 /// The destination of a ``VolumeTransfer``; every call blocks.

@@ -1,7 +1,6 @@
 import Cluster
 import ReplicaControl
 import Synchronization
-import Wire
 
 /// Sends short directives that are due at the same time in one message for each server.
 ///

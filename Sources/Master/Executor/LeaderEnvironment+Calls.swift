@@ -1,7 +1,6 @@
 import Cluster
 import Model
 import ReplicaControl
-import Wire
 
 extension LeaderEnvironment {
     private typealias Outcome = Result<CallResult, PeerError>

@@ -4,7 +4,6 @@ import Log
 import Model
 import ReplicaControl
 import Synchronization
-import Wire
 
 /// What the jobs of one scheduler run in: the master's state, Raft, and the volume servers' gRPC services.
 final class LeaderEnvironment: ClusterEnvironment {

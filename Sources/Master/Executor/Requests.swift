@@ -4,7 +4,6 @@ import Log
 import Model
 import ReplicaControl
 import Synchronization
-import Wire
 
 /// The requests of SeaweedFS's API and of volume servers that become jobs.
 extension MasterCore {

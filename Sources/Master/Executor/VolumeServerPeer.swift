@@ -1,6 +1,5 @@
 import Cluster
 import ReplicaControl
-import Wire
 
 /// The calls that the leader makes to one volume server.
 ///

@@ -1,7 +1,7 @@
 import Cluster
 import Model
 import Platform
-import Wire
+import ReplicaControl
 
 /// A request to create volumes for one layout.
 struct GrowthPlan: Sendable {

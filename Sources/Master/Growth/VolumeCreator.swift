@@ -6,7 +6,6 @@ import Model
 import Raft
 import ReplicaControl
 import Synchronization
-import Wire
 
 /// The result of executing a ``GrowthPlan``.
 struct GrowthReport: Sendable {

@@ -8,7 +8,7 @@ import Pages
 import RPC
 import Sockets
 import Synchronization
-import Wire
+import ReplicaControl
 
 extension MasterHandler {
     // MARK: Routes without parameters

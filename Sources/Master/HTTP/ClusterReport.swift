@@ -4,7 +4,6 @@ import Model
 import Pages
 import ReplicaControl
 import Synchronization
-import Wire
 
 extension MasterHandler {
     /// `/cluster/report`: whether everything is all right, what is not, and what mends it, as the page says it.

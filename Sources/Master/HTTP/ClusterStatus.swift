@@ -3,7 +3,7 @@ import HTTPServer
 import Model
 import Raft
 import Synchronization
-import Wire
+import ReplicaControl
 
 extension MasterHandler {
     /// `/cluster/status`: the fields of the original, then what this master knows beyond them.

@@ -3,7 +3,6 @@ import HTTPServer
 import Model
 import ReplicaControl
 import Synchronization
-import Wire
 
 /// Why an operator's request is not met.
 struct Refusal: Error {

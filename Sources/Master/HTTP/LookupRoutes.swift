@@ -6,7 +6,7 @@ import Model
 import Pages
 import Bytes
 import Synchronization
-import Wire
+import ReplicaControl
 
 /// What looking a volume up gave.
 enum LookupOutcome {

@@ -4,7 +4,7 @@ import HTTPServer
 import Model
 import Bytes
 import Sockets
-import Wire
+import ReplicaControl
 
 /// Answers a master's HTTP requests.
 struct MasterHandler: RequestHandler {
@@ -64,7 +64,9 @@ struct MasterHandler: RequestHandler {
             let showsCookies = showsCookies(request, exchange)
             sendListing(request, exchange) {
                 var reply = simpleReply(route, request)
-                if !showsCookies { reply.body = ByteBuffer(bytes: CookieMask.json(reply.body.readableBytesView)) }
+                if !showsCookies {
+                    reply.body = ByteBuffer(bytes: CookieMask.json(reply.body.readableBytesView))
+                }
                 return reply
             }
         case .directories:

@@ -1,7 +1,6 @@
 import Cluster
 import Model
 import ReplicaControl
-import Wire
 
 /// What has fields in an answer.
 protocol JSONFields {

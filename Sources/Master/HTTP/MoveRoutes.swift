@@ -2,7 +2,6 @@ import Cluster
 import Model
 import ReplicaControl
 import Synchronization
-import Wire
 
 /// Moves, drains and balancing, as an operator asks for them.
 extension MasterCore {

@@ -2,7 +2,6 @@ import Allocation
 import Cluster
 import Model
 import ReplicaControl
-import Wire
 
 /// `/vol/replicas`: each volume's replicas with role and health, lost volumes included.
 extension LeaderView {

@@ -2,7 +2,7 @@ import Access
 import HTTPServer
 import Bytes
 import Sockets
-import Wire
+import ReplicaControl
 
 /// A complete HTTP response, which can be built on any thread.
 struct Reply: Sendable {

@@ -2,7 +2,7 @@ import Allocation
 import Cluster
 import Model
 import Synchronization
-import Wire
+import ReplicaControl
 
 /// What `weed backup` and `weed restore` need of the leader.
 extension MasterCore {

@@ -1,6 +1,6 @@
 import Cluster
 import Model
-import Wire
+import ReplicaControl
 
 extension Topology {
     /// The `Topology` of `/dir/status`.

@@ -2,7 +2,7 @@ import Cluster
 import HTTPClient
 import Model
 import Pages
-import Wire
+import ReplicaControl
 
 /// The page people look at in a browser: first whether their files are safe, and what to do if not.
 enum StatusPage {

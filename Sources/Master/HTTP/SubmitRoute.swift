@@ -6,7 +6,7 @@ import HTTPServer
 import Metrics
 import Model
 import Sockets
-import Wire
+import ReplicaControl
 
 /// The JSON body of a volume server's response to an upload or delete.
 private struct UploadAnswer: Decodable {

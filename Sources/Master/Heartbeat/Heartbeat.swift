@@ -2,7 +2,6 @@ import Allocation
 import Cluster
 import Model
 import ReplicaControl
-import Wire
 
 /// Numbers the heartbeat streams.
 typealias ConnectionID = UInt64

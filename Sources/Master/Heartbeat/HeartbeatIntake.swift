@@ -4,7 +4,7 @@ import Log
 import Metrics
 import Model
 import Synchronization
-import Wire
+import ReplicaControl
 
 extension MasterCore {
     /// Takes a server's message.

@@ -1,7 +1,6 @@
 import Model
 import RPC
 import ReplicaControl
-import Wire
 import WireMessages
 
 /// Reads what one volume server sends over its stream.

@@ -2,7 +2,7 @@ import Allocation
 import Cluster
 import Model
 import Synchronization
-import Wire
+import ReplicaControl
 
 /// Maintains the table of drains and replica sets that release 0.1 also reads from the Raft state.
 extension MasterCore {

@@ -3,7 +3,6 @@ import Cluster
 import Model
 import Pages
 import ReplicaControl
-import Wire
 
 /// What is said of servers, their directories and their drains.
 extension Advice {

@@ -4,7 +4,7 @@ import Cluster
 import Model
 import Pages
 import Synchronization
-import Wire
+import ReplicaControl
 
 /// A copy of what the leader knows, so that it can be judged while others go on changing it.
 struct LeaderView {

@@ -3,7 +3,7 @@ import HTTPClient
 import Model
 import Pages
 import Sockets
-import Wire
+import ReplicaControl
 
 /// The disks of one type on a volume server.
 struct DiskRow {

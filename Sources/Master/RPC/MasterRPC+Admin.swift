@@ -1,7 +1,7 @@
 import Model
 import RPC
 import Synchronization
-import Wire
+import ReplicaControl
 import WireMessages
 
 extension MasterRPC {

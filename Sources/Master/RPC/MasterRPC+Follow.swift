@@ -1,7 +1,7 @@
 import Model
 import RPC
 import Synchronization
-import Wire
+import ReplicaControl
 import WireMessages
 
 /// What a master does with calls that only the leader answers while it is not the leader.

@@ -4,7 +4,7 @@ import Log
 import Model
 import RPC
 import Synchronization
-import Wire
+import ReplicaControl
 import WireMessages
 
 extension MasterRPC {

@@ -2,7 +2,7 @@ import Access
 import Model
 import RPC
 import Synchronization
-import Wire
+import ReplicaControl
 import WireMessages
 
 /// A master's gRPC service, `master_pb.Seaweed`.

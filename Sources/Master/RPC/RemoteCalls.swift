@@ -1,6 +1,6 @@
 import Model
 import RPC
-import Wire
+import ReplicaControl
 import WireMessages
 
 /// What a master calls other servers for.

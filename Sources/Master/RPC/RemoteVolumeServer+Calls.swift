@@ -3,7 +3,6 @@ import ClusterClient
 import Model
 import RPC
 import ReplicaControl
-import Wire
 
 extension RemoteVolumeServer: VolumeServerPeer {
     func call(

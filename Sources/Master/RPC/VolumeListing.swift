@@ -1,7 +1,7 @@
 import Cluster
 import Model
 import RPC
-import Wire
+import ReplicaControl
 import WireMessages
 
 /// Which volumes a listing names; what it counts does not depend on it.

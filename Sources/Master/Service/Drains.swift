@@ -3,7 +3,6 @@ import Cluster
 import Model
 import ReplicaControl
 import Synchronization
-import Wire
 
 /// What a drained place had when this leader first saw it, or got since.
 struct DrainProgress: Sendable {

@@ -10,7 +10,7 @@ import RaftLog
 import RaftNode
 public import Sockets
 import Synchronization
-import Wire
+import ReplicaControl
 
 /// A running master server.
 public final class MasterService: Sendable {

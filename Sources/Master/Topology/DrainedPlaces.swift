@@ -1,7 +1,7 @@
 import Allocation
 import Cluster
 import Model
-import Wire
+import ReplicaControl
 
 /// A server, or one of its directories, that volumes leave for good.
 struct DrainPlace: Sendable, Hashable {

@@ -1,7 +1,7 @@
 import Cluster
 import Model
 import Platform
-import Wire
+import ReplicaControl
 
 /// Where the file of an assign is to be sent.
 ///

@@ -2,7 +2,6 @@ import Allocation
 import Cluster
 import Model
 import ReplicaControl
-import Wire
 
 extension Topology {
     /// The layouts that have volumes, in the order shown.

@@ -2,7 +2,6 @@ import Allocation
 import Cluster
 import Model
 import ReplicaControl
-import Wire
 
 /// What connected servers have reported, beside the leader's copy of the catalog.
 ///

@@ -2,7 +2,6 @@ import Allocation
 import Cluster
 import Model
 import ReplicaControl
-import Wire
 
 /// Why a volume takes no new files.
 enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {

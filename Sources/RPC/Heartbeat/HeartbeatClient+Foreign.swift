@@ -1,7 +1,7 @@
 internal import Log
 public import Model
 internal import Synchronization
-internal import Wire
+internal import ReplicaControl
 internal import WireMessages
 
 /// A master that a volume server was told of, and that is of another cluster than the server.

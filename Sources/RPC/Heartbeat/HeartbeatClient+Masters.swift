@@ -1,7 +1,7 @@
 internal import Log
 internal import Model
 internal import Synchronization
-internal import Wire
+internal import ReplicaControl
 internal import WireMessages
 
 /// A leader that was found.

@@ -1,6 +1,6 @@
 internal import Model
 internal import Synchronization
-internal import Wire
+internal import ReplicaControl
 internal import WireMessages
 
 /// How a stream of reports ended.

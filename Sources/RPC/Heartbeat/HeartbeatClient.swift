@@ -1,7 +1,7 @@
 public import Log
 public import Model
 internal import Synchronization
-public import Wire
+public import ReplicaControl
 
 /// How a volume server finds its master and reports to it.
 public struct HeartbeatConfiguration: Sendable {

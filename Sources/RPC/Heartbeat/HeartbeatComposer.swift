@@ -1,6 +1,5 @@
 internal import Model
 internal import ReplicaControl
-internal import Wire
 internal import WireMessages
 
 /// Makes the messages of one stream of reports, and knows what the master was told on it.

@@ -1,6 +1,5 @@
 internal import Model
 package import ReplicaControl
-package import Wire
 package import WireMessages
 
 extension Directive {

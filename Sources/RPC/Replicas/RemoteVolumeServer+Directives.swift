@@ -1,7 +1,6 @@
 internal import Model
 package import ReplicaControl
 internal import Synchronization
-package import Wire
 internal import WireMessages
 
 extension RemoteVolumeServer {

@@ -1,6 +1,5 @@
 package import Model
 package import ReplicaControl
-package import Wire
 package import WireMessages
 
 extension ReplicaStatus {

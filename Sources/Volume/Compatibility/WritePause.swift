@@ -5,7 +5,6 @@ import Platform
 import ReplicaControl
 import Replication
 import Synchronization
-import Wire
 
 /// Pauses client writes during the last step of a volume move in compatibility mode.
 ///

@@ -6,7 +6,7 @@ import Pages
 import RPC
 import Sockets
 import Synchronization
-import Wire
+import ReplicaControl
 
 /// The paths of a volume server that name no file.
 enum FixedRoute: String, CaseIterable {
@@ -101,7 +101,9 @@ extension VolumeService {
                 }
             }
         }
-        let body = configuration.access.showsCookies(to: exchange) ? json.bytes : CookieMask.json(json.bytes)
+        let body =
+            configuration.access.showsCookies(to: exchange)
+            ? json.bytes : CookieMask.json(json.bytes)
         respond(exchange, to: request, 200, type: "application/json", body: ByteBuffer(bytes: body))
         {
             $0.add("X-Content-Type-Options", "nosniff")

@@ -1,6 +1,6 @@
 import Model
 import Needles
-import Wire
+import ReplicaControl
 
 /// The status page's JSON.
 enum StatusJSON {

@@ -4,7 +4,6 @@ import Needles
 import Pages
 import ReplicaControl
 import Synchronization
-import Wire
 
 /// The page of a volume server: first what is wrong, then its directories and volumes.
 enum StatusPage {

@@ -6,7 +6,7 @@ import Platform
 import RPC
 import Replication
 import Synchronization
-import Wire
+import ReplicaControl
 import WireMessages
 
 extension VolumeRPCService {

@@ -1,7 +1,6 @@
 import RPC
 import ReplicaControl
 import Synchronization
-import Wire
 import WireMessages
 
 extension VolumeRPCService {

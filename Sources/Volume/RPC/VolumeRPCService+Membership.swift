@@ -4,7 +4,7 @@ import Needles
 import RPC
 import Replication
 import Synchronization
-import Wire
+import ReplicaControl
 import WireMessages
 
 /// With a catalog only the leader adds and removes members, so what a tool asks of this server goes to it.

@@ -3,7 +3,7 @@ import Model
 import Needles
 import RPC
 import Replication
-import Wire
+import ReplicaControl
 import WireMessages
 
 extension VolumeRPCService {

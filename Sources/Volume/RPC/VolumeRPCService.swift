@@ -5,7 +5,7 @@ import Platform
 import RPC
 import Replication
 import Synchronization
-import Wire
+import ReplicaControl
 import WireMessages
 
 /// What masters, filers and tools ask of a volume server over gRPC.

@@ -3,7 +3,7 @@ import Model
 import Needles
 import Pages
 import Synchronization
-import Wire
+import ReplicaControl
 
 /// The state of the scrub on one server, for `/status`, the page and metrics.
 struct ScrubSummary {

@@ -6,7 +6,7 @@ import HTTPServer
 import Model
 import Needles
 import Platform
-import Wire
+import ReplicaControl
 
 extension VolumeService {
     /// Keys that one page of `/deleted` covers.

@@ -5,7 +5,7 @@ import Model
 import Needles
 import Platform
 import Sockets
-import Wire
+import ReplicaControl
 
 /// The file taken out of a request's body.
 struct UploadedFile: Sendable {

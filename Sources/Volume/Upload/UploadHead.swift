@@ -2,7 +2,7 @@ import Bytes
 import HTTPServer
 import Model
 import Replication
-import Wire
+import ReplicaControl
 
 /// What a request says of an upload beside its body.
 struct UploadHead: Sendable {

@@ -3,7 +3,7 @@ import HTTPServer
 import Model
 import Needles
 import Platform
-import Wire
+import ReplicaControl
 
 extension WriteHandler {
     /// The error for a chunk manifest in a batch, whose deletion would orphan its chunks.

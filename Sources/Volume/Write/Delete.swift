@@ -4,7 +4,7 @@ import Needles
 import Platform
 import Replication
 import Sockets
-import Wire
+import ReplicaControl
 
 extension WriteHandler {
     /// Answers DELETE of a file; a chunk manifest's chunks are deleted before it.

@@ -4,7 +4,7 @@ import Model
 import Needles
 import Replication
 import Sockets
-import Wire
+import ReplicaControl
 
 /// The receiving end of a ``MemberMessage``.
 extension WriteHandler {

@@ -5,7 +5,7 @@ import Model
 import Needles
 import Replication
 import Sockets
-import Wire
+import ReplicaControl
 
 extension WriteHandler {
     /// Forwards an upload whose volume is absent or stale on this server, without buffering its body.

@@ -5,7 +5,6 @@ import Needles
 import ReplicaControl
 import Replication
 import Sockets
-import Wire
 
 /// The HTTP front of the ``WritePath``: turns uploads and deletes into mutations, and outcomes into responses.
 ///

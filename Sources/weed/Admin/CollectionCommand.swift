@@ -1,7 +1,7 @@
 internal import ClusterClient
 internal import Flags
 internal import Model
-internal import Wire
+internal import ReplicaControl
 internal import WireMessages
 
 /// `weed collection`: lists and deletes collections, which are named groups of volumes.

@@ -1,6 +1,6 @@
 internal import ClusterClient
 internal import Model
-internal import Wire
+internal import ReplicaControl
 
 /// A deleted file that can be restored, as a volume server lists it at `/deleted`.
 struct ListedDeletedFile: Decodable {

@@ -2,7 +2,6 @@ internal import ClusterClient
 internal import Flags
 internal import Model
 internal import ReplicaControl
-internal import Wire
 
 /// A volume server, or one of its directories: `host:port` or `host:port:/directory`.
 struct DrainPlace: Sendable, Equatable {

@@ -1,7 +1,7 @@
 internal import ClusterClient
 internal import Model
 internal import Synchronization
-internal import Wire
+internal import ReplicaControl
 
 /// Collects a command's per-volume results, and prints them as they arrive or as JSON at the end.
 final class Outcomes: Sendable {

@@ -1,7 +1,7 @@
 internal import ClusterClient
 internal import Flags
 internal import Model
-internal import Wire
+internal import ReplicaControl
 
 extension VolumeAdmin {
     /// `weed volume balance`.

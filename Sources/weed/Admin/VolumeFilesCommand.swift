@@ -2,7 +2,7 @@ internal import ClusterClient
 internal import Flags
 internal import Model
 internal import RPC
-internal import Wire
+internal import ReplicaControl
 internal import WireMessages
 
 extension VolumeAdmin {

@@ -2,7 +2,6 @@ internal import ClusterClient
 internal import Flags
 internal import Model
 internal import ReplicaControl
-internal import Wire
 
 extension VolumeAdmin {
     /// `weed volume jobs`.

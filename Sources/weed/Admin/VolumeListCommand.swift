@@ -1,7 +1,7 @@
 internal import ClusterClient
 internal import Flags
 internal import Model
-internal import Wire
+internal import ReplicaControl
 
 /// The admin subcommands of `weed volume`.
 enum VolumeAdmin {

@@ -4,7 +4,6 @@ internal import Flags
 internal import Model
 internal import ReplicaControl
 internal import Synchronization
-internal import Wire
 internal import WireMessages
 
 extension VolumeAdmin {

@@ -4,7 +4,7 @@ internal import ClusterClient
 internal import Glibc
 internal import Model
 internal import Needles
-internal import Wire
+internal import ReplicaControl
 
 /// The list that `weed export` prints without a target: SeaweedFS's columns, or JSON Lines.
 final class ExportListing: ExportList {

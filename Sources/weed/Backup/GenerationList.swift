@@ -2,7 +2,7 @@ internal import Backup
 internal import FoundationEssentials
 internal import Model
 internal import Platform
-internal import Wire
+internal import ReplicaControl
 
 /// The output of `weed restore -list`.
 struct GenerationList {

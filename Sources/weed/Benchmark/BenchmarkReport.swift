@@ -1,7 +1,7 @@
 internal import ClusterClient
 internal import Glibc
 internal import Model
-internal import Wire
+internal import ReplicaControl
 
 /// Formats the results of a benchmark as text or JSON.
 struct BenchmarkReport {

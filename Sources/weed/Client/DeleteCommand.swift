@@ -1,7 +1,7 @@
 internal import ClusterClient
 internal import Flags
 internal import Model
-internal import Wire
+internal import ReplicaControl
 
 /// `weed delete`: deletes files by their ids.
 struct DeleteCommand: Runnable {

@@ -1,7 +1,7 @@
 internal import ClusterClient
 internal import Flags
 internal import Platform
-internal import Wire
+internal import ReplicaControl
 
 /// `weed download`: fetches files by their ids.
 struct DownloadCommand: Runnable {

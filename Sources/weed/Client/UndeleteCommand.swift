@@ -1,7 +1,7 @@
 internal import ClusterClient
 internal import Flags
 internal import Model
-internal import Wire
+internal import ReplicaControl
 
 /// `weed undelete`: restores deleted files by their ids.
 struct UndeleteCommand: Runnable {

@@ -2,7 +2,7 @@ internal import ClusterClient
 internal import Flags
 internal import Model
 internal import Raft
-internal import Wire
+internal import ReplicaControl
 
 extension RaftCommand {
     /// `weed raft list`.

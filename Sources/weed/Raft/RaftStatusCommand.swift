@@ -4,7 +4,7 @@ internal import Glibc
 internal import Master
 internal import Raft
 internal import RaftLog
-internal import Wire
+internal import ReplicaControl
 
 extension RaftCommand {
     /// `weed raft status`.

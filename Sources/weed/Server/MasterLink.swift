@@ -1,7 +1,7 @@
 internal import Model
 internal import RPC
 internal import Synchronization
-internal import Wire
+internal import ReplicaControl
 
 /// A volume server's connection to the masters.
 ///

@@ -3,7 +3,7 @@ import RPC
 import Raft
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 @testable import Master

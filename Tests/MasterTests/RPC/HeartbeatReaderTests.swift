@@ -1,6 +1,6 @@
 import Model
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 @testable import Master

@@ -1,7 +1,7 @@
 import Model
 import RPC
 import Sockets
-import Wire
+import ReplicaControl
 import WireMessages
 
 @testable import Master

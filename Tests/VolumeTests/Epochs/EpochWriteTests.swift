@@ -7,7 +7,6 @@ import Replication
 import Synchronization
 import TestSupport
 import Testing
-import Wire
 
 @testable import Volume
 

@@ -3,7 +3,7 @@ import Model
 import Needles
 import RPC
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 @testable import Volume

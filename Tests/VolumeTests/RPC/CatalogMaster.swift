@@ -5,7 +5,6 @@ import ReplicaControl
 import Replication
 import Synchronization
 import Testing
-import Wire
 
 @testable import Volume
 

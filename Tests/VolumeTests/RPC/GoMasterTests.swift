@@ -6,7 +6,7 @@ import RPC
 import Sockets
 import TestSupport
 import Testing
-import Wire
+import ReplicaControl
 
 @testable import Volume
 

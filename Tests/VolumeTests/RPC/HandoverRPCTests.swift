@@ -5,7 +5,7 @@ import Needles
 import RPC
 import Sockets
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 @testable import Volume

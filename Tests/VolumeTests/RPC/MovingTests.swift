@@ -4,7 +4,7 @@ import Needles
 import RPC
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 @testable import Volume

@@ -3,7 +3,7 @@ import Model
 import RPC
 import Sockets
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 @testable import Volume

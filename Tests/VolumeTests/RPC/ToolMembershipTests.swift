@@ -4,7 +4,6 @@ import RPC
 import ReplicaControl
 import Synchronization
 import Testing
-import Wire
 import WireMessages
 
 @testable import Volume

@@ -7,7 +7,7 @@ import RPC
 import Sockets
 import Synchronization
 import Testing
-import Wire
+import ReplicaControl
 import WireMessages
 
 @testable import Volume

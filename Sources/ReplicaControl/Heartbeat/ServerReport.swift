@@ -1,5 +1,4 @@
 public import Model
-package import ReplicaControl
 
 /// A volume server's complete state, from which its heartbeats are built.
 public struct ServerReport: Sendable, Hashable {

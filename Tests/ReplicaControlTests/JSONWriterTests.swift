@@ -1,6 +1,6 @@
 import Model
 import Testing
-import Wire
+import ReplicaControl
 
 @Suite struct JSONWriterTests {
     private func json(pretty: Bool = false, _ body: (inout JSONWriter) -> Void) -> String {

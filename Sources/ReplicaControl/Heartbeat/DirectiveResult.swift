@@ -1,5 +1,3 @@
-package import ReplicaControl
-
 /// The outcome of one directive.
 package typealias DirectiveResult = Result<DirectiveReply, StepError>
 
