@@ -13,8 +13,9 @@ func library(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .target(name: name, dependencies: dependencies, swiftSettings: strict)
 }
 
-/// A library whose objects stay on one thread: a third of its time would go into checks of exclusive
-/// access, which its tests make.
+/// A library whose objects are confined to one thread.
+///
+/// Exclusivity checks would take a third of its time, so only debug builds and tests make them.
 func confined(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     let unchecked = SwiftSetting.unsafeFlags(
         ["-enforce-exclusivity=unchecked"], .when(configuration: .release))
@@ -31,57 +32,33 @@ let package = Package(
     name: "weed",
     products: [.library(name: "Needles", targets: ["Needles"])],
     targets: [
-        .systemLibrary(name: "CLMDB", pkgConfig: "lmdb", providers: [.apt(["liblmdb-dev"])]),
-        .systemLibrary(
-            name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .systemLibrary(
-            name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
-        .target(name: "CPosix"),
-        .target(name: "CGzip", linkerSettings: [.linkedLibrary("z")]),
-        .target(name: "CImages"),
-        .target(
-            name: "Bytes", swiftSettings: strict + [.enableExperimentalFeature("Lifetimes")]),
-        library("LMDB", ["CLMDB", "CPosix"]),
-        library("Platform", ["CPosix"]),
-        library("Digests", ["COpenSSL"]),
-        library("Flags", []),
-        library("Security", ["Flags", "Platform"]),
-        library("Log", ["Platform"]),
-        library("Metrics", []),
-        library("Model", []),
-        confined("Sockets", ["Bytes", "Platform", "CPosix", "COpenSSL"]),
-        confined("HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
-        library("Access", ["Digests", "Platform", "Sockets"]),
-        library("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
-        library("Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
-        library("ReplicaControl", ["Model"]),
-        library("Pages", ["Digests", "Log", "Model"]),
-        .target(name: "WireMessages", exclude: ["Protos"], swiftSettings: strict),
-        library(
-            "RPC",
-            [
-                "Access", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
-                "ReplicaControl",
-            ]),
-        library("Raft", ["Model"]),
-        library("Allocation", ["Model", "ReplicaControl"]),
-        library("Needles", ["LMDB", "Platform", "Metrics", "Model", "Bytes", "Log", "CGzip"]),
-        .target(
-            name: "Volume",
+        // The layers run from top to bottom, and a module depends only on modules listed after it.
+        // docs/design/architecture.md describes each module.
+
+        // MARK: Executable
+        .executableTarget(
+            name: "weed",
             dependencies: [
-                "Access", "HTTPServer", "HTTPClient", "Metrics", "Model", "Needles",
-                "Platform",
-                "CGzip", "Bytes", "Sockets", "Log", "Digests", "Pages", "RPC", "WireMessages",
-                "Replication", "ReplicaControl", "Images", "ClusterClient",
+                "Access", "Backup", "Bytes", "Cluster", "ClusterClient", "Flags", "HTTPClient",
+                "HTTPServer", "Images", "Log", "Master", "Metrics", "Model", "Needles", "Platform",
+                "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Security", "Sockets",
+                "Volume", "WireMessages",
             ], swiftSettings: strict),
-        library("Replication", ["Model", "Needles", "ReplicaControl"]),
-        library("Cluster", ["Allocation", "Model", "ReplicaControl"]),
+
+        // MARK: Servers and clients
         library(
-            "ClusterClient",
+            "Master",
             [
-                "Access", "Bytes", "Cluster", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
-                "Platform",
-                "RPC", "ReplicaControl", "Sockets", "WireMessages",
+                "Access", "Allocation", "Bytes", "Cluster", "ClusterClient", "HTTPClient",
+                "HTTPServer", "Log", "Metrics", "Model", "Pages", "Platform", "RPC", "Raft",
+                "RaftLog", "RaftNode", "ReplicaControl", "Sockets", "WireMessages",
+            ]),
+        library(
+            "Volume",
+            [
+                "Access", "Bytes", "CGzip", "ClusterClient", "Digests", "HTTPClient", "HTTPServer",
+                "Images", "Log", "Metrics", "Model", "Needles", "Pages", "Platform", "RPC",
+                "ReplicaControl", "Replication", "Sockets", "WireMessages",
             ]),
         library(
             "Backup",
@@ -89,124 +66,152 @@ let package = Package(
                 "Bytes", "Cluster", "ClusterClient", "Log", "Metrics", "Model", "Needles",
                 "Platform", "RPC", "ReplicaControl", "WireMessages",
             ]),
-        library("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
-        library("RaftNode", ["Raft", "RaftLog", "Model", "Platform", "Sockets", "Bytes", "Log"]),
-        .target(
-            name: "Master",
-            dependencies: [
-                "Access", "HTTPServer", "HTTPClient", "RPC", "WireMessages", "Metrics",
-                "Model",
-                "Raft", "RaftLog", "RaftNode", "Allocation", "Platform", "Sockets", "Bytes", "Log",
-                "Pages", "Cluster", "ClusterClient", "ReplicaControl",
-            ], swiftSettings: strict),
-        .executableTarget(
-            name: "weed",
-            dependencies: [
-                "Access", "Bytes", "Flags", "HTTPClient", "HTTPServer", "Log", "Master", "Metrics",
-                "Model",
-                "Needles",
-                "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "Sockets", "Volume",
-                "WireMessages", "Security", "Images", "Cluster", "ClusterClient", "ReplicaControl",
-                "Backup",
-            ],
-            swiftSettings: strict),
+        library(
+            "ClusterClient",
+            [
+                "Access", "Bytes", "Cluster", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
+                "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
+            ]),
 
-        .target(
-            name: "TestSupport", dependencies: ["Platform", "Model", "Digests"],
-            path: "Tests/TestSupport", swiftSettings: strict),
-        .target(
-            name: "RaftSupport", dependencies: ["Raft"], path: "Tests/RaftSupport",
-            swiftSettings: strict),
-        .target(
-            name: "DiskSupport", dependencies: ["Platform"], path: "Tests/DiskSupport",
-            swiftSettings: strict),
+        // MARK: Coordination
+        library("Cluster", ["Allocation", "Model", "ReplicaControl"]),
+        library("Replication", ["Model", "Needles", "ReplicaControl"]),
+        library("Allocation", ["Model", "ReplicaControl"]),
+        library("RaftNode", ["Bytes", "Log", "Model", "Platform", "Raft", "RaftLog", "Sockets"]),
+        library("RaftLog", ["LMDB", "Model", "Platform", "Raft"]),
+        library("Raft", ["Model"]),
+
+        // MARK: Network
+        library(
+            "RPC",
+            [
+                "Access", "Bytes", "CNGHTTP2", "Log", "Model", "ReplicaControl", "Sockets",
+                "WireMessages",
+            ]),
+        library("HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
+        confined("HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
+        library("Access", ["Digests", "Platform", "Sockets"]),
+        confined("Sockets", ["Bytes", "COpenSSL", "CPosix", "Platform"]),
+        library("ReplicaControl", ["Model"]),
+        .target(name: "WireMessages", exclude: ["Protos"], swiftSettings: strict),
+
+        // MARK: Storage
+        library("Needles", ["Bytes", "CGzip", "LMDB", "Log", "Metrics", "Model", "Platform"]),
+        library("LMDB", ["CLMDB", "CPosix"]),
+
+        // MARK: Support
+        library("Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
+        library("Pages", ["Digests", "Log", "Model"]),
+        library("Security", ["Flags", "Platform"]),
+        library("Flags", []),
+        library("Digests", ["COpenSSL"]),
+        library("Log", ["Platform"]),
+        library("Metrics", []),
+        library("Model", []),
+        .target(name: "Bytes", swiftSettings: strict + [.enableExperimentalFeature("Lifetimes")]),
+        library("Platform", ["CPosix"]),
+
+        // MARK: C libraries
+        .target(name: "CGzip", linkerSettings: [.linkedLibrary("z")]),
+        .target(name: "CImages"),
+        .systemLibrary(name: "CLMDB", pkgConfig: "lmdb", providers: [.apt(["liblmdb-dev"])]),
+        .systemLibrary(
+            name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
+        .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
+        .target(name: "CPosix"),
+
+        // MARK: Tests
         tests("AccessTests", ["Access", "Digests", "Sockets"]),
-        tests("BytesTests", ["Bytes", "TestSupport"]),
-        tests("LogTests", ["Log"]),
-        tests("MetricsTests", ["Metrics"]),
-        tests("LMDBTests", ["LMDB", "TestSupport"]),
-        tests("DigestsTests", ["Digests"]),
-        tests("FlagsTests", ["Flags"]),
-        tests("SecurityTests", ["Security", "TestSupport"]),
-        tests("PlatformTests", ["Platform", "TestSupport"]),
-        tests("SocketsTests", ["Sockets", "Bytes", "Platform", "TestSupport"]),
-        tests("HTTPServerTests", ["HTTPServer", "Bytes", "Log", "Platform", "Sockets"]),
-        tests("HTTPClientTests", ["HTTPClient", "HTTPServer", "Bytes", "Log", "Sockets"]),
-        tests("ImagesTests", ["Images", "Bytes", "Log", "Model", "TestSupport"]),
-        tests("ModelTests", ["Model"]),
-        tests("ReplicaControlTests", ["ReplicaControl", "Model"]),
-        tests("PagesTests", ["Pages", "Digests", "Log"]),
-        tests(
-            "RPCTests",
-            [
-                "Access", "RPC", "WireMessages", "Model", "Sockets", "Bytes", "Log",
-                "CNGHTTP2",
-                "TestSupport", "ReplicaControl",
-            ]),
-        .testTarget(
-            name: "WireMessagesTests", dependencies: ["WireMessages", "TestSupport"],
-            exclude: ["make-fixtures"], swiftSettings: strict),
-        tests(
-            "NeedlesTests",
-            ["Needles", "LMDB", "Platform", "Model", "TestSupport", "Bytes", "Log"]),
-        tests(
-            "VolumeTests",
-            [
-                "Access", "Volume", "HTTPServer", "HTTPClient", "Needles", "WireMessages",
-                "RPC",
-                "Model", "Platform", "Bytes", "Sockets", "Log", "Digests", "TestSupport",
-                "Replication", "ReplicaControl", "ClusterClient",
-            ]),
-        tests(
-            "ReplicationTests",
-            [
-                "Replication", "ReplicaControl", "Needles", "Model", "Platform", "Bytes", "Log",
-                "TestSupport",
-            ]),
         tests(
             "BackupTests",
             [
                 "Backup", "Bytes", "ClusterClient", "Log", "Model", "Needles", "Platform",
                 "ReplicaControl", "TestSupport", "WireMessages",
             ]),
-        tests("RaftTests", ["Raft", "RaftSupport", "Model"]),
-        tests("RaftLogTests", ["Raft", "RaftLog", "LMDB", "TestSupport"]),
-        .testTarget(
-            name: "MasterTests",
-            dependencies: [
-                "Access", "Master", "HTTPServer", "HTTPClient", "RPC", "WireMessages",
-                "Model",
-                "Raft", "RaftLog", "RaftNode", "Allocation", "Platform", "Sockets", "Bytes",
-                "Log", "TestSupport", "Cluster", "ReplicaControl",
-            ], swiftSettings: strict),
-        tests(
-            "RaftNodeTests",
-            ["RaftNode", "Raft", "RaftLog", "Model", "Sockets", "Bytes", "Log", "TestSupport"]),
-        .testTarget(
-            name: "SimulationTests",
-            dependencies: [
-                "Needles", "Platform", "Model", "Raft", "RaftSupport", "Allocation", "TestSupport",
-                "Bytes", "Log", "DiskSupport",
-            ],
-            path: "Tests/Simulation", swiftSettings: strict),
+        tests("BytesTests", ["Bytes", "TestSupport"]),
         tests(
             "ClusterSimulationTests",
             [
-                "Cluster", "Replication", "ReplicaControl", "Allocation", "Needles", "Model",
-                "Platform", "Bytes", "Log", "DiskSupport", "TestSupport",
+                "Allocation", "Bytes", "Cluster", "DiskSupport", "Log", "Model", "Needles",
+                "Platform", "ReplicaControl", "Replication", "TestSupport",
+            ]),
+        tests("DigestsTests", ["Digests"]),
+        tests("FlagsTests", ["Flags"]),
+        tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Log", "Sockets"]),
+        tests("HTTPServerTests", ["Bytes", "HTTPServer", "Log", "Platform", "Sockets"]),
+        tests("ImagesTests", ["Bytes", "Images", "Log", "Model", "TestSupport"]),
+        tests("LMDBTests", ["LMDB", "TestSupport"]),
+        tests("LogTests", ["Log"]),
+        tests(
+            "MasterTests",
+            [
+                "Access", "Allocation", "Bytes", "Cluster", "HTTPClient", "HTTPServer", "Log",
+                "Master", "Model", "Platform", "RPC", "Raft", "RaftLog", "RaftNode",
+                "ReplicaControl", "Sockets", "TestSupport", "WireMessages",
+            ]),
+        tests("MetricsTests", ["Metrics"]),
+        tests("ModelTests", ["Model"]),
+        tests(
+            "NeedlesTests", ["Bytes", "LMDB", "Log", "Model", "Needles", "Platform", "TestSupport"]),
+        tests("PagesTests", ["Digests", "Log", "Pages"]),
+        tests("PlatformTests", ["Platform", "TestSupport"]),
+        tests(
+            "ProcessTests",
+            [
+                "Bytes", "Flags", "HTTPServer", "Log", "Model", "RPC", "ReplicaControl", "Security",
+                "Sockets", "TestSupport", "WireMessages", "weed",
+            ]),
+        tests(
+            "RPCTests",
+            [
+                "Access", "Bytes", "CNGHTTP2", "Log", "Model", "RPC", "ReplicaControl", "Sockets",
+                "TestSupport", "WireMessages",
+            ]),
+        tests("RaftLogTests", ["LMDB", "Raft", "RaftLog", "TestSupport"]),
+        tests(
+            "RaftNodeTests",
+            ["Bytes", "Log", "Model", "Raft", "RaftLog", "RaftNode", "Sockets", "TestSupport"]),
+        tests("RaftTests", ["Model", "Raft", "RaftSupport"]),
+        tests("ReplicaControlTests", ["Model", "ReplicaControl"]),
+        tests(
+            "ReplicationTests",
+            [
+                "Bytes", "Log", "Model", "Needles", "Platform", "ReplicaControl", "Replication",
+                "TestSupport",
+            ]),
+        tests("SecurityTests", ["Security", "TestSupport"]),
+        .testTarget(
+            name: "SimulationTests",
+            dependencies: [
+                "Allocation", "Bytes", "DiskSupport", "Log", "Model", "Needles", "Platform", "Raft",
+                "RaftSupport", "TestSupport",
+            ], path: "Tests/Simulation", swiftSettings: strict),
+        tests("SocketsTests", ["Bytes", "Platform", "Sockets", "TestSupport"]),
+        tests(
+            "VolumeTests",
+            [
+                "Access", "Bytes", "ClusterClient", "Digests", "HTTPClient", "HTTPServer", "Log",
+                "Model", "Needles", "Platform", "RPC", "ReplicaControl", "Replication", "Sockets",
+                "TestSupport", "Volume", "WireMessages",
             ]),
         tests(
             "WeedTests",
             [
-                "weed", "Access", "Bytes", "Flags", "Log", "Model", "Platform", "RPC", "Raft",
-                "Security", "Sockets", "TestSupport", "ClusterClient", "Volume",
+                "Access", "Bytes", "ClusterClient", "Flags", "Log", "Model", "Platform", "RPC",
+                "Raft", "Security", "Sockets", "TestSupport", "Volume", "weed",
             ]),
-        tests(
-            "ProcessTests",
-            [
-                "weed", "Bytes", "Flags", "HTTPServer", "Log", "Model", "RPC", "Security",
-                "Sockets", "TestSupport", "ReplicaControl", "WireMessages",
-            ]),
+        .testTarget(
+            name: "WireMessagesTests", dependencies: ["TestSupport", "WireMessages"],
+            exclude: ["make-fixtures"], swiftSettings: strict),
+        .target(
+            name: "DiskSupport", dependencies: ["Platform"], path: "Tests/DiskSupport",
+            swiftSettings: strict),
+        .target(
+            name: "RaftSupport", dependencies: ["Raft"], path: "Tests/RaftSupport",
+            swiftSettings: strict),
+        .target(
+            name: "TestSupport", dependencies: ["Digests", "Model", "Platform"],
+            path: "Tests/TestSupport", swiftSettings: strict),
     ],
     swiftLanguageModes: [.v6]
 )
