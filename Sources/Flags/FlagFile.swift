@@ -22,7 +22,7 @@ struct FlagFile {
     /// The first occurrence of a name wins.
     private(set) var values: [String: Value] = [:]
     /// Warnings about ambiguous lines, each shown only if `name` is a declared flag.
-    private(set) var doubts: [(name: String, text: String)] = []
+    private(set) var warnings: [(name: String, text: String)] = []
 
     /// No file.
     static let none = FlagFile()
@@ -81,13 +81,13 @@ struct FlagFile {
             } else if rest.hasPrefix("=") {
                 dashed.append(value)
             } else {
-                doubt(value, "--\(name) is a comment here; to set it, write \(name)=<value>")
+                warn(value, "--\(name) is a comment here; to set it, write \(name)=<value>")
             }
         }
         // SeaweedFS treats `--` lines as comments, so they must not override a regular line.
         for value in dashed where !value.name.isEmpty {
             if values[value.name.lowercased()] == nil {
-                doubt(value, "--\(value.name) is read as a setting; start a comment with #")
+                warn(value, "--\(value.name) is read as a setting; start a comment with #")
             }
             add(value)
         }
@@ -99,11 +99,11 @@ struct FlagFile {
             return
         }
         guard first.written.text != value.written.text else { return }
-        doubt(value, "\(value.name) is already set on line \(first.line), which counts")
+        warn(value, "\(value.name) is already set on line \(first.line), which counts")
     }
 
-    private mutating func doubt(_ value: Value, _ text: String) {
-        doubts.append((value.name.lowercased(), "\(path):\(value.line): \(text)"))
+    private mutating func warn(_ value: Value, _ text: String) {
+        warnings.append((value.name.lowercased(), "\(path):\(value.line): \(text)"))
     }
 
     /// Converts a TOML value to command-line form, joining lists with commas.

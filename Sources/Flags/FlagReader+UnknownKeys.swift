@@ -2,9 +2,9 @@
 extension FlagReader {
     /// Diagnostics for the settings that this command has not declared, in file order.
     ///
-    /// `isWrong` marks an error rather than a warning. Several commands can share a TOML file, so
+    /// `isError` marks an error rather than a warning. Several commands can share a TOML file, so
     /// the settings of other commands are accepted, and a name that no command knows is an error.
-    var strangers: [(text: String, isWrong: Bool)] {
+    var unknownKeys: [(text: String, isError: Bool)] {
         let names = file.isStrict ? Set(fileNames.map { $0.lowercased() }) : asked
         let unknown = file.values.filter { !names.contains($0.key) }.sorted {
             $0.value.line < $1.value.line

@@ -351,8 +351,8 @@ extension FlagReader {
     /// Warnings about ignored or ambiguous settings, one line each, in command-line order.
     var notes: [String] {
         var notes = notesFound.sorted { $0.place < $1.place }.map(\.text)
-        notes += strangers.filter { !$0.isWrong }.map(\.text)
-        notes += file.doubts.filter { asked.contains($0.name) }.map(\.text)
+        notes += unknownKeys.filter { !$0.isError }.map(\.text)
+        notes += file.warnings.filter { asked.contains($0.name) }.map(\.text)
         // Only commands with compatibility flags report unused environment variables. For an
         // interactive command, the variables are probably meant for a server.
         guard entries.contains(where: { $0.section == HelpEntry.foreign }) else { return notes }
@@ -377,7 +377,7 @@ extension FlagReader {
             if let flag = word.flag { return Spelling.hint(unknown: flag.name, known: known) }
         }
         return wrongValues.min { $0.place < $1.place }?.text
-            ?? strangers.first(where: \.isWrong)?.text
+            ?? unknownKeys.first(where: \.isError)?.text
     }
 
     /// The error about missing or unexpected arguments, if any.

@@ -37,13 +37,13 @@ public struct FlagSetting: Sendable {
         self.name = name
         value = entry.given?.text ?? (entry.standard.isEmpty ? nil : entry.standard)
         source = entry.given?.source ?? .standard
-        standard = entry.standardInWords
+        standard = entry.defaultDescription
     }
 }
 
 extension HelpEntry {
     /// The help text that follows "Default:".
-    fileprivate var standardInWords: String {
+    fileprivate var defaultDescription: String {
         guard let range = help.firstRange(of: "Default: ") else { return "" }
         let words = help[range.upperBound...]
         return String(words.hasSuffix(".") ? words.dropLast() : words)

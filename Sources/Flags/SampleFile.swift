@@ -13,7 +13,7 @@ public struct SampleFile {
     public init(_ about: String, whole: Command, parts: [Command]) {
         let whole = whole.flags
         let parts = parts.map(\.flags)
-        addRemark(about)
+        addComment(about)
         let ofParts = parts.map { $0.tableName + "." }
         for entry in whole.entries where parts.contains(where: { $0.knows(entry) }) {
             if !ofParts.contains(where: { entry.names.first?.hasPrefix($0) == true }) { add(entry) }
@@ -37,7 +37,7 @@ public struct SampleFile {
         guard let name = entry.names.first, entry.section != HelpEntry.foreign else { return }
         let choices = entry.choices.isEmpty ? "" : " (\(entry.choices.joined(separator: ", ")))"
         text += "\n"
-        addRemark(entry.help + choices)
+        addComment(entry.help + choices)
         let value = entry.standard
         let isBare = value == "true" || value == "false" || Double(value) != nil
         let quoted = value.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"")
@@ -45,7 +45,7 @@ public struct SampleFile {
             "#\(name.contains(".") ? "\"\(name)\"" : name) = \(isBare ? value : "\"\(quoted)\"")\n"
     }
 
-    private mutating func addRemark(_ remark: String) {
+    private mutating func addComment(_ remark: String) {
         for line in HelpText.wrap(remark, SampleFile.columns).split(
             separator: "\n", omittingEmptySubsequences: false)
         { text += line.isEmpty ? "#\n" : "# \(line)\n" }

@@ -19,7 +19,7 @@ extension ConnectionHandler {
         bodyLimit = limit
         bodyReceived = 0
         collected = ByteBuffer()
-        stamp = shared.clock
+        lastProgress = shared.clock
         switch framing {
         case .complete:
             reader = .discard
@@ -45,7 +45,7 @@ extension ConnectionHandler {
 
     func takeArrivedBody(_ id: UInt64) -> ByteBuffer? {
         guard isCurrent(id), case .waiting = reader, case .length(let length) = framing,
-            length <= SpareBuffers.smallBytes, let body = pending.readSlice(length: Int(length))
+            length <= BufferPool.smallBytes, let body = pending.readSlice(length: Int(length))
         else { return nil }
         framing = .complete
         reader = .discard
@@ -60,7 +60,7 @@ extension ConnectionHandler {
         guard isCurrent(id), pauses > 0 else { return }
         pauses -= 1
         guard pauses == 0 else { return }
-        stamp = shared.clock
+        lastProgress = shared.clock
         process()
     }
 
@@ -81,7 +81,7 @@ extension ConnectionHandler {
                 if !hasInputEnded, !isFilling, case .collect(let collection) = reader {
                     fill(collection, remaining)
                 }
-                return bodyRunsDry()
+                return handleMissingInput()
             }
             let isLast = UInt64(count) == remaining
             framing = isLast ? .complete : .length(remaining - UInt64(count))
@@ -91,7 +91,7 @@ extension ConnectionHandler {
             framing = .chunked(decoder)
             switch step {
             case .incomplete:
-                return bodyRunsDry()
+                return handleMissingInput()
             case .piece(let piece):
                 deliver(piece, isLast: false)
             case .end:
@@ -104,7 +104,7 @@ extension ConnectionHandler {
         return true
     }
 
-    private func bodyRunsDry() -> Bool {
+    private func handleMissingInput() -> Bool {
         guard hasInputEnded else { return false }
         if case .discard = reader {
             // Let the current response finish, and close the connection afterwards.
@@ -227,7 +227,7 @@ extension ConnectionHandler {
     }
 
     func filling(_ buffer: ByteBuffer, new count: Int) {
-        stamp = shared.clock
+        lastProgress = shared.clock
         bodyReceived += UInt64(count)
         if case .length(let remaining) = framing {
             framing = remaining > UInt64(count) ? .length(remaining - UInt64(count)) : .complete

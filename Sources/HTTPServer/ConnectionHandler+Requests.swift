@@ -12,7 +12,7 @@ extension ConnectionHandler {
         if requestID == 0, let takeover = shared.takeover, isTaken(by: takeover) { return false }
         // Stop serving pipelined requests while the client is not reading its responses.
         guard connection.isWritable, output.readableBytes < Limits.gatheredBytes else {
-            if !awaitsWritability { stamp = shared.clock }
+            if !awaitsWritability { lastProgress = shared.clock }
             awaitsWritability = true
             return false
         }
@@ -64,8 +64,8 @@ extension ConnectionHandler {
         method = layout.method
         isHTTP10 = layout.isHTTP10
         keepAlive = layout.keepAlive
-        if shared.answerName != nil, let name = request.header("x-amz-request-id"), !name.isEmpty {
-            givenName = name
+        if shared.requestIDGenerator != nil, let name = request.header("x-amz-request-id"), !name.isEmpty {
+            clientRequestID = name
         }
         if layout.isChunked {
             framing = .chunked(ChunkedDecoder())
@@ -86,7 +86,7 @@ extension ConnectionHandler {
         if shared.counter != nil { began = .now }
         isHTTP10 = false
         keepAlive = false
-        givenName = nil
+        clientRequestID = nil
         awaitsContinue = false
         hasResponded = false
         isWriting = false
@@ -127,25 +127,25 @@ extension ConnectionHandler {
         switch phase {
         case .head:
             if awaitsWritability {
-                if now - stamp >= limits.stallTimeout { closeUnlessMoving() }
+                if now - lastProgress >= limits.stallTimeout { closeIfStalled() }
             } else if parser != nil {
                 if now - headStart >= limits.headTimeout { timeOutHead() }
-            } else if now - stamp >= limits.idleTimeout {
-                closeUnlessMoving()
+            } else if now - lastProgress >= limits.idleTimeout {
+                closeIfStalled()
             } else if shared.closesIdle {
                 closeIfIdle()
             }
         case .serving:
-            guard now - stamp >= limits.stallTimeout else { return }
+            guard now - lastProgress >= limits.stallTimeout else { return }
             if isWriting {
-                closeUnlessMoving()
+                closeIfStalled()
             } else if !hasResponded, isReadingBody, pauses == 0 {
                 failBody(.timedOut)
             }
         case .draining, .lingering:
             if now >= deadline { close() }
         case .closing:
-            if now - stamp >= limits.stallTimeout { closeUnlessMoving() }
+            if now - lastProgress >= limits.stallTimeout { closeIfStalled() }
         case .closed:
             break
         }
@@ -158,11 +158,11 @@ extension ConnectionHandler {
     }
 
     /// Closes the connection unless sending has made progress since the last check.
-    private func closeUnlessMoving() {
+    private func closeIfStalled() {
         let unsent = connection.unsentBytes
         if unsent > 0, unsent != unsentBefore {
             unsentBefore = unsent
-            stamp = shared.clock
+            lastProgress = shared.clock
         } else {
             close()
         }

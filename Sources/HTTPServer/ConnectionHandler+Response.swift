@@ -76,7 +76,7 @@ extension ConnectionHandler {
         guard isCurrent(id), !hasResponded else { return false }
         hasResponded = true
         if let began { shared.counter?.count(method, status.code, since: began) }
-        stamp = shared.clock
+        lastProgress = shared.clock
         settleBody()
         if shared.isDraining || hasInputEnded && pending.readableBytes == 0 { keepAlive = false }
         return true
@@ -136,7 +136,7 @@ extension ConnectionHandler {
         guard phase == .serving else { return }
         pump = nil
         isWriting = false
-        stamp = shared.clock
+        lastProgress = shared.clock
         guard keepAlive else {
             if !framing.isComplete {
                 lingerOrClose(for: shared.limits.stallTimeout)
@@ -159,7 +159,7 @@ extension ConnectionHandler {
     func nextRequest() {
         guard keepAlive else { return closeAfterWrites() }
         phase = .head
-        stamp = shared.clock
+        lastProgress = shared.clock
     }
 
     /// Half-closes the connection and waits up to `time` for the client to close.
@@ -198,9 +198,9 @@ extension ConnectionHandler {
             writer.buffer.writeStaticString("\r\n")
             writer.buffer.writeBytes(shared.dateLine)
         }
-        if let givenName {
-            writer.add("X-Amz-Request-Id", givenName)
-        } else if let name = shared.answerName?.next() {
+        if let clientRequestID {
+            writer.add("X-Amz-Request-Id", clientRequestID)
+        } else if let name = shared.requestIDGenerator?.next() {
             writer.add(name)
         }
         writer.second = UInt64(clamping: shared.dateSecond)

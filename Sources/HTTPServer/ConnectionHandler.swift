@@ -40,7 +40,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     /// The time at which the first part of that head arrived.
     var headStart = Duration.zero
     /// The time of the last progress, for the idle and stall timeouts.
-    var stamp = Duration.zero
+    var lastProgress = Duration.zero
     /// When draining or lingering ends.
     var deadline = Duration.zero
     /// The number of unsent bytes at the last stall check.
@@ -59,7 +59,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     var isHTTP10 = false
     var keepAlive = true
     /// The `X-Amz-Request-Id` sent by the client.
-    var givenName: String?
+    var clientRequestID: String?
     var awaitsContinue = false
     var framing = BodyFraming.complete
     var reader = BodyReader.waiting
@@ -92,7 +92,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         self.connection = connection
         self.shared = shared
         self.released = released
-        stamp = shared.clock
+        lastProgress = shared.clock
         connection.events = self
         shared.add(self)
         if shared.closesIdle { close() }
@@ -110,13 +110,13 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
             pending.discardReadBytes()
             pending.writeImmutableBuffer(bytes)
         }
-        stamp = shared.clock
+        lastProgress = shared.clock
         process()
     }
 
     func becameWritable() {
         guard awaitsWritability else { return }
-        stamp = shared.clock
+        lastProgress = shared.clock
         process()
     }
 
@@ -130,11 +130,11 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         if let error {
             shared.logger.debug("connection closed", metadata: ["error": "\(error)"])
         }
-        letGo()
+        detach()
     }
 
     /// Cleans up after the connection was closed or handed over to another protocol.
-    func letGo() {
+    func detach() {
         phase = .closed
         inputEnd.note()
         shared.remove(self)
@@ -224,7 +224,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         guard phase != .closed, phase != .closing else { return }
         guard hasUnsentBytes else { return close() }
         phase = .closing
-        stamp = shared.clock
+        lastProgress = shared.clock
         writeOutput()
         connection.whenWritten { _ in self.close() }
     }

@@ -28,21 +28,21 @@ public final class HTTPServer: Sendable {
 
     /// Binds `host:port` (port 0 picks a free one) and serves until `shutdown`.
     ///
-    /// `takeover` receives the connections that start with its magic bytes. `namesAnswers` adds an
+    /// `takeover` receives the connections that start with its magic bytes. `addsRequestIDs` adds an
     /// `X-Amz-Request-Id` to each response, echoed from the request or generated. `isMeasured`
     /// enables ``traffic()``, and `tls` secures the port. Throws if the port cannot be bound.
     public static func start(
         host: String, port: Int, loops: Loops, limits: Limits = Limits(),
-        logger: Logger, takeover: Takeover? = nil, namesAnswers: Bool = false,
+        logger: Logger, takeover: Takeover? = nil, addsRequestIDs: Bool = false,
         isMeasured: Bool = false, tls: TLSEndpoint? = nil,
         handler: any RequestHandler
     ) async throws(SocketError) -> HTTPServer {
         let contexts = PerLoop(loops) { loop in
             LoopContext(
                 loop: loop, limits: limits, handler: handler, logger: logger, takeover: takeover,
-                namesAnswers: namesAnswers, isMeasured: isMeasured)
+                addsRequestIDs: addsRequestIDs, isMeasured: isMeasured)
         }
-        let entrance = Entrance(contexts: contexts, limit: limits.possibleConnections)
+        let entrance = ConnectionGate(contexts: contexts, limit: limits.effectiveConnections)
         let listener = try await Listener.start(
             host: host, port: port, on: loops,
             tls: tls.map { TLSAcceptor($0, secondary: takeover?.secondary) },

@@ -65,7 +65,7 @@ public struct HeaderWriter {
     }
 
     /// Adds the `X-Amz-Request-Id` header.
-    mutating func add(_ name: AnswerName) {
+    mutating func add(_ name: RequestIDGenerator) {
         unsafe writeLine("X-Amz-Request-Id", valueCount: 24) { memory in
             unsafe memory.storeBytes(of: name.digits.0, as: UInt64.self)
             unsafe memory.storeBytes(of: name.digits.1, toByteOffset: 8, as: UInt64.self)

@@ -6,7 +6,7 @@ internal import Synchronization
 package final class InputEnd: Sendable {
     private let flag = Atomic(false)
 
-    package var hasCome: Bool { flag.load(ordering: .relaxed) }
+    package var isReached: Bool { flag.load(ordering: .relaxed) }
 
     func note() { flag.store(true, ordering: .relaxed) }
 }

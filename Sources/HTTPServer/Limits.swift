@@ -64,7 +64,7 @@ public struct Limits: Sendable {
     }
 
     /// `connections`, capped at three quarters of the descriptor limit.
-    var possibleConnections: Int {
+    var effectiveConnections: Int {
         var limit = rlimit()
         guard unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else {
             return connections

@@ -15,7 +15,7 @@ final class LoopContext {
     private let handler: any RequestHandler
     private let wallClock: () -> Int64
     /// The generator of request ids, or `nil` if they are disabled.
-    var answerName: AnswerName?
+    var requestIDGenerator: RequestIDGenerator?
 
     /// The coarse clock for timeouts, advanced by each sweep (the periodic timeout check).
     ///
@@ -32,10 +32,10 @@ final class LoopContext {
     private(set) var dateSecond = Int64.min
 
     private var connections: [ConnectionHandler] = []
-    private var scratch = SpareBuffers()
-    private var record = SpareBuffers()
-    private var heads = SpareBuffers()
-    private var bodies = SpareBuffers()
+    private var scratch = BufferPool()
+    private var record = BufferPool()
+    private var heads = BufferPool()
+    private var bodies = BufferPool()
     /// A spare exchange, reused for the next request to avoid an allocation.
     private var exchange: Exchange?
     private var lastSweep = Loop.now
@@ -44,10 +44,10 @@ final class LoopContext {
 
     init(
         loop: Loop, limits: Limits, handler: any RequestHandler, logger: Logger,
-        takeover: Takeover? = nil, namesAnswers: Bool = false, isMeasured: Bool = false,
+        takeover: Takeover? = nil, addsRequestIDs: Bool = false, isMeasured: Bool = false,
         wallClock: @escaping () -> Int64 = currentUnixSeconds
     ) {
-        answerName = namesAnswers ? AnswerName() : nil
+        requestIDGenerator = addsRequestIDs ? RequestIDGenerator() : nil
         self.loop = loop
         self.limits = limits
         self.handler = handler
@@ -149,10 +149,10 @@ final class LoopContext {
             connections[slot] = last
             last.slot = slot
         }
-        tellIfEmpty()
+        notifyIfEmpty()
     }
 
-    private func tellIfEmpty() {
+    private func notifyIfEmpty() {
         guard connections.isEmpty else { return }
         let waiting = whenEmpty
         whenEmpty = []
@@ -210,7 +210,7 @@ final class LoopContext {
             cut.cancel()
             then()
         }
-        tellIfEmpty()
+        notifyIfEmpty()
     }
 
     /// Stops the timer and releases the spare exchange, which retains a connection.

@@ -70,12 +70,12 @@ final class ResponsePump {
         _ next: (@escaping (Result<Piece?, any Error>) -> Void) -> Void,
         _ received: @escaping (Result<Piece?, any Error>) -> Void
     ) {
-        var isAtHand = false
+        var isSynchronous = false
         next { result in
-            isAtHand = true
+            isSynchronous = true
             received(result)
         }
-        if !isAtHand { flush() }
+        if !isSynchronous { flush() }
     }
 
     private func received(_ result: Result<ByteBuffer?, any Error>) {
@@ -138,7 +138,7 @@ final class ResponsePump {
         connection.whenWritten { isWritten in
             guard !self.isDone else { return }
             guard isWritten else { return self.fail("connection closed") }
-            self.handler.stamp = self.handler.shared.clock
+            self.handler.lastProgress = self.handler.shared.clock
             next()
         }
         connection.flush()

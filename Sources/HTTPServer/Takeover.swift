@@ -59,7 +59,7 @@ extension ConnectionHandler {
         }
         let received = ByteBuffer(copyOf: pending)
         pending = ByteBuffer()
-        letGo()
+        detach()
         connection.events = nil
         takeover.body(connection, received)
         // This handler may have paused reading.

@@ -44,7 +44,7 @@ public struct Table<Row> {
 
     let id: String
     let prefix: String
-    let address: PageAddress
+    let address: TableQuery
     let columns: [Column]
     let hint: String?
     let empty: HTML
@@ -54,7 +54,7 @@ public struct Table<Row> {
     /// `hint` labels the search field, and `nil` disables search. `empty` is shown if there are no
     /// rows.
     public init(
-        _ id: String, prefix: String, at address: PageAddress, find hint: String? = nil,
+        _ id: String, prefix: String, at address: TableQuery, find hint: String? = nil,
         empty: HTML = "<p>None.</p>", columns: [Column]
     ) {
         (self.id, self.prefix, self.address) = (id, prefix, address)

@@ -77,7 +77,7 @@ extension Connection {
     }
 
     /// Makes the connection fail if sent data stays unacknowledged for `time`.
-    public func setAcknowledgeLimit(_ time: Duration) {
+    public func setUserTimeout(_ time: Duration) {
         guard script == nil else { return }
         var milliseconds = CInt(clamping: max(1, time.nanoseconds / 1_000_000))
         _ = unsafe setsockopt(
@@ -96,7 +96,7 @@ extension Connection {
     }
 
     /// Sets the minimum retransmission timeout (normally 200 ms) on Linux 6.15 or later.
-    public func setRetransmitPause(_ time: Duration) {
+    public func setMinRetransmitTimeout(_ time: Duration) {
         guard script == nil else { return }
         // This is TCP_RTO_MIN_US, which the system headers do not define yet.
         let option: CInt = 45

@@ -323,7 +323,7 @@ public final class Connection {
     /// Notifies the write callbacks and the event handler that the connection has closed.
     ///
     /// This runs at the end of the turn, so that closing never re-enters the caller.
-    func tellEnd() {
+    func notifyClosed() {
         for then in outgoing.takeAll() { then(false) }
         let events = events
         self.events = nil

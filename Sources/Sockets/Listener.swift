@@ -10,10 +10,10 @@ internal import Synchronization
 public final class Listener: Sendable {
     /// The bound port.
     public let port: Int
-    private let state: LoopConfined<[Accepting]>
+    private let state: LoopConfined<[Acceptor]>
     private let loops: Loops
 
-    private init(port: Int, loops: Loops, accepting: [Accepting]) {
+    private init(port: Int, loops: Loops, accepting: [Acceptor]) {
         self.port = port
         self.loops = loops
         state = LoopConfined(accepting)
@@ -36,7 +36,7 @@ public final class Listener: Sendable {
         let sockets = try ListeningSockets.open(hosts, port: port).map(\.descriptor)
         let accept = tls?.securing(accept, on: loops) ?? accept
         let accepting = sockets.map {
-            Accepting(
+            Acceptor(
                 descriptor: $0, pacing: Pacing.stop(on: $0), loops: loops, refused: refused,
                 accept: accept)
         }
@@ -58,7 +58,7 @@ public final class Listener: Sendable {
             loops.all[0].execute { [state, loops] in
                 for socket in state.value { socket.end() }
                 // Jobs run in order, so each loop sets up its last connections before this job.
-                let last = LastOnes(count: loops.all.count) { continuation.resume() }
+                let last = CountdownLatch(count: loops.all.count) { continuation.resume() }
                 for loop in loops.all { loop.execute { last.leave() } }
             }
         }
@@ -73,7 +73,7 @@ private struct LoopConfined<Value>: @unchecked Sendable {
 }
 
 /// A countdown latch that runs a callback after `count` calls of `leave()`.
-private final class LastOnes: Sendable {
+private final class CountdownLatch: Sendable {
     private let count: Atomic<Int>
     private let then: @Sendable () -> Void
 
@@ -88,14 +88,14 @@ private final class LastOnes: Sendable {
 }
 
 /// Accepts connections from one listening socket, on the listener's loop.
-private final class Accepting {
+private final class Acceptor {
     private let loops: Loops
     private let descriptor: CInt
     private let pacing: Pacing?
     private let refused: @Sendable (SocketError) -> Void
     private let accept: @Sendable (Connection) -> Void
     /// A spare descriptor, used to reject connections when the process has run out.
-    private var reserve = Accepting.openReserve()
+    private var reserve = Acceptor.openReserve()
     private var isOver = false
     private var lastRefusal: ContinuousClock.Instant?
     /// The accepting loop, or `nil` when not listening.
@@ -120,13 +120,13 @@ private final class Accepting {
 
     func begin(on loop: Loop) {
         self.loop = loop
-        loop.watch(descriptor, EPOLLIN.rawValue) { _ in _ = self.take(Accepting.atOnce) }
+        loop.watch(descriptor, EPOLLIN.rawValue) { _ in _ = self.take(Acceptor.atOnce) }
     }
 
     func end() {
         guard !isOver else { return }
         isOver = true
-        while take(Accepting.atOnce) {}
+        while take(Acceptor.atOnce) {}
         loop?.unwatch(descriptor)
         loop = nil
         close(descriptor)
@@ -175,7 +175,7 @@ private final class Accepting {
         close(reserve)
         let socket = Glibc.accept(descriptor, nil, nil)
         if socket >= 0 { close(socket) }
-        reserve = Accepting.openReserve()
+        reserve = Acceptor.openReserve()
         return socket >= 0
     }
 
@@ -192,7 +192,7 @@ private final class Accepting {
         loop.unwatch(descriptor)
         loop.after(.milliseconds(100)) { [self] in
             guard !isOver else { return }
-            reserve = Accepting.openReserve()
+            reserve = Acceptor.openReserve()
             begin(on: loop)
         }
     }

@@ -56,7 +56,7 @@ extension Loop {
     }
 
     private func dispatch(_ token: UInt64, _ events: UInt32) {
-        if token == Loop.bellToken { return }
+        if token == Loop.wakeupToken { return }
         let descriptor = Int(token & 0xffff_ffff)
         let generation = UInt32(truncatingIfNeeded: token >> 32)
         if descriptor < connections.count, let connection = connections[descriptor] {
@@ -97,7 +97,7 @@ extension Loop {
         if !ended.isEmpty {
             let connections = ended
             ended = []
-            for connection in connections { connection.tellEnd() }
+            for connection in connections { connection.notifyClosed() }
         }
     }
 

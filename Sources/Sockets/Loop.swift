@@ -31,7 +31,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
     /// The thread that runs the loop; 0 for none.
     let thread = Atomic<UInt>(0)
     let epoll: CInt
-    private let bell: CInt
+    private let wakeupDescriptor: CInt
     /// Whether a test drives the turns and the clock.
     let isManual: Bool
 
@@ -67,21 +67,21 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
     init(isManual: Bool) {
         self.isManual = isManual
         epoll = isManual ? -1 : epoll_create1(CInt(EPOLL_CLOEXEC))
-        bell = isManual ? -1 : eventfd(0, CInt(EFD_CLOEXEC | EFD_NONBLOCK))
+        wakeupDescriptor = isManual ? -1 : eventfd(0, CInt(EFD_CLOEXEC | EFD_NONBLOCK))
         guard !isManual else { return }
-        precondition(epoll >= 0 && bell >= 0, "no event loop could be made: errno \(errno)")
+        precondition(epoll >= 0 && wakeupDescriptor >= 0, "no event loop could be made: errno \(errno)")
         // The eventfd is edge-triggered, so it never has to be drained.
         let events = EPOLLIN.rawValue | EPOLLET.rawValue
-        _ = weed_epoll_set(epoll, EPOLL_CTL_ADD, bell, events, Loop.bellToken)
+        _ = weed_epoll_set(epoll, EPOLL_CTL_ADD, wakeupDescriptor, events, Loop.wakeupToken)
     }
 
     deinit {
         guard !isManual else { return }
-        Glibc.close(bell)
+        Glibc.close(wakeupDescriptor)
         Glibc.close(epoll)
     }
 
-    static let bellToken = UInt64.max
+    static let wakeupToken = UInt64.max
 
     /// The cached time of the current turn.
     public var now: ContinuousClock.Instant { birth.advanced(by: .nanoseconds(clock)) }
@@ -162,7 +162,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
 
     private func wake() {
         guard !isManual else { return }
-        _ = eventfd_write(bell, 1)
+        _ = eventfd_write(wakeupDescriptor, 1)
     }
 
     // MARK: - Tasks

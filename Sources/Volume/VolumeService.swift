@@ -184,7 +184,7 @@ public final class VolumeService: Sendable {
     private func bind() async throws {
         let server = try await HTTPServer.start(
             host: configuration.bindHost, port: configuration.port, loops: loops,
-            limits: configuration.limits, logger: logger, namesAnswers: true,
+            limits: configuration.limits, logger: logger, addsRequestIDs: true,
             isMeasured: configuration.isMeasured, tls: .volumeHTTP,
             handler: VolumeRoutes(service: self))
         state.withLock { $0.server = server }
@@ -193,7 +193,7 @@ public final class VolumeService: Sendable {
         do {
             let server = try await HTTPServer.start(
                 host: configuration.bindHost, port: publicPort, loops: loops,
-                limits: configuration.limits, logger: logger, namesAnswers: true,
+                limits: configuration.limits, logger: logger, addsRequestIDs: true,
                 isMeasured: configuration.isMeasured, tls: .volumePublic,
                 handler: PublicRoutes(routes: VolumeRoutes(service: self)))
             state.withLock { $0.publicServer = server }

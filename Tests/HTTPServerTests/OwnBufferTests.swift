@@ -192,9 +192,9 @@ import Testing
         _ = unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
         var limits = Limits()
         limits.connections = .max
-        #expect(limits.possibleConnections <= Int(clamping: limit.rlim_cur))
-        #expect(limits.possibleConnections > 0)
+        #expect(limits.effectiveConnections <= Int(clamping: limit.rlim_cur))
+        #expect(limits.effectiveConnections > 0)
         limits.connections = 3
-        #expect(limits.possibleConnections == 3)
+        #expect(limits.effectiveConnections == 3)
     }
 }

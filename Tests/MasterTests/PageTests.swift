@@ -10,7 +10,7 @@ import Testing
 @Suite("The page says first whether files are safe")
 struct PageTests {
     private func page(_ core: MasterCore, _ query: [String: String] = [:]) -> String {
-        StatusPage.html(core, PageAddress(prefixes: StatusPage.tables) { query[$0] }).markup
+        StatusPage.html(core, TableQuery(prefixes: StatusPage.tables) { query[$0] }).markup
     }
 
     private func titles(_ core: MasterCore) -> [String] {

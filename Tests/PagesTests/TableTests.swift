@@ -10,7 +10,7 @@ struct TableTests {
     }
 
     private func table(_ query: [String: String], prefix: String = "t-") -> Table<Row> {
-        let address = PageAddress(prefixes: ["t-", ""]) { query[$0] }
+        let address = TableQuery(prefixes: ["t-", ""]) { query[$0] }
         return Table(
             "things", prefix: prefix, at: address, find: "Name",
             columns: [
@@ -69,7 +69,7 @@ struct TableTests {
         #expect(page.contains(#"name="t-q" value="&#34;&gt;&lt;script&gt;&amp;=#ä""#))
         #expect(!page.contains("<script") && !page.contains(#"name="x""#))
         let long = table(["t-q": String(repeating: "a", count: 100_000)])
-        #expect(long.search.count == PageAddress.valueLimit)
+        #expect(long.search.count == TableQuery.valueLimit)
     }
 
     @Test("Assistive programs hear how a table is sorted, and an empty one says what to do")

@@ -46,7 +46,7 @@ extension MasterHandler {
     }
 
     func page(_ request: HTTPRequest, _ exchange: Exchange) {
-        let address = PageAddress(prefixes: StatusPage.tables) { request.query[$0] }
+        let address = TableQuery(prefixes: StatusPage.tables) { request.query[$0] }
         let showsCookies = showsCookies(request, exchange)
         sendListing(request, exchange) {
             let markup = StatusPage.html(core, address).markup

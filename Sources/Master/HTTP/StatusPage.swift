@@ -10,7 +10,7 @@ enum StatusPage {
     static let tables = ["", "s-", "c-", "m-", "j-", "a-"]
 
     /// The page of a master.
-    static func html(_ core: MasterCore, _ address: PageAddress) -> HTML {
+    static func html(_ core: MasterCore, _ address: TableQuery) -> HTML {
         let view = core.clusterView()
         let masters = core.memberRows(view.masters)
         var page = Page(
@@ -79,7 +79,7 @@ enum StatusPage {
     }
 
     private static func sections(
-        _ topology: Topology, _ rows: [ShownVolume], _ address: PageAddress, _ master: String
+        _ topology: Topology, _ rows: [ShownVolume], _ address: TableQuery, _ master: String
     ) -> [Page.Section] {
         let servers = Table<DiskRow>.disks(address, master: master)
         let volumes = Table<ShownVolume>.volumes(address, topology, master: master)

@@ -6,7 +6,7 @@ import Platform
 import ReplicaControl
 
 extension Table<Job> {
-    static func jobs(_ address: PageAddress) -> Table {
+    static func jobs(_ address: TableQuery) -> Table {
         Table(
             "jobs", prefix: "j-", at: address, empty: "<p>No recent jobs.</p>",
             columns: [
@@ -31,7 +31,7 @@ extension Table<Job> {
 }
 
 extension Table<AbsentServer> {
-    static func absent(_ address: PageAddress) -> Table {
+    static func absent(_ address: TableQuery) -> Table {
         Table(
             "absent", prefix: "a-", at: address,
             columns: [

@@ -56,7 +56,7 @@ extension ServerNode {
 }
 
 extension Table<DiskRow> {
-    static func disks(_ address: PageAddress, master: String) -> Table {
+    static func disks(_ address: TableQuery, master: String) -> Table {
         Table(
             "servers", prefix: "s-", at: address, find: "Address, data center, rack or state",
             empty: """
@@ -94,7 +94,7 @@ extension Table<DiskRow> {
 }
 
 extension Table<ShownVolume> {
-    static func volumes(_ address: PageAddress, _ topology: Topology, master: String) -> Table {
+    static func volumes(_ address: TableQuery, _ topology: Topology, master: String) -> Table {
         let limit = Double(max(topology.volumeSizeLimit, 1))
         return Table(
             "volumes", prefix: "", at: address, find: "Volume id, collection, server or state",
@@ -130,7 +130,7 @@ extension Table<ShownVolume> {
 }
 
 extension Table<Layout> {
-    static func collections(_ address: PageAddress) -> Table {
+    static func collections(_ address: TableQuery) -> Table {
         Table(
             "collections", prefix: "c-", at: address,
             columns: [
@@ -157,7 +157,7 @@ extension Table<Layout> {
 }
 
 extension Table<MemberRow> {
-    static func masters(_ address: PageAddress) -> Table {
+    static func masters(_ address: TableQuery) -> Table {
         Table(
             "masters", prefix: "m-", at: address,
             columns: [

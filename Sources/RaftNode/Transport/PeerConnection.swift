@@ -67,8 +67,8 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         remoteHost = socket.remoteAddress
         localHost = socket.localAddress
         reader = FrameReader(awaitsPreface: dialed == nil)
-        socket.setAcknowledgeLimit(.milliseconds(max(stallLimit, 50)))
-        socket.setRetransmitPause(PeerConnection.retransmitPause)
+        socket.setUserTimeout(.milliseconds(max(stallLimit, 50)))
+        socket.setMinRetransmitTimeout(PeerConnection.retransmitPause)
     }
 
     /// The peer's address, for log messages.

@@ -163,7 +163,7 @@ extension VolumeService {
                 body: ByteBuffer(string: text))
         }
         let showsCookies = configuration.access.showsCookies(to: exchange)
-        let address = PageAddress(prefixes: StatusPage.tables) { request.query[$0] }
+        let address = TableQuery(prefixes: StatusPage.tables) { request.query[$0] }
         // beside the event loop: a server may have very many volumes
         Task {
             let markup = StatusPage.html(self, address).markup

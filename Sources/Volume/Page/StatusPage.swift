@@ -11,7 +11,7 @@ enum StatusPage {
     static let tables = ["", "d-"]
 
     /// The page of a server.
-    static func html(_ service: VolumeService, _ address: PageAddress) -> HTML {
+    static func html(_ service: VolumeService, _ address: TableQuery) -> HTML {
         let volumes = StatusJSON.sorted(service.store.volumes)
         let directories = DirectoryRow.rows(service, volumes)
         let scrub = ScrubSummary(service)
@@ -108,7 +108,7 @@ extension VolumeInfo {
 }
 
 extension Table<DirectoryRow> {
-    fileprivate static func directories(_ address: PageAddress) -> Table {
+    fileprivate static func directories(_ address: TableQuery) -> Table {
         Table(
             "directories", prefix: "d-", at: address,
             columns: [
@@ -135,7 +135,7 @@ extension Table<DirectoryRow> {
 
 extension Table<VolumeInfo> {
     fileprivate static func volumes(
-        _ address: PageAddress, limit: UInt64, phases: [VolumeID: ReplicaPhase]
+        _ address: TableQuery, limit: UInt64, phases: [VolumeID: ReplicaPhase]
     ) -> Table {
         let phase = { @Sendable (info: VolumeInfo) in phases[info.id].map { "\($0)" } ?? "" }
         return Table(

@@ -30,7 +30,7 @@ struct ChangeClient: Sendable {
     var hasGivenUp: Bool {
         let waited = ContinuousClock.now - start
         return waited > ChangeClient.limit
-            || waited >= ChangeClient.grace && inputEnd?.hasCome == true
+            || waited >= ChangeClient.grace && inputEnd?.isReached == true
     }
 }
 

@@ -26,7 +26,7 @@ extension Loop {
         from sources: [SocketAddress], _ then: @escaping (Result<Connection, SocketError>) -> Void
     ) {
         preconditionCurrent()
-        let dialing = Dialing(loop: self, port: port, sources: sources, limit: limit, then: then)
+        let dialing = ConnectAttempt(loop: self, port: port, sources: sources, limit: limit, then: then)
         guard !Names.isNumeric(host) else { return dialing.add([host]) }
         dialing.awaitLookup(fallback: resolver.known(host), isSlow: resolver.isSlow(host))
         resolver.lookUp(host, then: returning { dialing.resolved($0) })
@@ -63,7 +63,7 @@ private struct LoopBox<Value>: @unchecked Sendable {
 }
 
 /// An outgoing connection attempt that races the addresses of a host, confined to its loop.
-private final class Dialing {
+private final class ConnectAttempt {
     private let loop: Loop
     private let then: (Result<Connection, SocketError>) -> Void
     private let port: Int
@@ -98,7 +98,7 @@ private final class Dialing {
     /// Waits for ``resolved(_:)``, but only briefly if there are addresses from an earlier lookup.
     func awaitLookup(fallback: [String], isSlow: Bool) {
         if fallback.isEmpty {
-            limit = loop.after(Dialing.lookupTimeout) { self.finish(.failure(.lookupFailed)) }
+            limit = loop.after(ConnectAttempt.lookupTimeout) { self.finish(.failure(.lookupFailed)) }
         } else if isSlow {
             add(fallback)
         } else {
@@ -155,7 +155,7 @@ private final class Dialing {
         }
         underWay.insert(descriptor)
         loop.watch(descriptor, EPOLLOUT.rawValue) { _ in self.answered(descriptor, address) }
-        next = loop.after(Dialing.attemptDelay) { self.tryNext() }
+        next = loop.after(ConnectAttempt.attemptDelay) { self.tryNext() }
     }
 
     private func failed(_ code: CInt) {

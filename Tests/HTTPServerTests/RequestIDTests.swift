@@ -3,14 +3,14 @@ import HTTPServer
 import Sockets
 import Testing
 
-@Suite("The name of an answer", OwnThread()) struct AnswerNameTests {
+@Suite("The name of an answer", OwnThread()) struct RequestIDTests {
     private static let name = "x-amz-request-id"
 
     private func answers(
         isNamed: Bool, _ requests: [String]
     ) async throws -> [Answer] {
         let server = try await HTTPServer.start(
-            host: "127.0.0.1", port: 0, loops: .shared, logger: silent, namesAnswers: isNamed,
+            host: "127.0.0.1", port: 0, loops: .shared, logger: silent, addsRequestIDs: isNamed,
             handler: Closure { request, exchange in
                 exchange.respond(request.path == "/" ? 200 : 404, body: .empty)
             })

@@ -2,7 +2,7 @@
 ///
 /// Each table has its own parameter prefix. Its links and forms preserve the parameters of the
 /// other tables.
-public struct PageAddress: Sendable, Hashable {
+public struct TableQuery: Sendable, Hashable {
     /// The length to which parameter values are truncated.
     static let valueLimit = 200
     /// The parameter names of a table, without its prefix.
@@ -13,9 +13,9 @@ public struct PageAddress: Sendable, Hashable {
     /// Reads the parameters of the tables with the given prefixes.
     public init(prefixes: [String], _ parameter: (String) -> String?) {
         for prefix in prefixes {
-            for field in PageAddress.fields {
+            for field in TableQuery.fields {
                 guard let value = parameter(prefix + field), !value.isEmpty else { continue }
-                values[prefix + field] = String(value.prefix(PageAddress.valueLimit))
+                values[prefix + field] = String(value.prefix(TableQuery.valueLimit))
             }
         }
     }
@@ -26,7 +26,7 @@ public struct PageAddress: Sendable, Hashable {
     func link(_ changes: [String: String], to id: String) -> String {
         let pairs = values.merging(changes) { $1 }.filter { !$0.value.isEmpty }
             .sorted { $0.key < $1.key }
-            .map { "\($0.key)=\(PageAddress.escaped($0.value))" }
+            .map { "\($0.key)=\(TableQuery.escaped($0.value))" }
         return "?\(pairs.joined(separator: "&"))#\(id)"
     }
 

@@ -2,22 +2,22 @@
 ///
 /// An id has 24 hexadecimal digits: 16 chosen at random once per event loop, and an 8-digit
 /// counter.
-struct AnswerName {
+struct RequestIDGenerator {
     /// The ASCII digits in memory order, eight per word.
     private(set) var digits: (UInt64, UInt64, UInt64)
     private var count: UInt32 = 0
 
     init(random: UInt64 = .random(in: 0 ... .max)) {
         digits = (
-            AnswerName.digits(UInt32(truncatingIfNeeded: random >> 32)),
-            AnswerName.digits(UInt32(truncatingIfNeeded: random)), 0
+            RequestIDGenerator.digits(UInt32(truncatingIfNeeded: random >> 32)),
+            RequestIDGenerator.digits(UInt32(truncatingIfNeeded: random)), 0
         )
     }
 
     /// Increments the counter and returns the new id.
-    mutating func next() -> AnswerName {
+    mutating func next() -> RequestIDGenerator {
         count &+= 1
-        digits.2 = AnswerName.digits(count)
+        digits.2 = RequestIDGenerator.digits(count)
         return self
     }
 

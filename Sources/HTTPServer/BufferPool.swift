@@ -4,7 +4,7 @@ internal import Bytes
 ///
 /// Requests that complete synchronously all reuse `last`. Overlapping requests cycle through the
 /// ring `earlier`.
-struct SpareBuffers {
+struct BufferPool {
     /// The maximum capacity of a buffer in the ring.
     static let smallBytes = 8 << 10
     /// The maximum capacity of any pooled buffer.
@@ -18,7 +18,7 @@ struct SpareBuffers {
     mutating func take(capacity: Int) -> ByteBuffer {
         var buffer = ByteBuffer()
         swap(&buffer, &last)
-        if !buffer.isUnique(), buffer.storageCapacity <= SpareBuffers.smallBytes {
+        if !buffer.isUnique(), buffer.storageCapacity <= BufferPool.smallBytes {
             swap(&buffer, &earlier[oldest])
             oldest = (oldest + 1) % earlier.count
         }
@@ -30,7 +30,7 @@ struct SpareBuffers {
     ///
     /// It may still be referenced elsewhere.
     mutating func keep(_ buffer: consuming ByteBuffer) {
-        if buffer.capacity <= SpareBuffers.keptBytes { last = buffer }
+        if buffer.capacity <= BufferPool.keptBytes { last = buffer }
     }
 
     /// Copies `bytes` into a pooled buffer.

@@ -2,7 +2,7 @@ internal import Sockets
 internal import Synchronization
 
 /// Admits new connections up to a limit and attaches a `ConnectionHandler` to each.
-struct Entrance: Sendable {
+struct ConnectionGate: Sendable {
     private let contexts: PerLoop<LoopContext>
     private let limit: Int
     private let open = ConnectionCount()
