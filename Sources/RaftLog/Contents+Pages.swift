@@ -22,7 +22,7 @@ extension Contents {
 
     /// Reads and verifies pages.
     func pages(
-        _ references: [PageReference], _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ references: [PageReference], _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> [UInt64: [UInt8]] {
         var pages: [UInt64: [UInt8]] = [:]
         for reference in references {
@@ -45,7 +45,7 @@ extension Contents {
     /// Writes some changed pages of a snapshot that is not saved yet; returns the number to continue from.
     func stagePages(
         of snapshot: Snapshot, from first: UInt64, _ txn: borrowing WriteTransaction,
-        _ refuse: inout Refusals
+        _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> UInt64? {
         let used = try usedKeys(txn.reading, &refuse)
         var written = 0
@@ -61,7 +61,7 @@ extension Contents {
 
     /// Writes the snapshot's remaining pages, and deletes all stored pages that it does not use.
     func putPages(
-        of snapshot: Snapshot, _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
+        of snapshot: Snapshot, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> [PageReference] {
         let stored = try pageKeys(txn.reading)
         guard !stored.isEmpty || !snapshot.pages.isEmpty else { return [] }
@@ -93,7 +93,7 @@ extension Contents {
 
     /// The keys that the stored snapshot uses, by page number.
     private func usedKeys(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> [UInt64: UInt64] {
         var keys: [UInt64: UInt64] = [:]
         for page in try snapshotRecord(txn, &refuse)?.pages ?? [] { keys[page.number] = page.key }

@@ -3,7 +3,7 @@ import LMDB
 
 extension Contents {
     func standing(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Standing {
         let fields = try required(.phase, count: 9...9, txn, &refuse)
         guard let phase = Phase(rawValue: fields[0]) else {
@@ -22,7 +22,7 @@ extension Contents {
     }
 
     func identity(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> ClusterIdentity? {
         guard let cluster = try fields(.clusterID, count: 16...16, txn, &refuse) else { return nil }
         let epoch = try fields(.epoch, count: 8...8, txn, &refuse)
@@ -63,7 +63,7 @@ extension Contents {
     /// Writes the genesis as entry 1 and enters the pledged phase; see ``RaftLog/pledge(_:)``.
     func pledge(
         _ genesis: Genesis, of node: NodeID, _ txn: borrowing WriteTransaction,
-        _ refuse: inout Refusals
+        _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Standing {
         let standing = try standing(txn.reading, &refuse)
         if let identity = standing.identity {
@@ -91,7 +91,7 @@ extension Contents {
 
     /// See ``RaftLog/markJoining(_:)``.
     func join(
-        _ identity: ClusterIdentity, _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
+        _ identity: ClusterIdentity, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Standing {
         let standing = try standing(txn.reading, &refuse)
         if let own = standing.identity {
@@ -117,7 +117,7 @@ extension Contents {
 
     /// See ``RaftLog/markRemoved(at:)``.
     func remove(
-        at index: LogIndex, _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
+        at index: LogIndex, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Standing {
         var standing = try standing(txn.reading, &refuse)
         guard standing.phase != .blank else {

@@ -14,7 +14,7 @@ extension Contents {
         try transact { (txn, refuse) throws(LMDBError) in
             let node = try nodeID(txn.reading, &refuse)
             let identity = try identity(txn.reading, &refuse)
-            let state = try loneState(txn.reading, &refuse)
+            let state = try singleMasterState(txn.reading, &refuse)
             let last = try last(txn.reading, &refuse)
             let own = Membership([Member(id: node, role: .voter, address: "")])
             let hardState = try hardState(txn.reading, &refuse)
@@ -43,19 +43,19 @@ extension Contents {
                 _ = try pledge(
                     Genesis(identity: identity, membership: own), of: node, txn, &refuse)
             }
-            try removeLoneState(txn)
+            try removeSingleMasterState(txn)
             try putVersion(Schema.version, txn)
             // Verify before committing, so that a corrupt log is left unchanged.
             _ = try image(txn.reading, &refuse)
         }
     }
 
-    private static var loneStateKey: [UInt8] { Array("state".utf8) }
+    private static var singleMasterStateKey: [UInt8] { Array("state".utf8) }
 
-    private func loneState(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+    private func singleMasterState(
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> (index: LogIndex, bytes: [UInt8])? {
-        let key = Self.loneStateKey
+        let key = Self.singleMasterStateKey
         guard let value = unsafe try txn.value(for: key.span.bytes, in: tables.state) else {
             return nil
         }
@@ -75,8 +75,8 @@ extension Contents {
         return (value.number(at: 0), bytes)
     }
 
-    private func removeLoneState(_ txn: borrowing WriteTransaction) throws(LMDBError) {
-        let key = Self.loneStateKey
+    private func removeSingleMasterState(_ txn: borrowing WriteTransaction) throws(LMDBError) {
+        let key = Self.singleMasterStateKey
         unsafe try txn.delete(key.span.bytes, in: tables.state)
     }
 

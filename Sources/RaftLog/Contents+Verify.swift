@@ -11,7 +11,7 @@ extension Contents {
             }
             if records == 0 { return nil }
             let version = try version(txn, &refuse)
-            guard version <= Schema.pagedVersion, version >= Schema.loneVersion else {
+            guard version <= Schema.pagedVersion, version >= Schema.singleMasterVersion else {
                 throw refuse(.unknownVersion(path: path, record: "the log", version: version))
             }
             return version
@@ -32,7 +32,7 @@ extension Contents {
     }
 
     func image(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> LogImage {
         try checkNames(txn, &refuse)
         let standing = try standing(txn, &refuse)
@@ -52,7 +52,7 @@ extension Contents {
     /// Rejects unknown keys, because a record with a corrupt key would otherwise just appear
     /// absent.
     private func checkNames(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         let names = [
             (tables.meta, "meta", Schema.Meta.allCases.map(\.rawValue), 0),
@@ -75,7 +75,7 @@ extension Contents {
     }
 
     private func chain(
-        from link: inout Schema.Link, _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        from link: inout Schema.Link, _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> [Entry] {
         var entries: [Entry] = []
         try txn.withCursor(in: tables.log) { cursor throws(LMDBError) in
@@ -114,7 +114,7 @@ extension Contents {
     /// Checks the invariants that span several records.
     private func check(
         _ image: LogImage, _ start: Schema.Start, _ last: Schema.Link, _ standing: Standing,
-        _ refuse: inout Refusals
+        _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         let hardState = image.hardState
         guard hardState.commit <= last.index else {
@@ -133,7 +133,7 @@ extension Contents {
             throw refuse(damage("snapshot", "one, the log begins at \(start.index)", "none"))
         }
         for entry in image.entries {
-            if let error = Self.objection(to: entry, in: standing) {
+            if let error = Self.rejectionReason(to: entry, in: standing) {
                 throw refuse(damage("log entry \(entry.index)", "one of this cluster", error))
             }
         }
@@ -141,7 +141,7 @@ extension Contents {
 
     private func check(
         _ snapshot: Snapshot, _ image: LogImage, _ start: Schema.Start, _ last: Schema.Link,
-        _ standing: Standing, _ refuse: inout Refusals
+        _ standing: Standing, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         guard snapshot.index <= last.index, snapshot.index >= start.index - 1 else {
             throw refuse(
@@ -155,19 +155,19 @@ extension Contents {
         guard term == snapshot.term else {
             throw refuse(damage("snapshot", "term \(term)", "\(snapshot.term)"))
         }
-        if let error = Self.objection(to: snapshot.identity, in: standing) {
+        if let error = Self.rejectionReason(to: snapshot.identity, in: standing) {
             throw refuse(damage("snapshot", "one of this cluster", error))
         }
     }
 
     /// Returns why an entry is invalid for this node's cluster, or `nil` if it is valid.
-    static func objection(to entry: Entry, in standing: Standing) -> String? {
+    static func rejectionReason(to entry: Entry, in standing: Standing) -> String? {
         do throws(RaftCodingError) {
             switch EntryType(rawValue: entry.type) {
             case .membership: _ = try Membership(decoding: entry.payload)
             case .genesis:
                 let genesis = try Genesis(decoding: entry.payload)
-                return objection(to: genesis.identity, in: standing)
+                return rejectionReason(to: genesis.identity, in: standing)
             case .command, .noop: break
             case nil: return "an entry of type \(entry.type)"
             }
@@ -178,7 +178,7 @@ extension Contents {
     }
 
     /// Returns why data of this cluster and epoch cannot be in the node's log, or `nil` if it can.
-    static func objection(to identity: ClusterIdentity, in standing: Standing) -> String? {
+    static func rejectionReason(to identity: ClusterIdentity, in standing: Standing) -> String? {
         guard let own = standing.identity else { return "cluster \(identity.cluster), none chosen" }
         guard identity.cluster == own.cluster else { return "cluster \(identity.cluster)" }
         guard identity.epoch <= own.epoch else {

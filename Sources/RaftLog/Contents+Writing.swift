@@ -15,7 +15,7 @@ extension Contents {
     /// Applies batches in order; see ``RaftLog/persist(_:)``.
     func persist(
         _ batches: [PersistBatch], of node: NodeID, _ txn: borrowing WriteTransaction,
-        _ refuse: inout Refusals
+        _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Standing {
         let before = try hardState(txn.reading, &refuse)
         var tail = Tail(
@@ -37,7 +37,7 @@ extension Contents {
 
     private func apply(
         _ batch: PersistBatch, to tail: inout Tail, of node: NodeID,
-        _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
+        _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         let hasLog = batch.snapshot != nil || !batch.entries.isEmpty
         guard tail.standing.phase != .blank || !hasLog else {
@@ -53,8 +53,8 @@ extension Contents {
             tail.link = try last(txn.reading, &refuse)
         }
         for entry in batch.entries {
-            if let objection = Self.objection(to: entry, in: tail.standing) {
-                throw refuse("entry \(entry.index) is not from this node's cluster: \(objection)")
+            if let rejectionReason = Self.rejectionReason(to: entry, in: tail.standing) {
+                throw refuse("entry \(entry.index) is not from this node's cluster: \(rejectionReason)")
             }
             try append(entry, after: &tail.link, txn, &refuse)
         }
@@ -72,7 +72,7 @@ extension Contents {
     /// Returns whether the committed entries make a pledged or joining node a member.
     private func isMember(
         _ node: NodeID, _ tail: Tail, since commit: LogIndex,
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Bool {
         if tail.isNamed { return true }
         switch tail.standing.phase {
@@ -100,7 +100,7 @@ extension Contents {
 
     func append(
         _ entry: Entry, after link: inout Schema.Link, _ txn: borrowing WriteTransaction,
-        _ refuse: inout Refusals
+        _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         guard entry.index == link.index + 1 else {
             throw refuse("entry \(entry.index) does not follow entry \(link.index)")
@@ -116,7 +116,7 @@ extension Contents {
 
     private func truncate(
         from index: LogIndex, commit: LogIndex, _ txn: borrowing WriteTransaction,
-        _ refuse: inout Refusals
+        _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         let snapshot = try snapshotIndex(txn.reading)
         let start = try start(txn.reading, &refuse).index
@@ -131,7 +131,7 @@ extension Contents {
     }
 
     private func check(
-        _ new: HardState, after old: HardState, last: LogIndex, _ refuse: inout Refusals
+        _ new: HardState, after old: HardState, last: LogIndex, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         guard new.term >= old.term else {
             throw refuse("term \(new.term) is below term \(old.term)")
@@ -152,7 +152,7 @@ extension Contents {
 extension Contents {
     private func install(
         _ snapshot: Snapshot, _ tail: Tail, _ txn: borrowing WriteTransaction,
-        _ refuse: inout Refusals
+        _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         try checkIdentity(of: snapshot, tail.standing, &refuse)
         let stored = try snapshotIndex(txn.reading)
@@ -173,7 +173,7 @@ extension Contents {
     /// Stores a snapshot taken from this node's own log; see
     /// ``RaftLog/saveSnapshot(_:compactTo:)``.
     func save(
-        _ snapshot: Snapshot, _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
+        _ snapshot: Snapshot, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         try checkIdentity(of: snapshot, try standing(txn.reading, &refuse), &refuse)
         let stored = try snapshotIndex(txn.reading)
@@ -193,16 +193,16 @@ extension Contents {
     }
 
     private func checkIdentity(
-        of snapshot: Snapshot, _ standing: Standing, _ refuse: inout Refusals
+        of snapshot: Snapshot, _ standing: Standing, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
-        if let objection = Self.objection(to: snapshot.identity, in: standing) {
-            throw refuse("the snapshot is not from this node's cluster: \(objection)")
+        if let rejectionReason = Self.rejectionReason(to: snapshot.identity, in: standing) {
+            throw refuse("the snapshot is not from this node's cluster: \(rejectionReason)")
         }
     }
 
     /// Returns the term of a stored entry or of the last compacted one, otherwise `nil`.
     func term(
-        at index: LogIndex, _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        at index: LogIndex, _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Term? {
         let start = try start(txn, &refuse)
         if index &+ 1 == start.index { return start.previousTerm }
@@ -214,7 +214,7 @@ extension Contents {
 
     /// Removes entries that the snapshot covers, up to an index.
     func removeFirst(
-        upTo index: LogIndex, _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
+        upTo index: LogIndex, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> (first: LogIndex, isDone: Bool) {
         let start = try start(txn.reading, &refuse)
         let limit = min(index, try snapshotIndex(txn.reading))

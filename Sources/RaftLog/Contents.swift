@@ -8,7 +8,7 @@ struct Contents {
     var path: String { environment.path }
 
     /// Carries a `RaftLogError` out of a transaction body, which can throw only `LMDBError`.
-    struct Refusals {
+    struct ErrorCarrier {
         let path: String
         var error: RaftLogError?
 
@@ -32,9 +32,9 @@ struct Contents {
 
     /// Runs `body` in one durable write transaction; `body` may be retried.
     func transact<R>(
-        _ body: (borrowing WriteTransaction, inout Refusals) throws(LMDBError) -> R
+        _ body: (borrowing WriteTransaction, inout ErrorCarrier) throws(LMDBError) -> R
     ) throws(RaftLogError) -> R {
-        var refusals = Refusals(path: path)
+        var refusals = ErrorCarrier(path: path)
         do throws(LMDBError) {
             return try environment.write { txn throws(LMDBError) in
                 refusals.error = nil
@@ -47,9 +47,9 @@ struct Contents {
 
     /// Runs `body` in a read transaction.
     func inspect<R>(
-        _ body: (borrowing ReadTransaction, inout Refusals) throws(LMDBError) -> R
+        _ body: (borrowing ReadTransaction, inout ErrorCarrier) throws(LMDBError) -> R
     ) throws(RaftLogError) -> R {
-        var refusals = Refusals(path: path)
+        var refusals = ErrorCarrier(path: path)
         do throws(LMDBError) {
             return try environment.read { txn throws(LMDBError) in try body(txn, &refusals) }
         } catch {
@@ -62,7 +62,7 @@ struct Contents {
 extension Contents {
     func fields(
         _ name: Schema.Meta, count: ClosedRange<Int>, _ txn: borrowing ReadTransaction,
-        _ refuse: inout Refusals
+        _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> [UInt8]? {
         let key = Array(name.rawValue.utf8)
         guard let value = unsafe try txn.value(for: key.span.bytes, in: tables.meta) else {
@@ -75,7 +75,7 @@ extension Contents {
 
     func required(
         _ name: Schema.Meta, count: ClosedRange<Int>, _ txn: borrowing ReadTransaction,
-        _ refuse: inout Refusals
+        _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> [UInt8] {
         guard let fields = try fields(name, count: count, txn, &refuse) else {
             throw refuse(
@@ -95,19 +95,19 @@ extension Contents {
     }
 
     func version(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> UInt32 {
         try required(.version, count: 4...4, txn, &refuse).number(at: 0)
     }
 
     func nodeID(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> UInt64 {
         try required(.nodeID, count: 8...8, txn, &refuse).number(at: 0)
     }
 
     func hardState(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> HardState {
         let fields = try required(.hardState, count: 24...24, txn, &refuse)
         return HardState(
@@ -125,7 +125,7 @@ extension Contents {
     }
 
     func start(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Schema.Start {
         let fields = try required(.firstIndex, count: 20...20, txn, &refuse)
         return Schema.Start(
@@ -144,7 +144,7 @@ extension Contents {
     }
 
     func snapshot(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Snapshot? {
         guard var record = try snapshotRecord(txn, &refuse) else { return nil }
         record.snapshot.pages = try pages(record.pages, txn, &refuse)
@@ -152,7 +152,7 @@ extension Contents {
     }
 
     func snapshotRecord(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> (snapshot: Snapshot, pages: [PageReference])? {
         let key = Array(Schema.snapshotKey.utf8)
         guard let value = unsafe try txn.value(for: key.span.bytes, in: tables.state) else {
@@ -174,7 +174,7 @@ extension Contents {
     }
 
     func putSnapshot(
-        _ snapshot: Snapshot, _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
+        _ snapshot: Snapshot, _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         let key = Array(Schema.snapshotKey.utf8)
         let value = Schema.encode(snapshot, pages: try putPages(of: snapshot, txn, &refuse))
@@ -207,7 +207,7 @@ extension Contents {
 extension Contents {
     /// Returns the verified entry at `index`, or `nil` if there is none.
     func entry(
-        _ index: UInt64, _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ index: UInt64, _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> (entry: Entry, crc: UInt32)? {
         guard let value = try txn.value(for: index, in: tables.log) else { return nil }
         return try refuse.passing { () throws(RaftLogError) in
@@ -218,7 +218,7 @@ extension Contents {
 
     /// Returns the index, term and checksum of the last entry, even if it was compacted.
     func last(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Schema.Link {
         if let index = try txn.lastKey(in: tables.log),
             let (entry, crc) = try entry(index, txn, &refuse)

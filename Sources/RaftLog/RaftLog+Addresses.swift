@@ -61,7 +61,7 @@ extension RaftLog {
 
 extension Contents {
     func advertise(
-        _ txn: borrowing ReadTransaction, _ refuse: inout Refusals
+        _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> AdvertiseRecord? {
         let length = 19...(19 + RaftLog.maxAddressBytes)
         guard let bytes = try fields(.advertise, count: length, txn, &refuse) else { return nil }

@@ -25,7 +25,7 @@ public final class RaftLog: Sendable {
     let environment: Environment
     let tables: Tables
     private let disk = PosixDisk()
-    private let stand: Mutex<Standing>
+    private let cachedState: Mutex<Standing>
     private let created: String
     private let lock: Mutex<DirectoryLock?>
 
@@ -87,12 +87,12 @@ public final class RaftLog: Sendable {
         self.environment = environment
         self.tables = tables
         nodeID = owner.0
-        stand = Mutex(owner.1)
+        cachedState = Mutex(owner.1)
         self.lock = Mutex(lock)
     }
 
     /// Phase, cluster and epoch as last made durable.
-    public var standing: Standing { stand.withLock { $0 } }
+    public var standing: Standing { cachedState.withLock { $0 } }
 
     /// The cluster the node belongs to, `nil` until that is known.
     public var clusterID: ClusterID? { standing.identity?.cluster }
@@ -101,7 +101,7 @@ public final class RaftLog: Sendable {
     public var nodeName: String { Hexadecimal.text(nodeID) }
 
     /// Updates the cached phase and identity after a transaction.
-    func adopt(_ standing: Standing) { stand.withLock { $0 = standing } }
+    func adopt(_ standing: Standing) { cachedState.withLock { $0 = standing } }
 
     /// Rewrites `IDENTITY` with the current cluster id.
     func storeIdentity() throws(RaftLogError) {

@@ -87,18 +87,18 @@ public final class RaftStorageThread: Sendable {
             },
             completion: { [self] result in
                 ballast.make(for: snapshot.pageBytes)
-                goOn(result, to: index, completion)
+                continueCompaction(result, to: index, completion)
             })
     }
 
-    private func goOn(
+    private func continueCompaction(
         _ result: Result<(first: LogIndex, isDone: Bool), RaftLogError>, to index: LogIndex,
         _ completion: @escaping Completion<LogIndex>
     ) {
         if case .success((_, false)) = result {
             return run(
                 { log throws(RaftLogError) in try log.compactOnce(to: index) },
-                completion: { [self] in goOn($0, to: index, completion) })
+                completion: { [self] in continueCompaction($0, to: index, completion) })
         }
         completion(result.map(\.first))
     }
@@ -112,7 +112,7 @@ public final class RaftStorageThread: Sendable {
     ) {
         let job = Job.call { [self] in
             let result = attempt { () throws(RaftLogError) in try body(log) }
-            if case .failure(let error) = result, error.isFinal { fail(error) }
+            if case .failure(let error) = result, error.isFatal { fail(error) }
             completion(result)
         }
         enqueue(job) { completion(.failure($0)) }
@@ -230,7 +230,7 @@ extension PersistBatch {
 
 extension RaftLogError {
     /// Whether the error is fatal, because the disk is full or its contents are uncertain.
-    fileprivate var isFinal: Bool {
+    fileprivate var isFatal: Bool {
         switch self {
         case .diskFull, .database, .disk, .damaged: true
         default: false

@@ -29,7 +29,7 @@ enum Schema {
     /// The version while `sm` has pages, which keeps release 0.1 from opening the log.
     static let pagedVersion: UInt32 = 3
     /// The version of the earlier single-master format; see ``Contents/upgrade()``.
-    static let loneVersion: UInt32 = 1
+    static let singleMasterVersion: UInt32 = 1
     static let entryVersion: UInt8 = 1
     static let snapshotVersion: UInt8 = 1
     static let pagedSnapshotVersion: UInt8 = 2

@@ -22,7 +22,7 @@ public enum RaftAdminClient {
         let loop = Loops.shared.next()
         let result = await withCheckedContinuation { waiting in
             loop.execute {
-                Inquiry.ask(address, as: hello, question, on: loop, timeout: timeout) {
+                OneShotRequest.ask(address, as: hello, question, on: loop, timeout: timeout) {
                     waiting.resume(returning: $0)
                 }
             }

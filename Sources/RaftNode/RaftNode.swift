@@ -157,7 +157,7 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
     ///
     /// `body` runs on the node's thread and must not block.
     public func onStop(_ body: @escaping @Sendable (Int32, String) -> Void) {
-        driver.shared.withLock { $0.stoppers.append(body) }
+        driver.shared.withLock { $0.stopHandlers.append(body) }
     }
 
     /// Sets the handler that runs on the node's thread when the node stops in order to join another

@@ -20,7 +20,7 @@ import Testing
     ) throws -> (directory: MasterDirectory, node: NodeID) {
         let directory = try MasterDirectory()
         let node = try directory.withLog { log throws in log.nodeID }
-        var meta: [(Schema.Meta, [UInt8])] = [(.version, bytes(of: Schema.loneVersion))]
+        var meta: [(Schema.Meta, [UInt8])] = [(.version, bytes(of: Schema.singleMasterVersion))]
         if isNamed {
             let id = cluster.cluster
             meta.append((.clusterID, bytes(of: id.high) + bytes(of: id.low)))

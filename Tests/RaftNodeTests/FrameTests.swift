@@ -102,11 +102,11 @@ import Testing
     @Test func lengthsAreLimited() {
         var reader = FrameReader(awaitsPreface: false)
         var bytes = ByteBuffer()
-        bytes.writeInteger(UInt32(Frame.greetingLimit + 1))
+        bytes.writeInteger(UInt32(Frame.handshakeLimit + 1))
         reader.append(bytes)
         #expect(
             throws: FrameError.tooLong(
-                length: Frame.greetingLimit + 1, limit: Frame.greetingLimit)
+                length: Frame.handshakeLimit + 1, limit: Frame.handshakeLimit)
         ) { try reader.next() }
     }
 

@@ -31,7 +31,7 @@ struct BootstrapAddressTests {
         membership.set(Member(id: 2, role: .voter, address: "10.0.0.2:9"))
         var subject = Subject(
             .list(["localhost:9"]),
-            StoredPhase(
+            StoredBootstrapState(
                 node: 1, phase: .member, identity: Sample.identity, membership: membership))
         subject.core(Sample.status(1, membership, leader: 2))
         var leader = Sample.member(2, of: [1, 2, 3], leader: 2)
@@ -57,7 +57,7 @@ struct BootstrapAddressTests {
         let membership = Sample.membership([1]) { _ in "127.0.0.1:1" }
         var subject = Subject(
             .absent,
-            StoredPhase(
+            StoredBootstrapState(
                 node: 1, phase: .member, identity: Sample.identity, membership: membership),
             advertise: Advertise(address: "127.0.0.1:1", source: .recorded(date: "")),
             own: ["127.0.0.1:1"])
@@ -133,7 +133,7 @@ struct BootstrapAddressTests {
             let status = Sample.status(
                 1, Sample.membership(voters, address: Sample.address), leader: 1)
             subject.core(status, hasAllocated: hasAllocated)
-            subject.bootstrap.turnedAway("10.0.0.9", now: subject.now)
+            subject.bootstrap.rejectedHost("10.0.0.9", now: subject.now)
             subject.run(5000)
             defer { subject.run(10_000) }
             return subject.waiting.filter { $0.contains("10.0.0.9") }
@@ -147,7 +147,7 @@ struct BootstrapAddressTests {
         func moved() -> Subject {
             Subject(
                 .absent,
-                StoredPhase(
+                StoredBootstrapState(
                     node: 1, phase: .member, identity: Sample.identity,
                     membership: Sample.membership(1, 2, 3)),
                 advertise: Advertise(address: "n:11", source: .flags), own: ["n:11"])
@@ -168,7 +168,7 @@ struct BootstrapAddressTests {
     @Test func aMovedMemberTellsTheLeader() {
         var subject = Subject(
             .absent,
-            StoredPhase(
+            StoredBootstrapState(
                 node: 1, phase: .member, identity: Sample.identity,
                 membership: Sample.membership(1, 2, 3)),
             advertise: Advertise(address: "n:11", source: .flags), own: ["n:11"])
@@ -191,7 +191,7 @@ struct BootstrapAddressTests {
     @Test func aMovedLeaderProposesItItself() {
         var subject = Subject(
             .none,
-            StoredPhase(
+            StoredBootstrapState(
                 node: 1, phase: .member, identity: Sample.identity,
                 membership: Sample.membership(1)),
             advertise: Advertise(address: "n:11", source: .flags), own: ["n:11"])
@@ -203,7 +203,7 @@ struct BootstrapAddressTests {
     @Test func aGuessNeverMovesAMember() {
         let subject = Subject(
             .absent,
-            StoredPhase(
+            StoredBootstrapState(
                 node: 1, phase: .member, identity: Sample.identity,
                 membership: Sample.membership(1, 2)),
             advertise: Advertise(address: "n:11", source: .guessed), own: ["a:1"])
@@ -216,7 +216,7 @@ struct BootstrapAddressTests {
         membership.set(Member(id: 2, role: .voter, address: "localhost:9333"))
         var subject = Subject(
             .absent,
-            StoredPhase(
+            StoredBootstrapState(
                 node: 1, phase: .member, identity: Sample.identity, membership: membership))
         subject.run(50)
         #expect(subject.bootstrap.dialTargets == ["localhost:9333"])
@@ -280,7 +280,7 @@ struct BootstrapAddressTests {
         #expect(said.line == "advertise h:1 (from weed raft readdress 2026-01-03, not from flags)")
         let moved = Subject(
             .absent,
-            StoredPhase(
+            StoredBootstrapState(
                 node: 1, phase: .member, identity: Sample.identity,
                 membership: Sample.membership(1, 2, 3)), advertise: said)
         #expect(moved.bootstrap.advertise == "h:1")

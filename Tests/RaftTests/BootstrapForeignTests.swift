@@ -6,7 +6,7 @@ import Testing
 struct BootstrapForeignTests {
     private func member(_ node: NodeID = 1, of voters: [NodeID], _ peers: PeerList) -> Subject {
         let membership = Sample.membership(voters, address: Sample.address)
-        let stored = StoredPhase(
+        let stored = StoredBootstrapState(
             node: node, phase: .member, identity: Sample.identity, membership: membership)
         let own = Sample.address(node)
         var subject = Subject(

@@ -8,7 +8,7 @@ struct BootstrapRestartTests {
     @Test func aLostLogStopsTheStart() {
         let subject = Subject(
             .absent,
-            StoredPhase(
+            StoredBootstrapState(
                 node: 1, phase: .member, identity: Sample.identity, isLogLost: true))
         let text =
             "node \(me) of cluster \(Sample.cluster) lost its log (wiped or not mounted?). Not "
@@ -21,7 +21,7 @@ struct BootstrapRestartTests {
         let genesis = Genesis(identity: Sample.identity, membership: Sample.membership(1, 2, 3))
         var subject = Subject(
             .list(["a:1", "b:2", "c:3"]),
-            StoredPhase(
+            StoredBootstrapState(
                 node: 1, phase: .pledged, identity: Sample.identity, genesis: genesis,
                 membership: genesis.membership))
         #expect(subject.has(.startCore(Sample.identity)))
@@ -44,7 +44,7 @@ struct BootstrapRestartTests {
     @Test func aJoinIsResumed() {
         var subject = Subject(
             .absent,
-            StoredPhase(
+            StoredBootstrapState(
                 node: 1, phase: .joining, identity: Sample.identity, joiningVia: ["b:2"]))
         #expect(subject.bootstrap.dialTargets == ["b:2"])
         subject.fail("b:2")
@@ -154,7 +154,7 @@ struct BootstrapRestartTests {
         #expect(subject.bootstrap.dialTargets.isEmpty)
         let again = Subject(
             .list(["b:2"]),
-            StoredPhase(node: 1, phase: .removed, identity: Sample.identity, removedAt: 42))
+            StoredBootstrapState(node: 1, phase: .removed, identity: Sample.identity, removedAt: 42))
         #expect(again.quiets == [text])
         #expect(!again.has(.startCore(Sample.identity)))
     }
@@ -162,7 +162,7 @@ struct BootstrapRestartTests {
     @Test func whoeverAsksToJoinDoesNotHeedAnEarlierRemoval() {
         var subject = Subject(
             .list(["b:2"]),
-            StoredPhase(node: 1, phase: .joining, identity: Sample.identity, joiningVia: ["b:2"]))
+            StoredBootstrapState(node: 1, phase: .joining, identity: Sample.identity, joiningVia: ["b:2"]))
         var leader = Sample.member(2, of: [2, 3], leader: 2)
         leader.term = 3
         subject.hear(leader, at: "b:2")

@@ -71,7 +71,7 @@ struct BootstrapSplitTests {
 
     @Test func rejectingItsOwnSampleIsNoSignOfAnotherCluster() {
         var subject = loneMember(["a:1"])
-        subject.bootstrap.turnedAway("10.0.0.254", now: subject.now)
+        subject.bootstrap.rejectedHost("10.0.0.254", now: subject.now)
         subject.bootstrap.sampleRejected(by: 1, at: "a:1", now: subject.now)
         #expect(subject.waiting.isEmpty)
     }

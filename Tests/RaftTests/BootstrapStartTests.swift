@@ -72,7 +72,7 @@ struct BootstrapBlankTests {
     }
 
     @Test func onlyTheSmallestIdMakesIt() {
-        var subject = Subject(.list(["e:5", "b:2"]), StoredPhase(node: 5), own: ["e:5"])
+        var subject = Subject(.list(["e:5", "b:2"]), StoredBootstrapState(node: 5), own: ["e:5"])
         subject.hear(Sample.hello(2, .blank, met: [2, 5]), at: "b:2")
         subject.run(20_000)
         #expect(subject.pledge == nil)

@@ -61,7 +61,7 @@ struct Subject {
 
     /// Node 1 at `a:1` unless the directory says another.
     init(
-        _ peers: PeerList, _ stored: StoredPhase = StoredPhase(node: 1),
+        _ peers: PeerList, _ stored: StoredBootstrapState = StoredBootstrapState(node: 1),
         advertise: Advertise = Advertise(address: "a:1", source: .flags),
         own: [String] = ["a:1"], configure: (inout BootstrapSettings) -> Void = { _ in }
     ) {
@@ -76,7 +76,7 @@ struct Subject {
     init(memberOf voters: [NodeID], _ peers: PeerList = .absent) {
         self.init(
             peers,
-            StoredPhase(
+            StoredBootstrapState(
                 node: 1, phase: .member, identity: Sample.identity,
                 membership: Sample.membership(voters, address: Sample.address)))
     }

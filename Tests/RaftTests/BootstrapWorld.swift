@@ -26,7 +26,7 @@ final class BootstrapWorld: MeetingPlace {
         let port: Int
         var host = "localhost"
         var peers: PeerList
-        var disk: StoredPhase
+        var disk: StoredBootstrapState
         var bootstrap: Bootstrap?
         var desk: JoinDesk?
         var boot: UInt64 = 0
@@ -43,7 +43,7 @@ final class BootstrapWorld: MeetingPlace {
         init(port: Int, peers: PeerList, id: NodeID) {
             self.port = port
             self.peers = peers
-            disk = StoredPhase(node: id)
+            disk = StoredBootstrapState(node: id)
         }
     }
 
@@ -135,7 +135,7 @@ final class BootstrapWorld: MeetingPlace {
 
     /// A new disk, hence a new identity.
     func wipe(_ node: Node) {
-        node.disk = StoredPhase(node: random(1...UInt64.max - 1))
+        node.disk = StoredBootstrapState(node: random(1...UInt64.max - 1))
         node.index = 0
         node.commit = 0
     }

@@ -2,9 +2,9 @@ import Model
 
 extension Bootstrap {
     /// Logs the startup messages, and stops a node that was removed or has lost its log.
-    mutating func begin(_ stored: StoredPhase, now: Milliseconds) {
+    mutating func begin(_ stored: StoredBootstrapState, now: Milliseconds) {
         if stored.isLogLost {
-            stop(Texts.lostLog(me, name))
+            stop(BootstrapMessages.lostLog(me, name))
             return
         }
         let before = membership[me].map(\.address).flatMap {
@@ -13,11 +13,11 @@ extension Bootstrap {
         say(Advertise(address: advertise, source: advertiseSource).line + (before ?? ""))
         switch phase {
         case .removed:
-            fallSilent(Texts.removed(stored.removedAt))
+            stopServing(BootstrapMessages.removed(stored.removedAt))
         case .member:
-            say(Texts.resuming(name, Member(id: me, role: .voter, address: advertise), membership))
+            say(BootstrapMessages.resuming(name, Member(id: me, role: .voter, address: advertise), membership))
             if settings.peers == .none, membership.members.count > 1 {
-                say(Texts.noPeersButMembers(name, membership), .warning)
+                say(BootstrapMessages.noPeersButMembers(name, membership), .warning)
             }
         case .blank, .pledged, .joining:
             break
@@ -36,14 +36,14 @@ extension Bootstrap {
         case .blank:
             if persisting == nil { decideBlank(now) }
         case .pledged, .member:
-            heedRemoval()
-            if ending != nil { return }
+            checkRemovalNotice()
+            if stopReason != nil { return }
             if !isCoreStarted, probe == nil || now >= probeUntil { startCore() }
             announce(now)
         case .joining:
             startCore()
-            heedOwnRemoval(now)
-            if ending == nil { askToJoin(now) }
+            checkRemovalInLog(now)
+            if stopReason == nil { askToJoin(now) }
         case .removed:
             break
         }
@@ -63,13 +63,13 @@ extension Bootstrap {
             let isDialing = missingPeers.contains { $0.failure == nil }
             if isLone, isDialing, now < probeUntil + settings.requestTimeout { return }
             join(found.identity, at: found.address)
-            say(Texts.found(found.identity, found.address, found.leader))
+            say(BootstrapMessages.found(found.identity, found.address, found.leader))
         } else if let offer = hellos.lazy.compactMap(\.genesis)
             .first(where: { $0.membership[self.me] != nil })
         {
             pledge(offer)
         } else if unresolvedNames.isEmpty, isAlone || isUnanimous && !isPairUnsettled(now) {
-            pledge(minted)
+            pledge(newGenesis)
         }
     }
 
@@ -122,7 +122,7 @@ extension Bootstrap {
     var isListed: Bool { contacts.contains { $0.isListed && $0.isSelf } }
 
     /// The first log entry of a new cluster made of this node and the peers it has met.
-    private var minted: Genesis {
+    private var newGenesis: Genesis {
         var members = [Member(id: me, role: .voter, address: advertise)]
         let listed = answeringListed.filter { !mayBeShared($0.contact.address) } + answeringListed
         for (contact, hello) in listed where !members.contains(where: { $0.id == hello.node }) {

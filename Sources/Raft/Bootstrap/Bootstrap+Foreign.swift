@@ -37,7 +37,7 @@ extension Bootstrap {
     /// The driver must check that no volume id has been allocated. It then stops this node and
     /// restarts with a blank directory.
     public func departure(now: Milliseconds) -> Departure? {
-        guard mayDepart, ending == nil, phase == .member, membership.members.count == 1,
+        guard mayDepart, stopReason == nil, phase == .member, membership.members.count == 1,
             !hellos.contains(where: { $0.identity?.cluster == identity?.cluster })
         else { return nil }
         for (contact, hello) in answeringListed {
@@ -47,7 +47,7 @@ extension Bootstrap {
             guard now >= contact.heardAt + delay else { continue }
             return Departure(cluster: cluster, address: contact.address, isListed: true)
         }
-        for visitor in visitors {
+        for visitor in inboundPeers {
             let hello = visitor.hello
             guard hello.phase == .member, let cluster = hello.identity?.cluster else { continue }
             // A lone master that lists this node may move here itself, so give it time.
@@ -88,8 +88,8 @@ extension Bootstrap {
     }
 
     /// Expires rejections and address conflicts that have not recurred.
-    mutating func forgetOldFindings(_ now: Milliseconds) {
-        if let twin, now >= twin.until { self.twin = nil }
+    mutating func expireObservations(_ now: Milliseconds) {
+        if let addressConflict, now >= addressConflict.until { self.addressConflict = nil }
         for position in contacts.indices {
             guard let rejection = contacts[position].rejection else { continue }
             if now >= rejection.lastAt + Rejection.delay { contacts[position].rejection = nil }
@@ -97,8 +97,8 @@ extension Bootstrap {
     }
 
     /// The error for another master that has the same `-ip`, as happens behind a load balancer.
-    private var twinLines: [StandingLine] {
-        guard let twin, membership[twin.node] == nil else { return [] }
+    private var addressConflictLines: [StandingLine] {
+        guard let addressConflict, membership[addressConflict.node] == nil else { return [] }
         let text =
             "another master, which is not in this cluster, responds at this master's address "
             + "\(advertise): give each master its own -ip"
@@ -126,7 +126,7 @@ extension Bootstrap {
                     subject: "foreign \(address)", text: text, issue: isOther ? .otherCluster : nil)
             )
         }
-        for visitor in visitors
+        for visitor in inboundPeers
         where membership.members.count == 1 && visitor.hello.identity != nil
             && visitor.hello.identity?.cluster != identity?.cluster
         {
@@ -134,7 +134,7 @@ extension Bootstrap {
             lines.append(
                 StandingLine(
                     subject: "claim \(visitor.hello.node)",
-                    text: Texts.claimed(claim, visitor.hello, mine: name, isFenced: false),
+                    text: BootstrapMessages.claimed(claim, visitor.hello, mine: name, isFenced: false),
                     severity: .error, interval: 2 * settings.lineInterval, issue: .otherCluster))
         }
         for (address, node) in rejectingPeers where !named.contains(node) {
@@ -145,7 +145,7 @@ extension Bootstrap {
             lines.append(
                 StandingLine(subject: "foreign \(address)", text: text, issue: .otherCluster))
         }
-        return lines + twinLines + reportedForeignLines(besides: named)
+        return lines + addressConflictLines + reportedForeignLines(besides: named)
     }
 
     /// Returns, on the leader, warnings about other clusters that members have found through their

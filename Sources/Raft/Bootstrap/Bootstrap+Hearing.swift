@@ -5,9 +5,9 @@ extension Bootstrap {
     public mutating func heard(
         _ hello: Hello, address: String?, connection: ConnectionEnds, now: Milliseconds
     ) {
-        guard ending == nil else { return }
+        guard stopReason == nil else { return }
         if hello.node == me {
-            heardMyself(hello.boot, dialedAs: hello.dialedAs, address: address)
+            handleOwnID(hello.boot, dialedAs: hello.dialedAs, address: address)
         } else {
             if let address {
                 answered(hello, at: address, connection, now: now)
@@ -24,9 +24,9 @@ extension Bootstrap {
     public mutating func refused(
         by node: NodeID, boot: UInt64, at address: String, now: Milliseconds
     ) {
-        guard ending == nil else { return }
+        guard stopReason == nil else { return }
         if node == me {
-            heardMyself(boot, dialedAs: address, address: address)
+            handleOwnID(boot, dialedAs: address, address: address)
         } else if let position = contacts.firstIndex(where: { $0.address == address }) {
             let firstAt = contacts[position].rejection?.firstAt ?? now
             contacts[position].rejection = Rejection(node: node, firstAt: firstAt, lastAt: now)
@@ -35,8 +35,8 @@ extension Bootstrap {
     }
 
     /// Records that this node rejected a connection from a master on an unknown host.
-    public mutating func turnedAway(_ host: String, now: Milliseconds) {
-        guard ending == nil else { return }
+    public mutating func rejectedHost(_ host: String, now: Milliseconds) {
+        guard stopReason == nil else { return }
         stranger = (host, now + Bootstrap.strangerMemory)
         settle(now)
     }
@@ -61,7 +61,7 @@ extension Bootstrap {
 
     /// Handles a peer with this node's id: either this process, or one that runs on a copy of its
     /// directory.
-    private mutating func heardMyself(
+    private mutating func handleOwnID(
         _ boot: UInt64, dialedAs: String, address: String?
     ) {
         guard let address else {
@@ -77,7 +77,7 @@ extension Bootstrap {
             }
             isMe(address)
         } else {
-            stop(Texts.copied(me, address))
+            stop(BootstrapMessages.copied(me, address))
         }
     }
 
@@ -101,11 +101,11 @@ extension Bootstrap {
     }
 
     private mutating func visited(_ hello: Hello, _ connection: ConnectionEnds, now: Milliseconds) {
-        let before = visitors.first { $0.hello.node == hello.node && $0.hello.boot == hello.boot }
+        let before = inboundPeers.first { $0.hello.node == hello.node && $0.hello.boot == hello.boot }
         let isNew = before == nil
-        visitors.removeAll { $0.hello.node == hello.node }
-        visitors.append(Visitor(hello: hello, connection: connection, since: before?.since ?? now))
-        if visitors.count > Visitor.limit { visitors.removeFirst() }
+        inboundPeers.removeAll { $0.hello.node == hello.node }
+        inboundPeers.append(InboundPeer(hello: hello, connection: connection, since: before?.since ?? now))
+        if inboundPeers.count > InboundPeer.limit { inboundPeers.removeFirst() }
         guard isNew else { return }
         refreshContacts()
         // The peer has just come up, so dial it without waiting for the reconnect backoff.
@@ -118,12 +118,12 @@ extension Bootstrap {
     private mutating func heed(_ hello: Hello, at address: String) {
         guard let identity, let theirs = hello.identity, persisting == nil else { return }
         if theirs.cluster != identity.cluster {
-            heedClaim(hello)
+            checkAddressClaim(hello)
         } else if theirs.epoch > identity.epoch, hello.phase == .member {
             if phase == .joining, (status?.lastIndex ?? 0) == 0 {
                 join(theirs, at: address)
             } else {
-                fallSilent(Texts.leftBehind(theirs.epoch))
+                stopServing(BootstrapMessages.leftBehind(theirs.epoch))
             }
         }
     }
@@ -132,7 +132,7 @@ extension Bootstrap {
     ///
     /// The notice may predate this node's joining, if it came on another connection or from a
     /// deposed leader. It is ignored if its index is already committed here or its term is stale.
-    mutating func heedRemoval() {
+    mutating func checkRemovalNotice() {
         guard phase == .member, let status else { return }
         for hello in hellos where hello.phase == .member && hello.identity == identity {
             if let index = hello.removedYouAt, index > status.commit, hello.term >= status.term {
@@ -145,7 +145,7 @@ extension Bootstrap {
     /// Stops serving if the core reports this node's removal and the leader confirms it.
     ///
     /// Both may be stale while a join request is in progress, so the check waits for the request.
-    mutating func heedOwnRemoval(_ now: Milliseconds) {
+    mutating func checkRemovalInLog(_ now: Milliseconds) {
         guard let status, let index = status.removedAt, isCounted(in: status.term) == false,
             phase != .joining || (joining.asked == nil && now >= joining.nextAt)
         else { return }
@@ -166,11 +166,11 @@ extension Bootstrap {
 
     /// Stops serving if another cluster expects a member at this address, and this node is an
     /// unused lone master that may not move there.
-    private mutating func heedClaim(_ hello: Hello) {
+    private mutating func checkAddressClaim(_ hello: Hello) {
         guard phase == .member || phase == .pledged, membership.members.count == 1,
             !hasAllocated, !mayDepart, let claim = Bootstrap.claim(in: hello, against: me)
         else { return }
-        fallSilent(Texts.claimed(claim, hello, mine: name, isFenced: true))
+        stopServing(BootstrapMessages.claimed(claim, hello, mine: name, isFenced: true))
     }
 
     /// Returns the member, other than `node`, that the sender expected at the address it dialed.

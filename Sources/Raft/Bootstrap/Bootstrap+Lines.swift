@@ -18,8 +18,8 @@ extension Bootstrap {
     }
 
     /// The status message of a node that has stopped serving.
-    var endingLines: [StandingLine] {
-        [StandingLine(subject: "ending", text: ending ?? "", severity: .error)]
+    var stopLines: [StandingLine] {
+        [StandingLine(subject: "ending", text: stopReason ?? "", severity: .error)]
     }
 
     /// Returns the status messages of a blank node that is listed in its own `-peers`.
@@ -40,7 +40,7 @@ extension Bootstrap {
                         + "-peers and restart")
             ]
         }
-        let others = answeringListed.compactMap { otherwiseEngaged($0.hello, $0.contact.address) }
+        let others = answeringListed.compactMap { unavailablePeerLine($0.hello, $0.contact.address) }
         if !others.isEmpty { return others }
         if let line = namesLine(now) { return [line] }
         let met = met
@@ -61,7 +61,7 @@ extension Bootstrap {
         }
         let text =
             "waiting to form a new cluster: \(listed.count)/\(listed.count) responded; "
-            + "\(Texts.id(met.first ?? me)) will bootstrap it"
+            + "\(BootstrapMessages.id(met.first ?? me)) will bootstrap it"
         return [StandingLine(subject: "forming", text: text)]
     }
 
@@ -92,7 +92,7 @@ extension Bootstrap {
         for contact in contacts where contact.isListed && !contact.isSelf {
             let subject = "peer \(contact.address)"
             if let hello = contact.hello {
-                if let line = otherwiseEngaged(hello, contact.address) {
+                if let line = unavailablePeerLine(hello, contact.address) {
                     lines.append(line)
                 } else if hello.phase == .blank {
                     let text =
@@ -129,7 +129,7 @@ extension Bootstrap {
     }
 
     /// Returns a message about a peer that is neither blank nor a member.
-    private func otherwiseEngaged(_ hello: Hello, _ address: String) -> StandingLine? {
+    private func unavailablePeerLine(_ hello: Hello, _ address: String) -> StandingLine? {
         let cluster = hello.identity?.cluster.description ?? ""
         let text: String
         switch hello.phase {
@@ -152,15 +152,15 @@ extension Bootstrap {
         let text =
             isEnough
             ? "waiting for cluster \(name) to elect a leader"
-            : "waiting for \(Texts.ids(missing)); if their data is lost, run weed raft reset here"
+            : "waiting for \(BootstrapMessages.ids(missing)); if their data is lost, run weed raft reset here"
         return [StandingLine(subject: "pledged", text: text)]
     }
 
     private var joiningLines: [StandingLine] {
         let via = answering.first { $0.hello.phase == .member && $0.hello.identity == identity }
         if let via {
-            let obstacle = joining.obstacle.map { ": \($0)" } ?? ""
-            let text = "joining cluster \(name) at \(via.contact.address)\(obstacle)"
+            let pendingReason = joining.pendingReason.map { ": \($0)" } ?? ""
+            let text = "joining cluster \(name) at \(via.contact.address)\(pendingReason)"
             return [StandingLine(subject: "joining", text: text)]
         }
         let places = contacts.filter { !$0.isSelf && $0.hello == nil }.map {

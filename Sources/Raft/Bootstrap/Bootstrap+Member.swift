@@ -23,10 +23,10 @@ extension Bootstrap {
         {
             lines.append(
                 StandingLine(
-                    subject: "stranger", text: Texts.turnedAway(stranger.host), severity: .error))
+                    subject: "stranger", text: BootstrapMessages.rejectedHost(stranger.host), severity: .error))
         }
-        if let obstacle = announcing.obstacle {
-            let text = "this master is now at \(advertise), not yet recorded: \(obstacle)"
+        if let pendingReason = announcing.pendingReason {
+            let text = "this master is now at \(advertise), not yet recorded: \(pendingReason)"
             lines.append(StandingLine(subject: "address", text: text))
         }
         return lines
@@ -56,7 +56,7 @@ extension Bootstrap {
         let text =
             "no quorum: \(reachable)/\(voters.count) reachable "
             + "(\(reasons.joined(separator: ", "))). Start them, and check DNS, network and firewalls"
-            + (isLookup ? "" : Texts.lastResort)
+            + (isLookup ? "" : BootstrapMessages.lastResort)
         return StandingLine(subject: "quorum", text: text)
     }
 
@@ -64,7 +64,7 @@ extension Bootstrap {
     private var sharedAddressLines: [StandingLine] {
         membership.members.filter { $0.id != me && isOwn($0.address) && !isReachable($0.id) }.map {
             StandingLine(
-                subject: "shared \($0.id)", text: Texts.recordedAsMe($0.id, $0.address),
+                subject: "shared \($0.id)", text: BootstrapMessages.recordedAsMe($0.id, $0.address),
                 severity: .error)
         }
     }
@@ -76,9 +76,9 @@ extension Bootstrap {
             let text: String
             if let failure = contact(at: member.address)?.failure, !isOwn(member.address) {
                 text =
-                    "member \(Texts.id(member.id)) runs, but is not reached at its address "
+                    "member \(BootstrapMessages.id(member.id)) runs, but is not reached at its address "
                     + "\(member.address) (\(failure))"
-            } else if !visitors.contains(where: { $0.hello.node == member.id }) {
+            } else if !inboundPeers.contains(where: { $0.hello.node == member.id }) {
                 text =
                     "\(member.address) responds, but has not connected to this master: \(advertise) "
                     + "may be unreachable from there"
@@ -93,10 +93,10 @@ extension Bootstrap {
     }
 
     /// Warns once per membership if the number of voters is even.
-    mutating func noticeVoters(_ now: Milliseconds) {
+    mutating func warnAboutEvenVoters(_ now: Milliseconds) {
         let voters = membership.voters
-        if voters != saidVoters {
-            saidVoters = voters
+        if voters != lastVoters {
+            lastVoters = voters
             votersSince = now
         }
         guard votersSince != .max, phase == .member, now >= votersSince + settings.lineDelay else {
@@ -104,7 +104,7 @@ extension Bootstrap {
         }
         votersSince = .max
         if voters.count > 0, voters.count.isMultiple(of: 2) {
-            say(Texts.voters(voters.count), .warning)
+            say(BootstrapMessages.voters(voters.count), .warning)
         }
     }
 }

@@ -28,12 +28,12 @@ extension Bootstrap {
     /// The interval between samples of the address that a lone member advertises.
     private static let ownSampleInterval: Milliseconds = 2000
     /// How long to keep reporting another master that responded at this node's address.
-    private static let twinMemory: Milliseconds = 30_000
+    private static let addressConflictRetention: Milliseconds = 30_000
 
     /// Returns the names to look up now; pass each result to ``resolved(_:to:now:)``.
     public mutating func takeDueLookups(now: Milliseconds) -> [String] {
         var due: [String] = []
-        for position in names.indices where ending == nil && now >= names[position].dueAt {
+        for position in names.indices where stopReason == nil && now >= names[position].dueAt {
             names[position].dueAt = .max
             due.append(names[position].entry)
         }
@@ -68,7 +68,7 @@ extension Bootstrap {
     /// A persistent connection through a load balancer stays with one master, which may be this
     /// node or another blank one.
     public mutating func takeDueSamples(now: Milliseconds) -> [String] {
-        guard ending == nil, now >= sampleAt else { return [] }
+        guard stopReason == nil, now >= sampleAt else { return [] }
         sampleAt = now + Bootstrap.sampleInterval
         if phase == .blank || phase == .member && membership.members.count == 1, isUnsureAlone {
             return settings.peers.addresses.filter { !isCertainlyMe($0) }
@@ -86,10 +86,10 @@ extension Bootstrap {
     /// Handles the ``Hello`` received from an entry of ``takeDueSamples(now:)``.
     public mutating func sampled(_ hello: Hello, now: Milliseconds) {
         if mayShareOwnAddress, hello.advertise == advertise {
-            if hello.node != me { foundTwin(hello.node, now: now) }
+            if hello.node != me { recordAddressConflict(hello.node, now: now) }
             return
         }
-        guard ending == nil, hello.phase == .member, hello.node != me,
+        guard stopReason == nil, hello.phase == .member, hello.node != me,
             HostPort(hello.advertise) != nil, !discovered.contains(hello.advertise)
         else { return }
         discovered = (discovered + [hello.advertise]).suffix(Membership.limit)
@@ -100,14 +100,14 @@ extension Bootstrap {
     /// Records that a node rejected the connection to an entry of ``takeDueSamples(now:)``.
     public mutating func sampleRejected(by node: NodeID, at entry: String, now: Milliseconds) {
         guard mayShareOwnAddress, entry == advertise else { return }
-        guard node == me else { return foundTwin(node, now: now) }
+        guard node == me else { return recordAddressConflict(node, now: now) }
         // This node rejected its own connection, which arrived through address translation.
         stranger = nil
         settle(now)
     }
 
-    private mutating func foundTwin(_ node: NodeID, now: Milliseconds) {
-        twin = (node, now + Bootstrap.twinMemory)
+    private mutating func recordAddressConflict(_ node: NodeID, now: Milliseconds) {
+        addressConflict = (node, now + Bootstrap.addressConflictRetention)
         settle(now)
     }
 

@@ -29,7 +29,7 @@ public struct Bootstrap: Sendable {
     var hasAllocated: Bool
 
     var contacts: [Contact] = []
-    var visitors: [Visitor] = []
+    var inboundPeers: [InboundPeer] = []
     /// The addresses found to lead to this process, in addition to those in the settings.
     var ownNames: [String] = []
     var names: [ListedName]
@@ -48,27 +48,27 @@ public struct Bootstrap: Sendable {
     var persisting: Persisted?
     var joiningAs: ClusterIdentity?
     var isCoreStarted = false
-    var joining = Asking()
-    var announcing = Asking()
+    var joining = RetryState()
+    var announcing = RetryState()
     /// The most recent unknown host whose master was rejected.
     var stranger: (host: String, until: Milliseconds)?
     /// How long to keep reporting a rejected host.
     static let strangerMemory: Milliseconds = 10_000
     /// Another master that responded at the address this one advertises.
-    var twin: (node: NodeID, until: Milliseconds)?
+    var addressConflict: (node: NodeID, until: Milliseconds)?
     var lines = StandingLines()
-    var saidVoters: [NodeID] = []
+    var lastVoters: [NodeID] = []
     var votersSince: Milliseconds = 0
     var actions: [Action] = []
     /// The reason why this node stopped serving.
-    var ending: String?
+    var stopReason: String?
 
     /// Creates the state machine from the node's stored state.
     ///
     /// `boot` is a random id for this process. `fresh` is the random cluster id to use if this node
     /// creates a cluster.
     public init(
-        _ stored: StoredPhase, settings: BootstrapSettings, boot: UInt64, fresh: ClusterID,
+        _ stored: StoredBootstrapState, settings: BootstrapSettings, boot: UInt64, fresh: ClusterID,
         now: Milliseconds
     ) {
         me = stored.node
@@ -95,7 +95,7 @@ public struct Bootstrap: Sendable {
     }
 
     /// Whether this node has stopped serving, for example because it was removed or is a duplicate.
-    public var isEnded: Bool { ending != nil }
+    public var isEnded: Bool { stopReason != nil }
 
     /// Returns and clears the pending actions, which must be carried out in order.
     public mutating func takeActions() -> [Action] {
@@ -108,14 +108,14 @@ public struct Bootstrap: Sendable {
 
     /// Records that an inbound connection from a node has closed.
     public mutating func left(_ node: NodeID, boot: UInt64, now: Milliseconds) {
-        visitors.removeAll { $0.hello.node == node && $0.hello.boot == boot }
+        inboundPeers.removeAll { $0.hello.node == node && $0.hello.boot == boot }
         settle(now)
     }
 
     /// Records that ``Action/persistPledge(_:)`` or ``Action/persistJoining(_:via:)`` has
     /// completed.
     public mutating func persisted(_ what: Persisted, now: Milliseconds) {
-        guard persisting == what, ending == nil else { return }
+        guard persisting == what, stopReason == nil else { return }
         persisting = nil
         switch what {
         case .pledge:
@@ -123,7 +123,7 @@ public struct Bootstrap: Sendable {
             phase = .pledged
             identity = genesis.identity
             membership = genesis.membership
-            if membership.members.count == 1 { say(Texts.alone(genesis, me)) }
+            if membership.members.count == 1 { say(BootstrapMessages.alone(genesis, me)) }
             startCore()
         case .joining:
             phase = .joining
@@ -140,18 +140,18 @@ public struct Bootstrap: Sendable {
     public mutating func core(_ status: RaftStatus, hasAllocated: Bool, now: Milliseconds) {
         self.status = status
         self.hasAllocated = self.hasAllocated || hasAllocated
-        guard ending == nil else { return }
+        guard stopReason == nil else { return }
         if status.membershipIndex > 0 { membership = status.membership }
         if status.removedAt != nil {
-            heedOwnRemoval(now)
+            checkRemovalInLog(now)
         } else if phase == .pledged, status.commit >= 2 {
             becomeMember()
-            if let genesis, genesis.membership.members.count > 1 { say(Texts.formed(genesis)) }
+            if let genesis, genesis.membership.members.count > 1 { say(BootstrapMessages.formed(genesis)) }
         } else if phase == .joining, status.identity == identity, status.membershipIndex > 0,
             status.commit >= status.membershipIndex, let member = status.membership[me]
         {
             becomeMember()
-            say("joined cluster \(name) as \(Texts.id(me)) (\(member.address))")
+            say("joined cluster \(name) as \(BootstrapMessages.id(me)) (\(member.address))")
         }
         settle(now)
     }
@@ -209,7 +209,7 @@ extension Bootstrap {
     /// comes last.
     public var advertise: String {
         let own = settings.advertise
-        if own.source.isFirm { return own.address }
+        if own.source.overridesRecord { return own.address }
         let isOwnHidden = HostPort.isOnlyHere(own.address)
         func counts(_ address: String) -> Bool { isOwnHidden || !HostPort.isOnlyHere(address) }
         if let recorded = membership[me]?.address, !recorded.isEmpty, counts(recorded) {
@@ -222,8 +222,8 @@ extension Bootstrap {
 
     /// Replaces the autodetected address with a better one.
     public mutating func guessed(_ address: String, now: Milliseconds) {
-        guard ending == nil,
-            !settings.advertise.source.isFirm || settings.advertise.source == .guessedAnew
+        guard stopReason == nil,
+            !settings.advertise.source.overridesRecord || settings.advertise.source == .guessedAnew
         else { return }
         let old = advertise
         settings.advertise = Advertise(address: address, source: .guessedAnew)
@@ -248,14 +248,14 @@ extension Bootstrap {
     }
 
     mutating func stop(_ message: String, code: Int32 = 78) {
-        guard ending == nil else { return }
-        ending = message
+        guard stopReason == nil else { return }
+        stopReason = message
         actions.append(.stop(code: code, message: message))
     }
 
-    mutating func fallSilent(_ message: String) {
-        guard ending == nil else { return }
-        ending = message
+    mutating func stopServing(_ message: String) {
+        guard stopReason == nil else { return }
+        stopReason = message
         actions.append(.quiet(message: message))
     }
 
@@ -265,22 +265,22 @@ extension Bootstrap {
     }
 
     mutating func removed(at index: LogIndex) {
-        guard phase != .removed, ending == nil else { return }
+        guard phase != .removed, stopReason == nil else { return }
         phase = .removed
         actions.append(.persistRemoved(index))
-        fallSilent(Texts.removed(index))
+        stopServing(BootstrapMessages.removed(index))
     }
 
     /// Re-evaluates the state after an event and queues the actions that are due.
     mutating func settle(_ now: Milliseconds) {
-        if ending == nil {
-            forgetOldFindings(now)
-            recogniseMyself()
+        if stopReason == nil {
+            expireObservations(now)
+            learnOwnAddresses()
             decide(now)
             refreshContacts()
-            noticeVoters(now)
+            warnAboutEvenVoters(now)
         }
-        lines.update(ending == nil ? currentLines(now) : endingLines, now)
+        lines.update(stopReason == nil ? currentLines(now) : stopLines, now)
         actions += lines.due(now, settings).map { .say($0) }
     }
 

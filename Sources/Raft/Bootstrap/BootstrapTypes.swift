@@ -59,7 +59,7 @@ public struct AddressHint: Sendable, Hashable {
 }
 
 /// The bootstrap state read from a node's directory at startup.
-public struct StoredPhase: Sendable, Hashable {
+public struct StoredBootstrapState: Sendable, Hashable {
     /// The node's id.
     public var node: NodeID
     /// The last persisted phase.

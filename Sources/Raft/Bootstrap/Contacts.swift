@@ -31,7 +31,7 @@ struct Rejection: Sendable, Hashable {
 }
 
 /// A peer with an inbound connection to this node.
-struct Visitor: Sendable, Hashable {
+struct InboundPeer: Sendable, Hashable {
     var hello: Hello
     var connection: ConnectionEnds
     /// When the peer's current process first connected.
@@ -42,7 +42,7 @@ struct Visitor: Sendable, Hashable {
 }
 
 /// The retry state of a request that is sent to the leader until it succeeds.
-struct Asking: Sendable, Hashable {
+struct RetryState: Sendable, Hashable {
     /// The destination of the request in flight, if any.
     var asked: String?
     var askedAt: Milliseconds = 0
@@ -54,7 +54,7 @@ struct Asking: Sendable, Hashable {
     /// The number of failures, used to rotate through the members.
     var turn = 0
     /// Why the last attempt failed.
-    var obstacle: String?
+    var pendingReason: String?
 
     /// Returns whether a request may be sent now, after failing one that has timed out.
     mutating func isDue(_ now: Milliseconds, timeout: Milliseconds) -> Bool {
@@ -76,7 +76,7 @@ struct Asking: Sendable, Hashable {
         redirect = nil
         hops = 0
         turn += 1
-        obstacle = reason
+        pendingReason = reason
         nextAt = now + pause
     }
 }
@@ -98,7 +98,7 @@ extension Bootstrap {
     }
 
     /// The latest ``Hello`` of every open connection, outbound and inbound.
-    var hellos: [Hello] { answering.map(\.hello) + visitors.map(\.hello) }
+    var hellos: [Hello] { answering.map(\.hello) + inboundPeers.map(\.hello) }
 
     /// Whether an address is known to be this process.
     func isOwn(_ address: String) -> Bool {
@@ -134,9 +134,9 @@ extension Bootstrap {
         }
         for (contact, _) in answers { add(contact.address) }
         let recorded = membership[node]
-        for visitor in visitors where visitor.hello.node == node {
+        for visitor in inboundPeers where visitor.hello.node == node {
             let isOlder = visitor.hello.addressVersion < (recorded?.addressVersion ?? 0)
-            if !isOlder, visitor.connection.objection(to: visitor.hello.advertise) == nil {
+            if !isOlder, visitor.connection.rejectionReason(to: visitor.hello.advertise) == nil {
                 add(visitor.hello.advertise)
             }
         }
@@ -164,7 +164,7 @@ extension Bootstrap {
         known = known.filter { !$0.isEmpty } + addresses(of: node)
         let isHere =
             answering.contains { $0.hello.node == node && $0.contact.isLocal }
-            || visitors.contains { $0.hello.node == node && $0.connection.isLocal }
+            || inboundPeers.contains { $0.hello.node == node && $0.connection.isLocal }
         if isHere { return known.first }
         return known.first { !HostPort.isOnlyHere($0) } ?? known.first
     }
@@ -205,10 +205,10 @@ extension Bootstrap {
 
     /// Learns this node's own addresses from inbound connections, since it may be unable to dial
     /// itself at them.
-    mutating func recogniseMyself() {
-        for visitor in visitors {
+    mutating func learnOwnAddresses() {
+        for visitor in inboundPeers {
             let address = visitor.hello.dialedAs
-            guard !address.isEmpty, visitor.connection.objection(to: address) == nil else {
+            guard !address.isEmpty, visitor.connection.rejectionReason(to: address) == nil else {
                 continue
             }
             // A blank node waits for its own dial to fail, because the peer may have resolved the

@@ -31,7 +31,7 @@ struct DeskJob: Sendable, Hashable {
     /// When a leadership transfer was started for this request.
     var transferAt: Milliseconds?
     /// Why the request has not completed yet.
-    var obstacle: String?
+    var pendingReason: String?
 
     init(
         id: UInt64, kind: Kind, node: NodeID, boot: UInt64, address: String, until: Milliseconds
@@ -66,7 +66,7 @@ struct DeskJob: Sendable, Hashable {
         case .transfer:
             transferAt != nil && leader != nil && (node == 0 || node == leader)
         case .remove:
-            obstacle != nil && status.membership[node] == nil
+            pendingReason != nil && status.membership[node] == nil
                 && status.commit >= status.membershipIndex
         case .join, .add, .readdress: false
         }

@@ -39,7 +39,7 @@ extension JoinDesk {
                 propose(change, status, now)
             }
             if now >= job.until {
-                finish(job, .retry(reason: job.obstacle ?? "not committed yet"))
+                finish(job, .retry(reason: job.pendingReason ?? "not committed yet"))
             } else {
                 open.append(job)
             }
@@ -123,7 +123,7 @@ extension JoinDesk {
                 learners[position].reportAt = now + JoinDesk.learnerInterval
                 let heard = progress?.lastHeard.map { "last contact \(silence($0)) ms ago" }
                 let text =
-                    "learner \(Texts.id(id)) (\(status.membership[id]?.address ?? "")) has not "
+                    "learner \(BootstrapMessages.id(id)) (\(status.membership[id]?.address ?? "")) has not "
                     + "caught up: \(progress?.match ?? 0) of \(status.commit), "
                     + "\(heard ?? "no contact"); it has no vote"
                 actions.append(.say(BootstrapLine(text, .warning)))
@@ -141,7 +141,7 @@ extension JoinDesk {
             guard now >= regressed[position].reportAt else { continue }
             regressed[position].reportAt = now + JoinDesk.learnerInterval
             let address = status.membership[id]?.address ?? ""
-            actions.append(.say(BootstrapLine(Texts.regressed(id, address), .error)))
+            actions.append(.say(BootstrapLine(BootstrapMessages.regressed(id, address), .error)))
         }
     }
 
@@ -150,7 +150,7 @@ extension JoinDesk {
     }
 
     /// Whether this node has been leader long enough to know which members are alive.
-    var knowsTheLiving: Bool {
+    var hasLivenessData: Bool {
         leaderSince.map { statusAt >= $0 + timing.responseTimeout } ?? false
     }
 
@@ -167,7 +167,7 @@ extension JoinDesk {
     ///
     /// The wait is long because a member that changed its address is also silent while it looks for
     /// the leader.
-    func isLongGone(_ id: NodeID, _ status: RaftStatus) -> Bool {
+    func isReplaceable(_ id: NodeID, _ status: RaftStatus) -> Bool {
         let heard = status.progress.first { $0.id == id }?.lastHeard
         guard let since = heard ?? leaderSince else { return false }
         return id != me && silence(since) > JoinDesk.replacementTimeouts * timing.responseTimeout

@@ -21,7 +21,7 @@ extension JoinDesk {
             return status.commit >= status.membershipIndex ? .done(.accepted) : .wait
         }
         guard let result = ask(&job.probe, job.address, now) else { return .wait }
-        if let refusal = objection(to: result, &job, status) { return .done(refusal) }
+        if let refusal = rejectionReason(to: result, &job, status) { return .done(refusal) }
         let isSettled = status.commit >= status.membershipIndex
         if let known = status.membership[job.node] {
             if known.address == job.address { return isSettled ? .done(.accepted) : .wait }
@@ -45,14 +45,14 @@ extension JoinDesk {
     private func replace(
         _ holder: Member, _ job: inout DeskJob, _ status: RaftStatus
     ) -> Step {
-        guard knowsTheLiving else { return .wait }
-        let id = Texts.id(holder.id)
-        guard isLongGone(holder.id, status) else {
+        guard hasLivenessData else { return .wait }
+        let id = BootstrapMessages.id(holder.id)
+        guard isReplaceable(holder.id, status) else {
             let heard = status.progress.first { $0.id == holder.id }?.lastHeard
             let isAlive =
                 heard.map { silence($0) <= timing.responseTimeout / 4 } ?? (holder.id == me)
             guard isAlive else {
-                job.obstacle = "member \(id) at \(job.address) may still be alive"
+                job.pendingReason = "member \(id) at \(job.address) may still be alive"
                 return .wait
             }
             return .done(
@@ -68,7 +68,7 @@ extension JoinDesk {
     }
 
     /// Returns a refusal if the probed node may not join, or `nil` if it may.
-    private func objection(
+    private func rejectionReason(
         to result: ProbeResult, _ job: inout DeskJob, _ status: RaftStatus
     ) -> JoinAnswer? {
         switch result {
@@ -82,8 +82,8 @@ extension JoinDesk {
             }
             guard hello.node == job.node else {
                 return .refused(
-                    reason: "the node at \(job.address) is \(Texts.id(hello.node)), not "
-                        + "\(Texts.id(job.node)); start it with -ip=<its address>")
+                    reason: "the node at \(job.address) is \(BootstrapMessages.id(hello.node)), not "
+                        + "\(BootstrapMessages.id(job.node)); start it with -ip=<its address>")
             }
             if job.kind == .join, hello.boot != job.boot {
                 return .duplicate(address: job.address)
@@ -94,7 +94,7 @@ extension JoinDesk {
                         + "cluster's state; install the release of the other masters there")
             }
             let removed = JoinAnswer.refused(
-                reason: "node \(Texts.id(job.node)) was removed; run weed raft reset there")
+                reason: "node \(BootstrapMessages.id(job.node)) was removed; run weed raft reset there")
             if hello.phase == .removed { return removed }
             if let theirs = hello.identity, let mine = status.identity, theirs != mine {
                 return .refused(
@@ -112,7 +112,7 @@ extension JoinDesk {
         _ job: inout DeskJob, _ version: UInt64, _ status: RaftStatus, _ now: Milliseconds
     ) -> Step {
         guard let known = status.membership[job.node] else {
-            return .done(.refused(reason: "node \(Texts.id(job.node)) is not a member"))
+            return .done(.refused(reason: "node \(BootstrapMessages.id(job.node)) is not a member"))
         }
         if known.address == job.address {
             return status.commit >= status.membershipIndex ? .done(.accepted) : .wait
@@ -120,7 +120,7 @@ extension JoinDesk {
         if known.addressVersion >= version {
             return .done(.retry(reason: "a newer address is recorded: \(known.address)"))
         }
-        guard version - known.addressVersion < JoinDesk.versionLeap else {
+        guard version - known.addressVersion < JoinDesk.versionJumpLimit else {
             return .done(
                 .refused(
                     reason:
@@ -135,8 +135,8 @@ extension JoinDesk {
             guard hello.node == job.node, hello.identity == status.identity else {
                 return .done(
                     .refused(
-                        reason: "the node at \(job.address) is \(Texts.id(hello.node)), not "
-                            + "\(Texts.id(job.node)) of this cluster"))
+                        reason: "the node at \(job.address) is \(BootstrapMessages.id(hello.node)), not "
+                            + "\(BootstrapMessages.id(job.node)) of this cluster"))
             }
             if hello.boot != job.boot { return .done(.duplicate(address: job.address)) }
         }
@@ -158,20 +158,20 @@ extension JoinDesk {
         let isSettled = status.commit >= status.membershipIndex
         guard let known = status.membership[job.node] else {
             guard isSettled else { return .wait }
-            if job.obstacle != nil { return .done(.accepted) }
-            return .done(.refused(reason: "node \(Texts.id(job.node)) is not a member"))
+            if job.pendingReason != nil { return .done(.accepted) }
+            return .done(.refused(reason: "node \(BootstrapMessages.id(job.node)) is not a member"))
         }
         if known.role == .voter {
             if status.membership.voters.count == 1 {
                 return .done(.refused(reason: "it is the last voter"))
             }
-            guard knowsTheLiving else { return .wait }
+            guard hasLivenessData else { return .wait }
             guard hasQuorum(without: job.node, status) else {
                 let reason = "too few masters are reachable: removing it would lose quorum"
                 return .done(.refused(reason: reason))
             }
         }
-        job.obstacle = "the removal is not committed yet"
+        job.pendingReason = "the removal is not committed yet"
         if job.node == me {
             guard let asked = job.transferAt else {
                 job.transferAt = now
@@ -190,10 +190,10 @@ extension JoinDesk {
         if job.node == me { return .done(.accepted) }
         if job.node != 0 {
             guard status.membership.isVoter(job.node) else {
-                return .done(.refused(reason: "node \(Texts.id(job.node)) is not a voter"))
+                return .done(.refused(reason: "node \(BootstrapMessages.id(job.node)) is not a voter"))
             }
             guard isAlive(job.node, status) else {
-                return .done(.refused(reason: "node \(Texts.id(job.node)) is unreachable"))
+                return .done(.refused(reason: "node \(BootstrapMessages.id(job.node)) is unreachable"))
             }
         } else if status.membership.voters.count < 2 {
             return .done(.refused(reason: "there is no other voter"))
@@ -206,7 +206,7 @@ extension JoinDesk {
                 job.node == 0 ? status.membership.isVoter($0.id) : $0.id == job.node
             }
             guard successors.contains(where: \.isCaughtUp) else {
-                job.obstacle = "the target master has not caught up"
+                job.pendingReason = "the target master has not caught up"
                 return .wait
             }
             job.transferAt = now

@@ -45,7 +45,7 @@ public struct JoinDesk: Sendable {
     /// The number of response timeouts for which a member must be silent before it is replaced.
     static let replacementTimeouts: Milliseconds = 10
     /// The smallest increase of an address version that is rejected as implausible.
-    static let versionLeap: UInt64 = 1 << 32
+    static let versionJumpLimit: UInt64 = 1 << 32
     /// The interval between log messages about a lagging learner or a member that lost entries.
     static let learnerInterval: Milliseconds = 30_000
 
@@ -182,11 +182,11 @@ public struct JoinDesk: Sendable {
                 ? "this cluster is in epoch \(mine.epoch), the request is for epoch \(identity.epoch)"
                 : "this is cluster \(mine.cluster), the request is for \(identity.cluster)"
             finish(job, .refused(reason: reason))
-        } else if let objection = connection.objection(to: job.address) {
-            finish(job, .refused(reason: objection))
-        } else if job.kind == .join, !connection.isLocal, let hidden = hiddenMember {
+        } else if let rejectionReason = connection.rejectionReason(to: job.address) {
+            finish(job, .refused(reason: rejectionReason))
+        } else if job.kind == .join, !connection.isLocal, let hidden = loopbackMember {
             let reason =
-                "member \(Texts.id(hidden.id)) is recorded as \(hidden.address), a loopback or "
+                "member \(BootstrapMessages.id(hidden.id)) is recorded as \(hidden.address), a loopback or "
                 + "wildcard address; restart that master with -ip=<its address>"
             finish(job, .retry(reason: reason))
         } else {
@@ -200,7 +200,7 @@ public struct JoinDesk: Sendable {
     }
 
     /// A member whose recorded address cannot be reached from other machines.
-    private var hiddenMember: Member? {
+    private var loopbackMember: Member? {
         current?.membership.members.first { HostPort.isOnlyHere($0.address) }
     }
 

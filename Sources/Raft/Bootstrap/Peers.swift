@@ -51,7 +51,7 @@ public enum AdvertiseSource: Sendable, Hashable {
     case guessedAnew
 
     /// Whether an address from this source overrides the one recorded in the log.
-    public var isFirm: Bool {
+    public var overridesRecord: Bool {
         switch self {
         case .flags, .readdressed, .guessedAnew: true
         case .recorded, .guessed: false
@@ -136,7 +136,7 @@ public struct ConnectionEnds: Sendable, Hashable {
 
     /// Returns why other masters cannot dial an address advertised on this connection, or `nil` if
     /// they can.
-    public func objection(to address: String) -> String? {
+    public func rejectionReason(to address: String) -> String? {
         guard let parts = HostPort(address) else { return "\(address) is not host:port" }
         if HostPort.isUnspecified(parts.host) {
             return

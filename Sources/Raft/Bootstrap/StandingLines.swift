@@ -10,7 +10,7 @@ struct StandingLine: Sendable, Hashable {
     /// How long the condition must last before the message is shown or logged.
     var hiddenFor: Milliseconds = 0
     var since: Milliseconds = 0
-    var saidAt: Milliseconds?
+    var loggedAt: Milliseconds?
 }
 
 /// The current status messages, and the schedule on which they are logged.
@@ -31,7 +31,7 @@ struct StandingLines: Sendable {
             var line = line
             let known = lines.first { $0.subject == line.subject }
             line.since = known?.since ?? now
-            line.saidAt = known?.saidAt
+            line.loggedAt = known?.loggedAt
             return line
         }
         shown = lines.filter { $0.hiddenFor == 0 || now >= $0.since + $0.hiddenFor }
@@ -43,10 +43,10 @@ struct StandingLines: Sendable {
         for position in lines.indices {
             let line = lines[position]
             let next =
-                line.saidAt.map { $0 + (line.interval ?? settings.lineInterval) }
+                line.loggedAt.map { $0 + (line.interval ?? settings.lineInterval) }
                 ?? line.since + max(settings.lineDelay, line.hiddenFor)
             guard now >= next else { continue }
-            lines[position].saidAt = now
+            lines[position].loggedAt = now
             due.append(BootstrapLine(line.text, line.severity, isWaiting: true))
         }
         return due

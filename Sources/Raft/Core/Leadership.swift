@@ -7,8 +7,8 @@ struct Leadership: Sendable {
     /// The total `Entry.cost` of the uncommitted entries.
     var uncommittedBytes = 0
     var heartbeatDue: Milliseconds = 0
-    /// Whether the heartbeat interval is capped at its default; see `hurryHeartbeats`.
-    var isHurried = false
+    /// Whether the heartbeat interval is capped at its default; see `capHeartbeatInterval`.
+    var isHeartbeatCapped = false
     /// The end of the grace period in which a new leader does not step down for lack of responses.
     var quorumDue: Milliseconds = 0
     /// The append times of uncommitted entries, at most one per millisecond, for measuring commit
@@ -34,7 +34,7 @@ struct Leadership: Sendable {
     struct Transfer: Sendable {
         var target: NodeID
         var deadline: Milliseconds
-        var isOffered: Bool
+        var isTimeoutNowSent: Bool
     }
 
     /// The maximum number of unacknowledged rounds tracked.

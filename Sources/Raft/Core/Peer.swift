@@ -23,7 +23,7 @@ struct Peer: Sendable {
     /// Whether to send an append even if there are no new entries.
     var isAppendDue = false
     /// The commit index last sent, capped at the last index of that append.
-    var toldCommit: LogIndex = 0
+    var sentCommit: LogIndex = 0
     /// When a snapshot was last requested or sent for the follower.
     var snapshotSince: Milliseconds = 0
     /// When the follower last responded; initially, when tracking began.

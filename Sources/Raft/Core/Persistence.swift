@@ -18,7 +18,7 @@ struct Persistence: Sendable {
     private(set) var durableIndex: LogIndex
     private(set) var durableHardState: HardState
     /// The last index submitted to storage.
-    private var handedIndex: LogIndex
+    private var submittedIndex: LogIndex
     private var handedHardState: HardState
     private var truncateFrom: LogIndex?
     private var snapshot: Snapshot?
@@ -28,7 +28,7 @@ struct Persistence: Sendable {
 
     init(lastIndex: LogIndex, hardState: HardState) {
         durableIndex = lastIndex
-        handedIndex = lastIndex
+        submittedIndex = lastIndex
         durableHardState = hardState
         handedHardState = hardState
     }
@@ -42,16 +42,16 @@ struct Persistence: Sendable {
     /// Records that the in-memory log was truncated from `index`.
     mutating func truncated(from index: LogIndex) {
         durableIndex = min(durableIndex, index - 1)
-        guard index <= handedIndex else { return }
+        guard index <= submittedIndex else { return }
         truncateFrom = min(truncateFrom ?? index, index)
-        handedIndex = index - 1
+        submittedIndex = index - 1
     }
 
     /// Records that a snapshot replaced the in-memory log.
     mutating func replaced(by snapshot: Snapshot) {
         self.snapshot = snapshot
         truncateFrom = nil
-        handedIndex = snapshot.index
+        submittedIndex = snapshot.index
         durableIndex = 0
     }
 
@@ -64,7 +64,7 @@ struct Persistence: Sendable {
     ) -> PersistBatch? {
         var batch = PersistBatch(
             snapshot: snapshot, truncateFrom: truncateFrom,
-            entries: Array(log.slice(handedIndex + 1, through: log.lastIndex)))
+            entries: Array(log.slice(submittedIndex + 1, through: log.lastIndex)))
         let isVoteNew =
             hardState.term != handedHardState.term || hardState.vote != handedHardState.vote
         guard !batch.isEmpty || isVoteNew || isProbe else { return nil }
@@ -78,7 +78,7 @@ struct Persistence: Sendable {
                 snapshot: snapshot, since: now))
         snapshot = nil
         truncateFrom = nil
-        handedIndex = log.lastIndex
+        submittedIndex = log.lastIndex
         handedHardState = hardState
         return batch
     }

@@ -8,7 +8,7 @@ extension RaftCore {
     /// - A learner that was asked for a pre-vote by a node with a less up-to-date log.
     var mayCampaign: Bool {
         guard removedAt == nil, history.latest.identity?.epoch ?? 0 >= epoch else { return false }
-        if history.latest.membership.isVoter(id) || isCalledUpon { return true }
+        if history.latest.membership.isVoter(id) || mayCampaignAsLearner { return true }
         guard history.latest.index > commit else { return false }
         return history.previous?.membership.isVoter(id) ?? false
     }
@@ -17,7 +17,7 @@ extension RaftCore {
     /// restarted.
     ///
     /// This keeps a rejoining node from deposing a working leader.
-    func isLoyal(against candidate: NodeID) -> Bool {
+    func protectsLeader(against candidate: NodeID) -> Bool {
         if role == .leader || now < votesHeldUntil { return true }
         guard let leader, leader != candidate else { return false }
         return now - leaderHeard < settings.electionTimeout
@@ -32,7 +32,7 @@ extension RaftCore {
             && !log.isCovered(byLastIndex: lastIndex, lastTerm: lastTerm)
     }
 
-    mutating func tellRemoved(_ node: NodeID) {
+    mutating func sendRemovalNotice(_ node: NodeID) {
         reply(.removed(index: history.asOf(commit).index), to: node)
     }
 
@@ -49,12 +49,12 @@ extension RaftCore {
             leader = nil
             return resetElectionTimer()
         }
-        let votes = role == .candidate ? granted : lapsedVotes
+        let votes = role == .candidate ? granted : timedOutVotes
         if role == .candidate {
             delays.failedElections = min(delays.failedElections + 1, Delays.backoffLimit)
         }
         preCampaign()
-        if role == .preCandidate { lapsedVotes = votes }
+        if role == .preCandidate { timedOutVotes = votes }
     }
 
     /// Handles a vote granted in the current term.
@@ -62,8 +62,8 @@ extension RaftCore {
     /// A vote delayed by a slow disk still counts after the election has timed out, since a new
     /// election would wait for the same disk.
     mutating func voteGranted(by voter: NodeID) {
-        if role == .preCandidate, let votes = lapsedVotes {
-            (role, granted, lapsedVotes) = (.candidate, votes, nil)
+        if role == .preCandidate, let votes = timedOutVotes {
+            (role, granted, timedOutVotes) = (.candidate, votes, nil)
         }
         if role == .candidate { recordVote(of: voter) }
     }
@@ -104,22 +104,22 @@ extension RaftCore {
         }
     }
 
-    mutating func askedForPreVote(_ message: Message, lastIndex: LogIndex, lastTerm: Term) {
+    mutating func handlePreVoteRequest(_ message: Message, lastIndex: LogIndex, lastTerm: Term) {
         let isRecent = log.isCovered(byLastIndex: lastIndex, lastTerm: lastTerm)
         if isStranger(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
-            tellRemoved(message.from)
+            sendRemovalNotice(message.from)
             return
         }
-        if role == .leader { hurryHeartbeats() }
+        if role == .leader { capHeartbeatInterval() }
         let isFree =
             message.term > term || vote == message.from || vote == 0 && leader == nil
         // A pending vote means that an election is in progress, which a new one would disrupt.
-        if isRecent, isFree, !isVotePending, !isLoyal(against: message.from) {
+        if isRecent, isFree, !isVotePending, !protectsLeader(against: message.from) {
             // A pre-vote changes neither the election timer nor the hard state.
             send(.preVoteReply(isGranted: true), to: message.from, term: message.term)
         } else {
             let isLearner = history.latest.membership[id]?.role == .learner
-            if isLearner, !isRecent, !isLoyal(against: message.from) { isCalledUpon = true }
+            if isLearner, !isRecent, !protectsLeader(against: message.from) { mayCampaignAsLearner = true }
             reply(.preVoteReply(isGranted: false), to: message.from)
         }
     }
@@ -129,15 +129,15 @@ extension RaftCore {
         recordVote(of: message.from)
     }
 
-    mutating func askedForVote(
+    mutating func handleVoteRequest(
         _ message: Message, lastIndex: LogIndex, lastTerm: Term, isTransfer: Bool
     ) {
         if isStranger(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
-            tellRemoved(message.from)
+            sendRemovalNotice(message.from)
             return
         }
         let isFree = vote == message.from || vote == 0 && leader == nil
-        guard isFree, isTransfer || !isLoyal(against: message.from),
+        guard isFree, isTransfer || !protectsLeader(against: message.from),
             log.isCovered(byLastIndex: lastIndex, lastTerm: lastTerm)
         else {
             reply(.voteReply(isGranted: false), to: message.from)
@@ -149,7 +149,7 @@ extension RaftCore {
     }
 
     /// Handles `timeoutNow` by starting the election of a leadership transfer.
-    mutating func askedToTakeOver(from node: NodeID) {
+    mutating func handleTimeoutNow(from node: NodeID) {
         guard role == .follower, leader == node, removedAt == nil,
             history.latest.membership.isVoter(id)
         else { return }
@@ -168,7 +168,7 @@ extension RaftCore {
 
     /// Handles a removal notice by no longer campaigning, unless this node has a membership at
     /// least as recent.
-    mutating func wasRemoved(at index: LogIndex) {
+    mutating func handleRemovalNotice(at index: LogIndex) {
         let latest = history.latest
         guard role != .leader, latest.index > 0, index > latest.index else { return }
         removedAt = index

@@ -48,7 +48,7 @@ extension RaftCore {
             leadership.transfer = nil
         }
         if !leadership.peers.isEmpty, !checkDisk() { return }
-        giveUpToVoter()
+        transferIfLearner()
         for position in leadership.peers.indices {
             let peer = leadership.peers[position]
             if peer.match == log.lastIndex || !isAlive(peer) {
@@ -62,7 +62,7 @@ extension RaftCore {
     }
 
     /// If the leader is a learner, transfers leadership to a voter once its entries are committed.
-    private mutating func giveUpToVoter() {
+    private mutating func transferIfLearner() {
         guard history.latest.membership[id]?.role == .learner, hasCommittedInTerm,
             leadership.transfer == nil
         else { return }
@@ -92,16 +92,16 @@ extension RaftCore {
     /// Caps the heartbeat interval at its default after a member has timed out.
     ///
     /// The member's timeout may be too short for this leader's interval, as during an upgrade.
-    mutating func hurryHeartbeats() {
-        guard !leadership.isHurried else { return }
-        leadership.isHurried = true
+    mutating func capHeartbeatInterval() {
+        guard !leadership.isHeartbeatCapped else { return }
+        leadership.isHeartbeatCapped = true
         leadership.heartbeatDue = min(leadership.heartbeatDue, now + RaftSettings.defaultHeartbeat)
     }
 
     /// Sends a round of heartbeats; responses from a quorum prove that there is no newer leader.
     mutating func startRound() {
         leadership.sequence += 1
-        let longest = leadership.isHurried ? RaftSettings.defaultHeartbeat : settings.heartbeat
+        let longest = leadership.isHeartbeatCapped ? RaftSettings.defaultHeartbeat : settings.heartbeat
         leadership.heartbeatDue = now + min(settings.heartbeat, longest)
         leadership.rounds.append((sequence: leadership.sequence, sent: now))
         if leadership.rounds.count > Leadership.roundLimit { leadership.rounds.removeFirst() }
@@ -142,7 +142,7 @@ extension RaftCore {
         if match > leadership.peers[position].match { leadership.peers[position].advancedAt = now }
         leadership.peers[position].acknowledged(
             match, base: log.baseIndex, round: leadership.sequence)
-        offerElection()
+        sendTimeoutNowIfReady()
         advanceCommit()
     }
 
@@ -199,7 +199,7 @@ extension RaftCore {
     /// Steps down after this leader's own removal is committed, and asks the best successor to
     /// campaign.
     private mutating func leave() {
-        pump()
+        sendAppends()
         let best = bestSuccessor()
         if let best { send(.timeoutNow, to: best) }
         become(.follower, term: term, leader: nil)

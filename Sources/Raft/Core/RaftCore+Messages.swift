@@ -1,7 +1,7 @@
 extension RaftCore {
     /// The smallest term increase that is ignored as implausible, so that a bad message cannot
     /// exhaust the range of terms.
-    static let termLeap: Term = 1 << 32
+    static let termJumpLimit: Term = 1 << 32
 
     /// Handles a message from another node.
     ///
@@ -13,11 +13,11 @@ extension RaftCore {
         advance(now)
         guard message.to == id, message.from != id, message.from != 0 else { return }
         if case .removed(let index) = message.body {
-            wasRemoved(at: index)
+            handleRemovalNotice(at: index)
             return
         }
-        guard isWorthReading(message),
-            message.term <= term || message.term - term < RaftCore.termLeap
+        guard shouldProcess(message),
+            message.term <= term || message.term - term < RaftCore.termJumpLimit
         else { return }
         if message.term > term {
             guard newerTerm(message) else { return }
@@ -29,7 +29,7 @@ extension RaftCore {
     }
 
     /// Returns `false` for responses from non-members, which are ignored regardless of their term.
-    private func isWorthReading(_ message: Message) -> Bool {
+    private func shouldProcess(_ message: Message) -> Bool {
         switch message.body {
         case .preVoteReply, .voteReply, .appended, .appendRejected, .heartbeatReply:
             history.latest.membership[message.from] != nil
@@ -45,10 +45,10 @@ extension RaftCore {
             return true
         case .vote(let lastIndex, let lastTerm, let isTransfer):
             if isStranger(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
-                tellRemoved(message.from)
+                sendRemovalNotice(message.from)
                 return false
             }
-            guard isTransfer || !isLoyal(against: message.from) else { return false }
+            guard isTransfer || !protectsLeader(against: message.from) else { return false }
             become(.follower, term: message.term, leader: nil)
             isHandover = isTransfer
         case .append, .heartbeat, .snapshot, .timeoutNow:
@@ -67,13 +67,13 @@ extension RaftCore {
             reply(.heartbeatReply(sequence: 0), to: message.from)
         case .preVote(let lastIndex, let lastTerm):
             if isStranger(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
-                tellRemoved(message.from)
+                sendRemovalNotice(message.from)
             } else {
                 reply(.preVoteReply(isGranted: false), to: message.from)
             }
         case .vote(let lastIndex, let lastTerm, _):
             if isStranger(message.from, lastIndex: lastIndex, lastTerm: lastTerm) {
-                tellRemoved(message.from)
+                sendRemovalNotice(message.from)
             } else {
                 reply(.voteReply(isGranted: false), to: message.from)
             }
@@ -86,11 +86,11 @@ extension RaftCore {
     private mutating func dispatch(_ message: Message) throws(RaftCodingError) {
         switch message.body {
         case .preVote(let lastIndex, let lastTerm):
-            askedForPreVote(message, lastIndex: lastIndex, lastTerm: lastTerm)
+            handlePreVoteRequest(message, lastIndex: lastIndex, lastTerm: lastTerm)
         case .preVoteReply(let isGranted):
             preVoteAnswered(message, isGranted: isGranted)
         case .vote(let lastIndex, let lastTerm, let isTransfer):
-            askedForVote(
+            handleVoteRequest(
                 message, lastIndex: lastIndex, lastTerm: lastTerm, isTransfer: isTransfer)
         case .voteReply(let isGranted):
             if isGranted { voteGranted(by: message.from) }
@@ -107,7 +107,7 @@ extension RaftCore {
             try followLeader(message)
             try install(snapshot, from: message.from)
         case .timeoutNow:
-            askedToTakeOver(from: message.from)
+            handleTimeoutNow(from: message.from)
         case .appended, .appendRejected, .heartbeatReply:
             if role == .leader { answered(message) }
         case .removed:
@@ -161,12 +161,12 @@ extension RaftCore {
         self.leader = leader
         if leader != nil {
             leaderHeard = now
-            isCalledUpon = false
+            mayCampaignAsLearner = false
             delays.failedElections = 0
             delays.commit.reset()
         }
         granted = []
-        lapsedVotes = nil
+        timedOutVotes = nil
         catchUp = CatchUp()
         resetElectionTimer()
     }

@@ -7,7 +7,7 @@ extension RaftCore {
         _ payload: [UInt8], now: Milliseconds
     ) throws(ProposalRefusal) -> (index: LogIndex, term: Term) {
         advance(now)
-        try requireOffice()
+        try requireActiveLeader()
         // An oversized command is accepted if there are no uncommitted entries.
         let cost = payload.count + 32
         guard
@@ -18,7 +18,7 @@ extension RaftCore {
         return (entry.index, entry.term)
     }
 
-    private func requireOffice() throws(ProposalRefusal) {
+    private func requireActiveLeader() throws(ProposalRefusal) {
         guard role == .leader else { throw .notLeader(leader: leader) }
         guard leadership.transfer == nil else { throw .transferring }
     }
@@ -32,7 +32,7 @@ extension RaftCore {
         _ change: MembershipChange, now: Milliseconds
     ) throws(ProposalRefusal) -> (index: LogIndex, term: Term) {
         advance(now)
-        try requireOffice()
+        try requireActiveLeader()
         guard hasCommittedInTerm, history.latest.index <= commit else { throw .changeUnderWay }
         let old = history.latest
         let membership = try changed(old.membership, by: change)
@@ -104,7 +104,7 @@ extension RaftCore {
     /// Proposals are refused until the target takes over or ``RaftTiming/transferTimeout`` passes.
     public mutating func transfer(to target: NodeID?, now: Milliseconds) throws(ProposalRefusal) {
         advance(now)
-        try requireOffice()
+        try requireActiveLeader()
         guard history.latest.index <= commit else { throw .changeUnderWay }
         guard let target = target ?? bestSuccessor() else {
             throw .invalidChange("no other voter is reachable")
@@ -116,17 +116,17 @@ extension RaftCore {
             throw .invalidChange("node \(target) is unreachable or has not caught up")
         }
         leadership.transfer = .init(
-            target: target, deadline: self.now + timing.transferTimeout, isOffered: false)
-        offerElection()
+            target: target, deadline: self.now + timing.transferTimeout, isTimeoutNowSent: false)
+        sendTimeoutNowIfReady()
     }
 
     /// Sends `timeoutNow` to the transfer's target once it has the whole log.
-    mutating func offerElection() {
-        guard let transfer = leadership.transfer, !transfer.isOffered,
+    mutating func sendTimeoutNowIfReady() {
+        guard let transfer = leadership.transfer, !transfer.isTimeoutNowSent,
             let peer = leadership.peers.first(where: { $0.id == transfer.target }),
             peer.match == log.lastIndex
         else { return }
-        leadership.transfer?.isOffered = true
+        leadership.transfer?.isTimeoutNowSent = true
         send(.timeoutNow, to: transfer.target)
     }
 }

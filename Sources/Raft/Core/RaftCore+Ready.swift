@@ -1,6 +1,6 @@
 extension RaftCore {
     /// The status fields whose change sets ``Ready/isStatusChanged``.
-    struct Shown: Sendable, Hashable {
+    struct ReportedStatus: Sendable, Hashable {
         var role: RaftRole
         var term: Term
         var leader: NodeID?
@@ -12,7 +12,7 @@ extension RaftCore {
 
     /// Returns and clears the pending work, or returns `nil` if there is none.
     public mutating func ready() -> Ready? {
-        if role == .leader { pump() }
+        if role == .leader { sendAppends() }
         var ready = Ready()
         let hardState = HardState(term: term, vote: vote, commit: commit)
         ready.persist = persistence.next(
@@ -36,7 +36,7 @@ extension RaftCore {
             applying = last
         }
         ready.compact = compaction()
-        let shown = Shown(
+        let shown = ReportedStatus(
             role: role, term: term, leader: leader, hasCommittedInTerm: hasCommittedInTerm,
             removedAt: removedAt, membership: history.latest,
             regressed: leadership.peers.filter(\.hasRegressed).map(\.id))

@@ -1,12 +1,12 @@
 extension RaftCore {
-    /// The maximum number of messages to one follower per call of `pump`.
-    private static let pumpLimit = 1024
+    /// The maximum number of messages to one follower per call of `sendAppends`.
+    private static let appendBurstLimit = 1024
 
     /// Sends each follower its missing entries, as far as its in-flight window allows.
-    mutating func pump() {
+    mutating func sendAppends() {
         for position in leadership.peers.indices {
             var peer = leadership.peers[position]
-            var budget = RaftCore.pumpLimit
+            var budget = RaftCore.appendBurstLimit
             while budget > 0, sendNext(to: &peer) { budget -= 1 }
             leadership.peers[position] = peer
         }
@@ -21,19 +21,19 @@ extension RaftCore {
         }
         if peer.flow == .probe {
             guard !peer.isProbeSent else { return false }
-            sendAppend(to: &peer, previousTerm: previousTerm, entries: portion(from: peer.next))
+            sendAppend(to: &peer, previousTerm: previousTerm, entries: entriesToSend(from: peer.next))
             peer.isProbeSent = true
             return false
         }
         guard peer.inFlight.count < settings.appendsInFlight else { return false }
         guard peer.next <= log.lastIndex else {
-            guard peer.isAppendDue || peer.toldCommit < min(commit, peer.next - 1) else {
+            guard peer.isAppendDue || peer.sentCommit < min(commit, peer.next - 1) else {
                 return false
             }
             sendAppend(to: &peer, previousTerm: previousTerm, entries: [])
             return false
         }
-        let entries = portion(from: peer.next)
+        let entries = entriesToSend(from: peer.next)
         sendAppend(to: &peer, previousTerm: previousTerm, entries: entries)
         peer.next += LogIndex(entries.count)
         peer.inFlight.append(peer.next - 1)
@@ -48,12 +48,12 @@ extension RaftCore {
                 entries: entries),
             to: peer.id)
         peer.isAppendDue = false
-        peer.toldCommit = min(commit, previous + LogIndex(entries.count))
+        peer.sentCommit = min(commit, previous + LogIndex(entries.count))
     }
 
     /// Returns the entries from `index` that fit in one append; the first may exceed the size
     /// limit.
-    private func portion(from index: LogIndex) -> [Entry] {
+    private func entriesToSend(from index: LogIndex) -> [Entry] {
         var entries: [Entry] = []
         var bytes = 0
         for entry in log.slice(index, through: log.lastIndex) {

@@ -34,7 +34,7 @@ public struct RaftCore: Sendable {
     /// The voters that have granted the current vote or pre-vote.
     var granted: [NodeID] = []
     /// The votes of this term's timed-out election, kept in case a late vote completes the quorum.
-    var lapsedVotes: [NodeID]?
+    var timedOutVotes: [NodeID]?
     /// When this node's own vote became durable and its vote requests were sent.
     var votedAt: Milliseconds = 0
     var catchUp = CatchUp()
@@ -44,7 +44,7 @@ public struct RaftCore: Sendable {
     var heardRound: UInt64 = 0
     var removedAt: LogIndex?
     /// Whether this learner may campaign until a leader is known; see `mayCampaign`.
-    var isCalledUpon = false
+    var mayCampaignAsLearner = false
 
     var leadership = Leadership()
 
@@ -56,7 +56,7 @@ public struct RaftCore: Sendable {
     var compactAsked: LogIndex = 0
 
     var out = Outbox()
-    var shown: Shown?
+    var shown: ReportedStatus?
 
     /// The output accumulated for the next ``ready()``.
     struct Outbox: Sendable {

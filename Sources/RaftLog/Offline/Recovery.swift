@@ -63,7 +63,7 @@ extension RaftOffline {
             member.role = position == 0 ? .voter : .learner
             after.set(member)
         }
-        let copy = try copyAside(log)
+        let copy = try backUpDatabase(log)
         let genesis = Genesis(identity: next, membership: after)
         let isLogKept = keep.first == log.nodeID
         let contents = log.contents
@@ -159,7 +159,7 @@ extension RaftOffline {
         return next
     }
 
-    private static func copyAside(_ log: RaftLog) throws(RaftLogError) -> String {
+    private static func backUpDatabase(_ log: RaftLog) throws(RaftLogError) -> String {
         let stamp = Identity.now().filter { $0 != "-" && $0 != ":" }
         let path = "\(log.directory)/data.mdb.before-recovery-\(stamp)"
         do throws(LMDBError) {
@@ -178,7 +178,7 @@ extension Contents {
     /// this node has seen.
     fileprivate func force(
         _ genesis: Genesis, _ commands: [[UInt8]], of node: NodeID,
-        _ txn: borrowing WriteTransaction, _ refuse: inout Refusals
+        _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
         var link = try last(txn.reading, &refuse)
         var hardState = try hardState(txn.reading, &refuse)

@@ -90,7 +90,7 @@ extension Driver {
         _ address: String, _ request: Frame,
         _ answered: @escaping @Sendable (Driver, JoinAnswer) -> Void
     ) {
-        Inquiry.ask(
+        OneShotRequest.ask(
             address, as: hello(to: nil, dialedAs: address), request, on: loop,
             timeout: forwardTimeout
         ) { [weak self, logger] result in
@@ -126,7 +126,7 @@ extension Driver {
                 id: node, image: image, epoch: storage.log.standing.identity?.epoch ?? 0,
                 settings: settings,
                 seed: UInt64.random(in: 0 ... .max), now: now)
-            toldStatus = nil
+            propagatedStatus = nil
         } catch {
             halt("cannot read the Raft log: \(error)")
         }
@@ -134,13 +134,13 @@ extension Driver {
 
     /// Passes the core's status to `Bootstrap` and `JoinDesk` if it changed, and returns whether it
     /// did.
-    func tellStatus(_ time: Milliseconds) -> Bool {
+    func propagateStatus(_ time: Milliseconds) -> Bool {
         guard let current = core?.status else { return false }
         let before = status
         status = current
         noteRole(before, current, time)
-        guard !current.says(toldStatus) else { return false }
-        toldStatus = current
+        guard !current.hasSameSummary(propagatedStatus) else { return false }
+        propagatedStatus = current
         told = time
         let hasAllocated = isUntouched.map { !$0(state) } ?? hasCommands
         bootstrap?.core(current, hasAllocated: hasAllocated, now: time)
@@ -152,7 +152,7 @@ extension Driver {
         let led = before?.role == .leader
         if led, current.role != .leader || current.term != before?.term {
             holdUntil = time + timing.responseTimeout / 2 + timing.extraWait
-            orphanedAt = time + timing.responseTimeout + timing.extraWait
+            abandonWaitingAt = time + timing.responseTimeout + timing.extraWait
             handOverUntil = 0
         }
         if current.role == .leader, !led || current.term != before?.term { servesFrom = nil }
@@ -173,7 +173,7 @@ extension Driver {
         guard stopped == nil else { return }
         logger.critical("\(reason)")
         stop(reason)
-        for body in shared.withLock({ $0.stoppers }) { body(code, reason) }
+        for body in shared.withLock({ $0.stopHandlers }) { body(code, reason) }
     }
 
     private func quiet(_ reason: String) {
@@ -195,7 +195,7 @@ extension Driver {
 
 extension RaftStatus {
     /// Returns whether the fields that `Bootstrap` and `JoinDesk` react to are equal in `other`.
-    fileprivate func says(_ other: RaftStatus?) -> Bool {
+    fileprivate func hasSameSummary(_ other: RaftStatus?) -> Bool {
         guard let other else { return false }
         return role == other.role && term == other.term && leader == other.leader
             && identity == other.identity && membershipIndex == other.membershipIndex

@@ -165,7 +165,7 @@ extension Driver {
 
     /// Fails the proposals that are already in the log, whose outcome is now unknown.
     func abandonWaiting() {
-        orphanedAt = nil
+        abandonWaitingAt = nil
         for one in waiting.removeAll() { answers.append { one.answer(.failure(.leadershipLost)) } }
     }
 

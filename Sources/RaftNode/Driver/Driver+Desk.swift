@@ -59,7 +59,7 @@ extension Driver {
     }
 
     private func probe(_ address: String) {
-        Inquiry.ask(
+        OneShotRequest.ask(
             address, as: hello(to: nil, dialedAs: address), on: loop,
             timeout: inquiryTimeout
         ) { [weak self, logger] result in
@@ -105,7 +105,7 @@ extension Driver {
         }
         let address = route(to: leader) ?? told
         let forwarded = Frame(kind: .adminRequest, payload: [1] + request.encoded)
-        Inquiry.ask(
+        OneShotRequest.ask(
             address, as: hello(to: nil, dialedAs: address), forwarded, on: loop,
             timeout: forwardTimeout
         ) { result in
@@ -127,7 +127,7 @@ extension Driver {
 
 extension AdminAnswer {
     /// Decodes a master's response; a missing or invalid one becomes a refusal.
-    init(from finding: Finding) {
+    init(from finding: OneShotResult) {
         do throws(RaftCodingError) {
             guard let frame = finding.answer, frame.kind == .adminAnswer else {
                 self = .refused(reason: "no response to the request")

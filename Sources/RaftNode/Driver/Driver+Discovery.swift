@@ -17,7 +17,7 @@ extension Driver {
             }
         }
         for entry in bootstrap?.takeDueSamples(now: time) ?? [] {
-            Inquiry.ask(
+            OneShotRequest.ask(
                 entry, as: hello(to: nil, dialedAs: entry), on: loop, timeout: .seconds(2)
             ) { [weak self] result in
                 if case .failure(.rejected(_, let node)) = result {

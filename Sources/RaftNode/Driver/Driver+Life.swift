@@ -32,9 +32,9 @@ extension Driver {
         }
     }
 
-    private func stored(_ log: RaftLog, _ image: LogImage) throws -> StoredPhase {
+    private func stored(_ log: RaftLog, _ image: LogImage) throws -> StoredBootstrapState {
         let standing = log.standing
-        var stored = StoredPhase(node: node, phase: standing.phase, identity: standing.identity)
+        var stored = StoredBootstrapState(node: node, phase: standing.phase, identity: standing.identity)
         stored.genesis = try log.genesis
         stored.membership = image.membership
         for hint in try log.hints() {
@@ -122,14 +122,14 @@ extension Driver {
     /// Transfers leadership if this node is the leader, and calls `done` once within `limit`.
     func handOver(limit: Milliseconds, _ done: @escaping @Sendable () -> Void) {
         leaving = (until: now + limit, done: done)
-        seeOff(now)
+        continueShutdownTransfer(now)
     }
 
     /// Advances the leadership transfer that precedes shutdown.
     ///
     /// The node keeps running until the new leader has committed its first entry, because this
     /// node's disk may be the fastest way to a quorum.
-    func seeOff(_ time: Milliseconds) {
+    func continueShutdownTransfer(_ time: Milliseconds) {
         guard let leaving else { return }
         let isNeeded =
             stopped == nil && core != nil && time < leaving.until

@@ -13,7 +13,7 @@ extension Driver {
             socket, number: nextNumber(), dialed: nil, stallLimit: settings.stallLimit
         ) { [weak self] in self?.deliver($0, $1) }
         guard admits(host) else {
-            post(.call { $0.turnedAway(host) })
+            post(.call { $0.rejectedHost(host) })
             return connection.close(
                 saying:
                     "\(host) is not a known master; run weed raft add on a member's host, or start "
@@ -25,8 +25,8 @@ extension Driver {
 
     /// Records a rejected host, and logs it at most every ten minutes, since peers retry several
     /// times a second.
-    private func turnedAway(_ host: String) {
-        bootstrap?.turnedAway(host, now: now)
+    private func rejectedHost(_ host: String) {
+        bootstrap?.rejectedHost(host, now: now)
         guard refusals[host].map({ now - $0 > 600_000 }) ?? true else { return }
         if refusals.count >= Self.connectionLimit { refusals = [:] }
         refusals[host] = now

@@ -50,7 +50,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         var leadership: Leadership
         var state: State
         var observers: [@Sendable (Leadership) -> Void] = []
-        var stoppers: [@Sendable (Int32, String) -> Void] = []
+        var stopHandlers: [@Sendable (Int32, String) -> Void] = []
     }
 
     /// The number of queued events at which network input is refused.
@@ -104,7 +104,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     var answers: [() -> Void] = []
     var status: RaftStatus?
     /// The status last passed to `Bootstrap` and `JoinDesk`.
-    var toldStatus: RaftStatus?
+    var propagatedStatus: RaftStatus?
     var told: Milliseconds = 0
     /// The index that a new leader must apply before serving; `nil` until it commits in its term.
     var servesFrom: LogIndex?
@@ -113,7 +113,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// The time until which proposals wait for a new leader to become known.
     var holdUntil: Milliseconds = 0
     /// When to fail the proposals still in `waiting` after a loss of leadership.
-    var orphanedAt: Milliseconds?
+    var abandonWaitingAt: Milliseconds?
     var disk = DiskWarnings()
     /// The nodes reported to the core as unreachable since the last slow tick (every 50 ms).
     var unreached: [NodeID] = []
@@ -213,7 +213,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// Starts the tick timer.
     func start() {
         lastTick = now
-        ticker = loop.every(.milliseconds(settings.tick)) { [weak self] in self?.clockStruck() }
+        ticker = loop.every(.milliseconds(settings.tick)) { [weak self] in self?.timerFired() }
     }
 
     /// Handles all queued events, then carries out the resulting work.
@@ -242,7 +242,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         return core == nil ? .notLeader(leader: nil) : nil
     }
 
-    private func clockStruck() {
+    private func timerFired() {
         guard !isClosed else { return }
         let time = now
         let gap = time - lastTick
@@ -262,7 +262,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         if stopped == nil {
             core?.tick(now: time)
             watchStorage(time)
-            if let orphanedAt, time >= orphanedAt { abandonWaiting() }
+            if let abandonWaitingAt, time >= abandonWaitingAt { abandonWaiting() }
         }
         guard time - lastSlowTick >= 50 else { return }
         lastSlowTick = time
@@ -271,7 +271,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         desk.tick(now: time)
         if let status {
             tellDesk(status, time)
-            if time - told >= 1000 { toldStatus = nil }
+            if time - told >= 1000 { propagatedStatus = nil }
         }
     }
 
@@ -284,7 +284,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         for round in 1... {
             let acted = runBootstrap(time)
             let stepped = runCore(time)
-            let informed = tellStatus(time)
+            let informed = propagateStatus(time)
             let changed = runDesk(time)
             guard acted || stepped || informed || changed else { break }
             guard round < Self.roundsPerTurn, now - time < Self.turnLimit else {
@@ -292,7 +292,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
                 break
             }
         }
-        seeOff(time)
+        continueShutdownTransfer(time)
         publish(time)
         connect()
         continueTransfers(time)

@@ -11,7 +11,7 @@ enum Dialing {
     /// Connects to `address`, and calls `then` once on the loop.
     static func connect(
         _ address: String, on loop: Loop,
-        _ then: @escaping (Result<Connection, InquiryFailure>) -> Void
+        _ then: @escaping (Result<Connection, OneShotFailure>) -> Void
     ) {
         guard let place = HostPort(address) else {
             return then(.failure(.unreachable("'\(address)' is not host:port")))

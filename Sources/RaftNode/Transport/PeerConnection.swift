@@ -24,9 +24,9 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
     // `@unchecked`: mutable state other than atomics is confined to the socket's loop.
 
     /// The time that the peer has to send its handshake.
-    static let greetingTimeout = Duration.seconds(5)
+    static let handshakeTimeout = Duration.seconds(5)
 
-    /// The time that an HTTP server has to respond in `endSilence`.
+    /// The time that an HTTP server has to respond in `handshakeTimedOut`.
     private static let lineTimeout = Duration.milliseconds(500)
 
     /// The TCP retransmission timeout, short enough that a lost packet does not cause an election.
@@ -47,7 +47,7 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
     private let queued = Atomic(0)
     private var reader: FrameReader
     private var isOpen = false
-    private var hasGreeting = false
+    private var hasHandshake = false
     private var goodbye: String?
     private var failure: String?
 
@@ -118,7 +118,7 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         socket.events = self
         isOpen = true
         deliver(self, .opened)
-        loop.after(PeerConnection.greetingTimeout) { [weak self] in self?.endSilence() }
+        loop.after(PeerConnection.handshakeTimeout) { [weak self] in self?.handshakeTimedOut() }
         if firstBytes.readableBytes > 0 { received(firstBytes) }
     }
 
@@ -126,12 +126,12 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
     ///
     /// An outbound connection first sends a blank line. A plain HTTP server responds to that, which
     /// allows a more helpful error.
-    private func endSilence() {
-        guard !hasGreeting, isOpen else { return }
+    private func handshakeTimedOut() {
+        guard !hasHandshake, isOpen else { return }
         if dialed != nil { write(ByteBuffer(bytes: Array("\r\n\r\n".utf8))) }
         loop.after(dialed == nil ? .zero : PeerConnection.lineTimeout) { [weak self] in
-            guard let self, !hasGreeting else { return }
-            fail("handshake timed out after \(PeerConnection.greetingTimeout.components.seconds) s")
+            guard let self, !hasHandshake else { return }
+            fail("handshake timed out after \(PeerConnection.handshakeTimeout.components.seconds) s")
         }
     }
 
@@ -167,8 +167,8 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
         switch frame.kind {
         case .hello, .probe:
             let hello = try Hello(decoding: frame.payload)
-            hasGreeting = true
-            reader.limit = frame.kind == .hello ? Frame.limit : Frame.greetingLimit
+            hasHandshake = true
+            reader.limit = frame.kind == .hello ? Frame.limit : Frame.handshakeLimit
             deliver(self, .greeting(hello, isProbe: frame.kind == .probe))
         case .goodbye:
             let said = Goodbye(decoding: frame.payload)
@@ -178,16 +178,16 @@ final class PeerConnection: ConnectionEvents, @unchecked Sendable {
             }
             socket.close()
         case .message:
-            guard hasGreeting else { throw ProtocolFault.notGreeted }
+            guard hasHandshake else { throw ProtocolFault.notGreeted }
             deliver(self, .message(try Message(decoding: frame.payload)))
         case .snapshotPart:
-            guard hasGreeting else { throw ProtocolFault.notGreeted }
+            guard hasHandshake else { throw ProtocolFault.notGreeted }
             deliver(self, .snapshotPart(try SnapshotPart(decoding: frame.payload)))
         default:
-            guard hasGreeting else { throw ProtocolFault.notGreeted }
+            guard hasHandshake else { throw ProtocolFault.notGreeted }
             let length = frame.payload.count
-            guard length <= Frame.greetingLimit else {
-                throw FrameError.tooLong(length: length, limit: Frame.greetingLimit)
+            guard length <= Frame.handshakeLimit else {
+                throw FrameError.tooLong(length: length, limit: Frame.handshakeLimit)
             }
             deliver(self, .frame(frame))
         }

@@ -11,7 +11,7 @@ final class Transport {
     static let queueLimit = 8 << 20
     /// The number of queued bytes at which a secondary connection gets no duplicate heartbeats or
     /// votes.
-    private static let signLimit = 64 << 10
+    private static let duplicateQueueLimit = 64 << 10
 
     /// An open connection and its handshake state.
     struct Link {
@@ -42,7 +42,7 @@ final class Transport {
         /// Whether all connections to ``node`` were lost, with no handshake since.
         var isLost = false
         /// The handshake failures already logged, which may recur many times a second.
-        var complaints: Set<String> = []
+        var loggedFailures: Set<String> = []
     }
 
     /// The callbacks into the driver.
@@ -87,7 +87,7 @@ final class Transport {
         guard waiting < Transport.queueLimit else { return false }
         let frame = Frame(kind: .message, payload: message.encoded)
         write(frame, at: index)
-        guard message.isSignOfLife else { return true }
+        guard message.isHeartbeatOrVote else { return true }
         // Duplicate heartbeats and votes on the other connections, since packet loss may stall one.
         for other in links.indices where other != index && leads(other, to: message.to) {
             write(frame, at: other)
@@ -97,7 +97,7 @@ final class Transport {
 
     private func leads(_ index: Int, to node: NodeID) -> Bool {
         links[index].hello?.node == node && !links[index].isProbe
-            && links[index].connection.queuedBytes < Transport.signLimit
+            && links[index].connection.queuedBytes < Transport.duplicateQueueLimit
     }
 
     /// Queues a frame on the connection with this number, if it is still open.
@@ -184,7 +184,7 @@ final class Transport {
         for dial in dials.indices where dials[dial].address == connection.dialed {
             dials[dial].failures = 0
             dials[dial].node = hello.node
-            dials[dial].complaints = []
+            dials[dial].loggedFailures = []
         }
         for dial in dials.indices where dials[dial].node == hello.node {
             dials[dial].isLost = false
@@ -244,8 +244,8 @@ final class Transport {
         }
         // Remember several reasons, because a rejection may arrive as a `Goodbye` or as a bare
         // close.
-        if dials[dial].complaints.count >= 16 { dials[dial].complaints = [] }
-        return dials[dial].complaints.insert(complaint).inserted
+        if dials[dial].loggedFailures.count >= 16 { dials[dial].loggedFailures = [] }
+        return dials[dial].loggedFailures.insert(complaint).inserted
     }
 
     // MARK: Dialing
@@ -365,7 +365,7 @@ final class Transport {
 
 extension Message {
     /// Whether this is a heartbeat or election message, which is small and safe to duplicate.
-    fileprivate var isSignOfLife: Bool {
+    fileprivate var isHeartbeatOrVote: Bool {
         switch body {
         case .heartbeat, .heartbeatReply, .preVote, .preVoteReply, .vote, .voteReply: true
         default: false

@@ -56,13 +56,13 @@ struct Frame: Sendable, Hashable {
     /// The maximum payload size, enough for a snapshot without its pages.
     static let limit = 17 << 20
     /// The maximum payload size before the handshake, and for membership requests.
-    static let greetingLimit = 64 << 10
+    static let handshakeLimit = 64 << 10
 
     /// The payload's type.
     enum Kind: UInt8, Sendable, CaseIterable {
         /// The `Hello` of a connection that carries Raft messages.
         case hello = 1
-        /// The `Hello` of a short-lived connection; see ``Inquiry``.
+        /// The `Hello` of a short-lived connection; see ``OneShotRequest``.
         case probe = 2
         /// A `Message`.
         case message = 3
@@ -105,7 +105,7 @@ struct FrameReader {
     /// The first four bytes of an HTTP response.
     private static let webAnswer = "HTTP".utf8.reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
     /// The maximum payload size of the next frame.
-    var limit = Frame.greetingLimit
+    var limit = Frame.handshakeLimit
 
     init(awaitsPreface: Bool) { self.awaitsPreface = awaitsPreface }
 

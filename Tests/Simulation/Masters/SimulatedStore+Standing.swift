@@ -3,7 +3,7 @@ import Raft
 // What a whole master's disk knows beside the log.
 extension SimulatedStore {
     /// What a start finds.
-    var stored: StoredPhase {
+    var stored: StoredBootstrapState {
         var stored = standing
         stored.membership = newestMembership
         stored.hasAllocated =

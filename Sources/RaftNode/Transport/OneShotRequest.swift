@@ -2,8 +2,8 @@ import Bytes
 import Raft
 import Sockets
 
-/// The failure of an ``Inquiry``.
-enum InquiryFailure: Error, Sendable, CustomStringConvertible {
+/// The failure of an ``OneShotRequest``.
+enum OneShotFailure: Error, Sendable, CustomStringConvertible {
     /// The connection could not be established.
     case unreachable(String)
     /// The peer closed the connection or is not a master.
@@ -20,8 +20,8 @@ enum InquiryFailure: Error, Sendable, CustomStringConvertible {
     }
 }
 
-/// The result of a successful ``Inquiry``.
-struct Finding: Sendable {
+/// The result of a successful ``OneShotRequest``.
+struct OneShotResult: Sendable {
     /// The peer's handshake.
     var hello: Hello
     /// The response, if a request was sent.
@@ -29,17 +29,17 @@ struct Finding: Sendable {
 }
 
 /// A short-lived connection that exchanges handshakes and at most one request.
-final class Inquiry: ConnectionEvents {
+final class OneShotRequest: ConnectionEvents {
     private let socket: Connection
     private let awaitsAnswer: Bool
-    private var then: ((Result<Finding, InquiryFailure>) -> Void)?
+    private var then: ((Result<OneShotResult, OneShotFailure>) -> Void)?
     private var reader = FrameReader(awaitsPreface: false)
     private var hello: Hello?
     private var limit: LoopTimer?
 
     private init(
         _ socket: Connection, awaitsAnswer: Bool,
-        then: @escaping (Result<Finding, InquiryFailure>) -> Void
+        then: @escaping (Result<OneShotResult, OneShotFailure>) -> Void
     ) {
         self.socket = socket
         self.awaitsAnswer = awaitsAnswer
@@ -53,7 +53,7 @@ final class Inquiry: ConnectionEvents {
     /// established.
     static func ask(
         _ address: String, as hello: Hello, _ request: Frame? = nil, on loop: Loop,
-        timeout: Duration, then: @escaping (Result<Finding, InquiryFailure>) -> Void
+        timeout: Duration, then: @escaping (Result<OneShotResult, OneShotFailure>) -> Void
     ) {
         var greeting = hello
         greeting.dialedAs = address
@@ -64,7 +64,7 @@ final class Inquiry: ConnectionEvents {
         Dialing.connect(address, on: loop) { result in
             switch result {
             case .success(let socket):
-                let inquiry = Inquiry(socket, awaitsAnswer: request != nil, then: then)
+                let inquiry = OneShotRequest(socket, awaitsAnswer: request != nil, then: then)
                 socket.events = inquiry
                 socket.write(first)
                 inquiry.limit = loop.after(timeout) { [weak inquiry] in
@@ -92,14 +92,14 @@ final class Inquiry: ConnectionEvents {
         case .hello, .probe:
             let found = try Hello(decoding: frame.payload)
             hello = found
-            if !awaitsAnswer { end(.success(Finding(hello: found))) }
+            if !awaitsAnswer { end(.success(OneShotResult(hello: found))) }
         case .goodbye:
             let said = Goodbye(decoding: frame.payload)
             guard let sender = said.sender else { return end(.failure(.closed(said.reason))) }
             end(.failure(.rejected(said.reason, by: sender.node)))
         case .joinAnswer, .readdressAnswer, .adminAnswer:
             guard let hello else { throw ProtocolFault.notGreeted }
-            end(.success(Finding(hello: hello, answer: frame)))
+            end(.success(OneShotResult(hello: hello, answer: frame)))
         case .message, .snapshotPart, .joinRequest, .readdressRequest, .adminRequest: break
         }
     }
@@ -110,7 +110,7 @@ final class Inquiry: ConnectionEvents {
         end(.failure(.closed(error.map(Dialing.reason) ?? "closed by peer")))
     }
 
-    private func end(_ result: Result<Finding, InquiryFailure>) {
+    private func end(_ result: Result<OneShotResult, OneShotFailure>) {
         guard let then else { return }
         self.then = nil
         limit?.cancel()

@@ -40,7 +40,7 @@ extension Bootstrap {
         guard phase == .member, let identity, let status, let record = membership[me],
             record.address != advertise, probe == nil
         else {
-            if announcing != Asking() { announcing = Asking() }
+            if announcing != RetryState() { announcing = RetryState() }
             return
         }
         guard announcing.isDue(now, timeout: settings.requestTimeout) else { return }
@@ -63,7 +63,7 @@ extension Bootstrap {
     public mutating func joinAnswered(
         _ answer: JoinAnswer, from address: String, now: Milliseconds
     ) {
-        guard ending == nil, joining.asked == address else { return }
+        guard stopReason == nil, joining.asked == address else { return }
         heed(answer, \.joining, from: address, now: now)
         settle(now)
     }
@@ -72,13 +72,13 @@ extension Bootstrap {
     public mutating func readdressAnswered(
         _ answer: JoinAnswer, from address: String, now: Milliseconds
     ) {
-        guard ending == nil, announcing.asked == address else { return }
+        guard stopReason == nil, announcing.asked == address else { return }
         heed(answer, \.announcing, from: address, now: now)
         settle(now)
     }
 
     private mutating func heed(
-        _ answer: JoinAnswer, _ path: WritableKeyPath<Bootstrap, Asking>, from address: String,
+        _ answer: JoinAnswer, _ path: WritableKeyPath<Bootstrap, RetryState>, from address: String,
         now: Milliseconds
     ) {
         var asking = self[keyPath: path]
@@ -87,13 +87,13 @@ extension Bootstrap {
         case .accepted:
             // The request is repeated unless the change appears in this node's log.
             asking.hops = 0
-            asking.obstacle = nil
+            asking.pendingReason = nil
             asking.nextAt = now + settings.requestTimeout
         case .redirect(let leader, let next):
             asking.hops += 1
             if isOwn(next) {
                 asking.fail(
-                    Texts.recordedAsMe(leader, next), at: now, pause: settings.lineInterval)
+                    BootstrapMessages.recordedAsMe(leader, next), at: now, pause: settings.lineInterval)
             } else if asking.hops > settings.redirectLimit || next.isEmpty {
                 let reason = "too many leader redirects (\(settings.redirectLimit))"
                 asking.fail(reason, at: now, pause: settings.requestTimeout / 2)
@@ -103,20 +103,20 @@ extension Bootstrap {
             }
         case .retry(let reason):
             asking.hops = 0
-            asking.obstacle = "\(address): \(reason)"
+            asking.pendingReason = "\(address): \(reason)"
             asking.nextAt = now + settings.retryPause
         case .refused(let reason):
             asking.fail(
                 "\(address) rejected the request: \(reason)", at: now, pause: settings.lineInterval)
         case .duplicate(let other):
-            stop(Texts.copied(me, other))
+            stop(BootstrapMessages.copied(me, other))
         }
         self[keyPath: path] = asking
     }
 
     /// Returns the address for the next attempt: the redirect target, else the leader, else each
     /// member in turn.
-    private func target(of asking: Asking) -> String? {
+    private func target(of asking: RetryState) -> String? {
         if let redirect = asking.redirect { return redirect }
         let all = answering.filter { $0.hello.phase == .member && $0.hello.identity == identity }
         let direct = all.filter { isDirect($0.contact.address, to: $0.hello) }

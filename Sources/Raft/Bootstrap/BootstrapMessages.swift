@@ -1,5 +1,5 @@
 /// The messages that a master logs during bootstrap.
-enum Texts {
+enum BootstrapMessages {
     static func id(_ node: NodeID) -> String { Hexadecimal.text(node) }
 
     static func ids(_ nodes: [NodeID]) -> String { nodes.map(id).joined(separator: ", ") }
@@ -68,7 +68,7 @@ enum Texts {
             : "\(about) and has allocated ids. Stop one of the two clusters. \(mend)"
     }
 
-    static func turnedAway(_ host: String) -> String {
+    static func rejectedHost(_ host: String) -> String {
         "rejected a master on \(host) that expects a member of its cluster here: this master is in a "
             + "separate cluster. If -mdir was wiped or not mounted, run weed raft reset and restart "
             + "with -peers=<the address of that master>"
