@@ -8,7 +8,7 @@ extension Environment {
     package func residentValue16(
         for key: UInt64, in table: Table
     ) throws(LMDBError) -> (UInt64, UInt64)?? {
-        guard gate.enterAtOnce() else { return .none }
+        guard gate.tryEnter() else { return .none }
         let (entered, trees) = opening.withLock { ($0.enter(), $0.trees) }
         let isResident = isResident(key, prefix: nil, in: table, trees)
         if isResident, let reader = entered.idle, options.role != .guest,
@@ -25,7 +25,7 @@ extension Environment {
     /// Returns whether the pages needed to look up `key`, with an optional prefix byte, are in
     /// memory.
     package func isResident(_ key: UInt64, prefix: UInt8? = nil, in table: Table) -> Bool {
-        guard gate.enterAtOnce() else { return false }
+        guard gate.tryEnter() else { return false }
         let (entered, trees) = opening.withLock { ($0.enter(), $0.trees) }
         defer { leave(entered.number, returning: entered.idle) }
         return isResident(key, prefix: prefix, in: table, trees)

@@ -189,7 +189,7 @@ extension Environment {
     func grow(beyond seen: Int) throws(LMDBError) {
         let full = LMDBError.mapFull(.init(call: "mdb_env_set_mapsize", path: path))
         guard seen < options.maxMapSize else { throw full }
-        try withMapAlone(orThrow: full) { () throws(LMDBError) in
+        try withExclusiveMap(orThrow: full) { () throws(LMDBError) in
             guard mapBytes.load(ordering: .acquiring) == seen else { return }
             try setMapSize(min(seen * 2, options.maxMapSize))
         }
@@ -198,10 +198,10 @@ extension Environment {
     /// Adopts the map size that another process has set.
     private func adoptMapSize() throws(LMDBError) {
         let busy = LMDBError.busy(.init(call: "mdb_env_set_mapsize", path: path))
-        try withMapAlone(orThrow: busy) { () throws(LMDBError) in try setMapSize(0) }
+        try withExclusiveMap(orThrow: busy) { () throws(LMDBError) in try setMapSize(0) }
     }
 
-    private func withMapAlone(
+    private func withExclusiveMap(
         orThrow late: LMDBError, _ body: () throws(LMDBError) -> Void
     ) throws(LMDBError) {
         guard gate.lock(milliseconds: Self.timeoutMilliseconds) else { throw late }

@@ -96,7 +96,7 @@ public final class Environment: Sendable {
             let serial = Registry.nextSerial()
             let (opened, dbis) = try OpenedEnvironment.open(
                 realPath, options, rests: exists && options.restsBetweenWrites)
-            if !exists { try opened.makeBirthDurable() }
+            if !exists { try opened.syncNewFile() }
             var tables: [String: Table] = [:]
             for (name, dbi) in zip(options.tables, dbis) {
                 tables[name] = Table(dbi: dbi, owner: serial)

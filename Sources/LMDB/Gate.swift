@@ -21,7 +21,7 @@ import Synchronization
     /// How long a new transaction yields to a pending resize.
     ///
     /// The limit prevents a deadlock if it is nested in a transaction that the resize waits for.
-    static let courtesyMilliseconds = 100
+    static let yieldMilliseconds = 100
 
     /// Why a transaction may not start.
     enum Refusal: Error { case closed, dead }
@@ -58,7 +58,7 @@ import Synchronization
     }
 
     /// Tries to acquire shared access without blocking.
-    func enterAtOnce() -> Bool {
+    func tryEnter() -> Bool {
         if state.add(1, ordering: .acquiringAndReleasing).oldValue <= Self.countMask { return true }
         leave()
         return false
@@ -67,7 +67,7 @@ import Synchronization
     @inline(never)
     private func enterSlowly(_ first: UInt64) throws(Refusal) {
         var old = first
-        var wasCourteous = false
+        var hasYielded = false
         while true {
             if old & Self.dead != 0 {
                 leave()
@@ -80,10 +80,10 @@ import Synchronization
             if old & Self.exclusive != 0 {
                 leave()
                 _ = wait(for: nil) { $0 & Self.exclusive == 0 }
-            } else if old & Self.pending != 0, !wasCourteous {
+            } else if old & Self.pending != 0, !hasYielded {
                 leave()
-                _ = wait(for: Self.courtesyMilliseconds) { $0 & Self.pending == 0 }
-                wasCourteous = true
+                _ = wait(for: Self.yieldMilliseconds) { $0 & Self.pending == 0 }
+                hasYielded = true
             } else {
                 return
             }

@@ -9,7 +9,7 @@ import Glibc
     private let path: String
     private let options: Environment.Options
     private let isWritable: Bool
-    private var witness: SyncWitness?
+    private var witness: SyncFailureDetector?
     private var lockFile: LockFile?
 
     var handle: EnvironmentHandle { unsafe EnvironmentHandle(raw: raw) }
@@ -72,7 +72,7 @@ import Glibc
             try reserveLockFile()
         }
         try check(unsafe mdb_env_open(raw, path, flags, 0o644), "mdb_env_open")
-        if isWritable { witness = try SyncWitness(path: path) }
+        if isWritable { witness = try SyncFailureDetector(path: path) }
         // The other two descriptors are opened with O_CLOEXEC by the library.
         _ = fcntl(try descriptor(), F_SETFD, FD_CLOEXEC)
     }
@@ -104,7 +104,7 @@ import Glibc
     }
 
     /// Syncs a newly created file and its directory, which LMDB does not do.
-    func makeBirthDurable() throws(LMDBError) {
+    func syncNewFile() throws(LMDBError) {
         guard fsync(try descriptor()) == 0 else {
             throw LMDBError(code: errno, call: "fsync", path: path)
         }

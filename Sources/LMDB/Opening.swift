@@ -8,7 +8,7 @@ struct Opening: Sendable {
     let handle: EnvironmentHandle
     let isWritable: Bool
     /// Detects failed syncs; `nil` unless the file is open for writing.
-    let witness: SyncWitness?
+    let witness: SyncFailureDetector?
     /// `nil` where the map's address is not needed or not known.
     var trees: MappedTrees?
     /// A generation number that distinguishes current readers from those of the previous handle.
@@ -20,7 +20,7 @@ struct Opening: Sendable {
     private(set) var former: EnvironmentHandle?
     private var late = 0
 
-    init(handle: EnvironmentHandle, isWritable: Bool, witness: SyncWitness?) {
+    init(handle: EnvironmentHandle, isWritable: Bool, witness: SyncFailureDetector?) {
         self.handle = handle
         self.isWritable = isWritable
         self.witness = witness
@@ -87,7 +87,7 @@ struct Opening: Sendable {
 ///
 /// LMDB returns the same code for a harmless short write and for a failed sync. The kernel reports
 /// a writeback error once to every open descriptor, so syncing this one distinguishes the two.
-final class SyncWitness: Sendable {
+final class SyncFailureDetector: Sendable {
     private let descriptor: CInt
     private let hasFailed = Atomic(false)
 

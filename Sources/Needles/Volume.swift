@@ -42,7 +42,7 @@ struct VolumeEnvironment: Sendable {
     /// Whether a write that needs no sync may be committed inline, on the caller's thread.
     var writesOnCaller = true
     /// The width of the `.idx` offsets that SeaweedFS used in this store.
-    var offsets = KnownOffsets()
+    var offsets = OffsetWidthDetector()
     /// Notifies the store of a change that must be reported to the master.
     var onChange: @Sendable () -> Void
     /// Returns the time in Unix nanoseconds; simulations substitute their own clock.

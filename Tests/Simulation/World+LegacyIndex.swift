@@ -12,7 +12,7 @@ extension World {
         guard let volume = open else { return }
         volume.environment.offsets.tell(.five)
         volume.finish()
-        _ = try? volume.leaveLegacyIndex(until: .now + .seconds(3600))
+        _ = try? volume.writeLegacyIndex(until: .now + .seconds(3600))
         volume.release()
     }
 

@@ -35,7 +35,7 @@ struct ChunkManifestTests {
         #expect(manifest.chunks.map(\.offset) == [0, 11])
         #expect(manifest.chunks.map(\.fileID.key) == [1, 2])
         #expect(manifest.length == 20)
-        #expect([0, 10, 11, 19, 20].map { manifest.index(endingBehind: $0) } == [0, 0, 1, 1, 2])
+        #expect([0, 10, 11, 19, 20].map { manifest.index(endingAfter: $0) } == [0, 0, 1, 1, 2])
     }
 
     @Test("what is no manifest", arguments: ["", "hello", "[]", "{", "1", #"{"chunks":1}"#, "{}x"])

@@ -92,7 +92,7 @@ package struct ChunkManifest: Sendable, Equatable {
 
     /// Returns the index of the first chunk that ends after `offset`, or `chunks.count` if none
     /// does.
-    package func index(endingBehind offset: UInt64) -> Int {
+    package func index(endingAfter offset: UInt64) -> Int {
         var low = 0
         var high = chunks.count
         while low < high {

@@ -156,7 +156,7 @@ struct CompactionCopier {
     /// Copies a record that was appended while the compaction ran.
     ///
     /// This is not rate-limited. Falling behind the clients would lengthen the final write pause.
-    mutating func copyLater(_ record: ScannedRecord) throws(NeedleError) {
+    mutating func copyAppended(_ record: ScannedRecord) throws(NeedleError) {
         let isDelete = record.header.size == 0 && !record.isMarkedEmpty
         // Skip the delete of a needle that was not copied.
         if isDelete, try builder.entry(record.header.id) == nil { return }

@@ -182,7 +182,7 @@ struct Compactor: ~Copyable, Sendable {
             {
                 continue
             }
-            try progress.copier.copyLater(step.sealedRecord(in: volume.id))
+            try progress.copier.copyAppended(step.sealedRecord(in: volume.id))
         }
         try progress.copier.flush()
         progress.copied = end

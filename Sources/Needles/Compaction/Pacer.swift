@@ -8,7 +8,7 @@ internal import Synchronization
 /// about half of the time if there is no limit.
 public final class MaintenanceBudget: Sendable {
     /// The factor by which the rate is reduced while clients are active.
-    static let courtesy = 4
+    static let busySlowdown = 4
     /// The interval at which client activity is sampled.
     static let look = Duration.milliseconds(50)
     /// The maximum pause for clients when there is no rate limit.
@@ -52,7 +52,7 @@ public final class MaintenanceBudget: Sendable {
             }
             let seconds = Double(bytes) / Double(bytesPerSecond)
             let cost = Duration.seconds(
-                state.isBusy ? seconds * Double(MaintenanceBudget.courtesy) : seconds)
+                state.isBusy ? seconds * Double(MaintenanceBudget.busySlowdown) : seconds)
             let settled = max(state.settled ?? now, now) + cost
             state.settled = settled
             return settled

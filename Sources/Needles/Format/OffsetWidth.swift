@@ -30,7 +30,7 @@ public enum OffsetWidth: Int, Sendable {
 }
 
 /// Infers the offset width of the cluster's SeaweedFS build from local volumes and from peers.
-final class KnownOffsets: Sendable {
+final class OffsetWidthDetector: Sendable {
     private let state = Mutex((found: OffsetWidth?.none, told: OffsetWidth?.none))
 
     /// Records the width found in a volume's files.

@@ -194,7 +194,7 @@ extension Record {
     ) -> Bool {
         let unused = UInt32(32 - 8 * padding)
         if seal >> unused == parts.size >> unused { return true }
-        guard beginsWithItsCookieAlone(parts.offset),
+        guard hasSectorBoundaryAfterCookie(parts.offset),
             buffer.getInteger(at: parts.head.lowerBound, as: UInt64.self) != 0
         else { return false }
         var torn =

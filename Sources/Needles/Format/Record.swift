@@ -109,7 +109,7 @@ enum Record {
     /// Returns whether a sector boundary lies eight bytes into a record at `offset`.
     ///
     /// Losing the first sector then zeroes only the cookie and the upper half of the key.
-    static func beginsWithItsCookieAlone(_ offset: UInt64) -> Bool {
+    static func hasSectorBoundaryAfterCookie(_ offset: UInt64) -> Bool {
         offset % sector == sector - 8
     }
 

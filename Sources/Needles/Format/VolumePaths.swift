@@ -92,14 +92,14 @@ struct VolumePaths: Sendable, Equatable {
 
     /// Removes the volume's files, except for saved torn tails and displaced records.
     ///
-    /// Blocks. If `butNote` is true, ``unfinishedCopyNote`` is kept too.
-    func removeFiles(_ disk: any Disk, butNote: Bool = false) throws(NeedleError) {
+    /// Blocks. If `keepingNote` is true, ``unfinishedCopyNote`` is kept too.
+    func removeFiles(_ disk: any Disk, keepingNote: Bool = false) throws(NeedleError) {
         do throws(DiskError) {
             // Remove the data file first: without it, leftover files are not loaded as a volume.
             for file in [data, info, compaction, held, replica, unavailable] + derived {
                 try disk.remove(file)
             }
-            if !butNote { try disk.remove(unfinishedCopyNote) }
+            if !keepingNote { try disk.remove(unfinishedCopyNote) }
             try syncDirectories(disk)
         } catch {
             throw NeedleError(error)

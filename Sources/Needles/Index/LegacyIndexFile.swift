@@ -9,7 +9,7 @@ extension Volume {
     ///
     /// Call this after ``finish()``. Blocks, and gives up at `deadline`. The `.idx` cannot go
     /// stale, because it is durably removed before the volume's next change.
-    func leaveLegacyIndex(until deadline: ContinuousClock.Instant) throws(NeedleError) -> Bool {
+    func writeLegacyIndex(until deadline: ContinuousClock.Instant) throws(NeedleError) -> Bool {
         let (isFaulty, isThere, generation) = state.withLock { state in
             // Index files from before startup are still current, or a change would have removed
             // them.
@@ -86,7 +86,7 @@ extension VolumeStore {
     /// Blocks.
     ///
     /// - Returns: The volumes that may need an `.idx` and have none. They are also logged.
-    func leaveLegacyIndexes(of volumes: [Volume]) -> [VolumeID] {
+    func writeLegacyIndexes(of volumes: [Volume]) -> [VolumeID] {
         let deadline = ContinuousClock.now + .seconds(configuration.legacyIndexSeconds)
         let ordered = volumes.map { (volume: $0, files: $0.info.fileCount) }
             .sorted { $0.files < $1.files }
@@ -94,7 +94,7 @@ extension VolumeStore {
             let done = Completion<Bool>()
             volume.environment.committers.submit { [logger] in
                 do throws(NeedleError) {
-                    var isEnough = try volume.leaveLegacyIndex(until: deadline)
+                    var isEnough = try volume.writeLegacyIndex(until: deadline)
                     if !isEnough { isEnough = try !volume.hasEmptyFiles(until: deadline) }
                     done.complete(isEnough)
                 } catch {

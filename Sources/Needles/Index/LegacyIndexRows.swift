@@ -93,7 +93,7 @@ public struct LegacyIndexRows: Sendable {
         if let key = nextKey {
             try appendEntries(from: key, to: &buffer)
         } else if forgotten.needles > 0 {
-            appendForgotten(to: &buffer)
+            appendFillerRows(to: &buffer)
         } else if !last.isEmpty {
             for row in last { LegacyIndex.append(row, width: width, to: &buffer) }
             last = []
@@ -155,7 +155,7 @@ public struct LegacyIndexRows: Sendable {
     ///
     /// Their sizes add up to the replaced bytes, so that SeaweedFS can estimate the gain of a
     /// compaction.
-    private mutating func appendForgotten(to buffer: inout ByteBuffer) {
+    private mutating func appendFillerRows(to buffer: inout ByteBuffer) {
         let first = generation.data.superBlock.firstRecord
         let count = min(forgotten.needles, UInt64(entriesPerPiece))
         let share = forgotten.bytes / forgotten.needles

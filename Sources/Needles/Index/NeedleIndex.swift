@@ -12,9 +12,9 @@ final class NeedleIndex: Sendable {
     /// The minimum map size of a writable index.
     ///
     /// LMDB maps all of a larger file.
-    static let leastMap = 256 << 10
+    static let minimumMapSize = 256 << 10
     /// The minimum map size of an index that another process may be writing.
-    static let leastSharedMap = 16 << 20
+    static let minimumSharedMapSize = 16 << 20
 
     let volume: VolumeID
     let path: String
@@ -40,7 +40,7 @@ final class NeedleIndex: Sendable {
         isReader = readOnly
         do {
             var options = Environment.Options(tables: ["needles", "meta"])
-            options.mapSize = readOnly ? NeedleIndex.leastSharedMap : NeedleIndex.leastMap
+            options.mapSize = readOnly ? NeedleIndex.minimumSharedMapSize : NeedleIndex.minimumMapSize
             options.verifiesPages = verifiesPages
             options.readOnly = readOnly
             options.createIfMissing = !readOnly
@@ -114,13 +114,13 @@ final class NeedleIndex: Sendable {
                 try transaction.withCursor(in: entries) { cursor throws(LMDBError) in
                     var (first, last) = (NeedleKey.min, NeedleKey.max)
                     if let next = try cursor.seek(atOrAfter: key) {
-                        guard let found = try NeedleIndex.wholeKey(next), found > key else {
+                        guard let found = try NeedleIndex.verifiedKey(next), found > key else {
                             return nil
                         }
                         last = found - 1
                     }
                     if let below = try last == .max ? cursor.last() : cursor.previous() {
-                        guard let found = try NeedleIndex.wholeKey(below), found < key else {
+                        guard let found = try NeedleIndex.verifiedKey(below), found < key else {
                             return nil
                         }
                         first = found + 1
@@ -131,7 +131,7 @@ final class NeedleIndex: Sendable {
         }
     }
 
-    private static func wholeKey(_ record: borrowing LMDB.Record) throws(LMDBError) -> NeedleKey? {
+    private static func verifiedKey(_ record: borrowing LMDB.Record) throws(LMDBError) -> NeedleKey? {
         let key = try record.key
         let words = try record.withBytes { _, value throws(LMDBError) in NeedleIndex.words(value) }
         return words.flatMap { IndexEntry($0, for: key) } == nil ? nil : key

@@ -15,13 +15,13 @@ final class OpenIndexFile: Sendable {
     /// The open files by real path.
     private static let registry = Mutex<[String: Registration]>([:])
     /// Lets one reader at a time open a file, so that the next finds it registered.
-    private static let readerTurn = Mutex(())
+    private static let readerOpenLock = Mutex(())
 
     let environment: Environment
 
     init(_ path: String, _ options: Environment.Options) throws(LMDBError) {
         if options.readOnly {
-            environment = try OpenIndexFile.readerTurn.withLock { _ throws(LMDBError) in
+            environment = try OpenIndexFile.readerOpenLock.withLock { _ throws(LMDBError) in
                 try OpenIndexFile.openOrShare(path, options)
             }
         } else {

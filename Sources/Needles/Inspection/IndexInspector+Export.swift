@@ -6,7 +6,7 @@ extension IndexInspector {
     /// The SeaweedFS offset width that the directory's volumes use, or `nil` if unknown.
     public var offsetWidth: OffsetWidth? {
         if length > OffsetWidth.fourByteLimit { return .five }
-        let known = KnownOffsets()
+        let known = OffsetWidthDetector()
         let disk = PosixDisk()
         for file in (try? disk.list(paths.directory)) ?? [] where file.hasSuffix(".vif") {
             let info = VolumeInfoFile(reading: "\(paths.directory)/\(file)", on: disk)

@@ -237,6 +237,6 @@ package struct OfflineReindex {
         }
         volume.state.withLock { $0.preparation?.staleFiles = [] }
         volume.finish()
-        return try volume.leaveLegacyIndex(until: .now + .seconds(1e9))
+        return try volume.writeLegacyIndex(until: .now + .seconds(1e9))
     }
 }

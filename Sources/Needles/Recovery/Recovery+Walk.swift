@@ -81,7 +81,7 @@ extension Recovery {
     }
 
     /// Which part of a data file is walked.
-    enum Stretch {
+    enum ScanExtent {
         /// The whole file.
         ///
         /// A damaged record is assumed to have been acknowledged.
@@ -117,7 +117,7 @@ extension Recovery {
     /// A damaged record whose key is known is indexed like a whole one, so that reading it fails. Other
     /// damage is skipped if a record follows it.
     mutating func walk(
-        _ data: DataFile, _ stretch: Stretch, from start: UInt64, to length: UInt64,
+        _ data: DataFile, _ stretch: ScanExtent, from start: UInt64, to length: UInt64,
         hints: LegacyHints, into builder: inout IndexBuilder
     ) throws(NeedleError) -> Walk {
         let isOwn = if case .tail(true) = stretch { true } else { false }
@@ -152,7 +152,7 @@ extension Recovery {
     ///
     /// Returns `false` if no record follows.
     private func pass(
-        _ reason: String, _ stretch: Stretch, _ expectsSeal: Bool, _ scanner: inout RecordScanner,
+        _ reason: String, _ stretch: ScanExtent, _ expectsSeal: Bool, _ scanner: inout RecordScanner,
         _ walk: inout Walk,
         _ hints: LegacyHints, _ builder: inout IndexBuilder
     ) throws(NeedleError) -> Bool {

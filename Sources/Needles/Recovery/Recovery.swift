@@ -37,7 +37,7 @@ struct Recovery {
     /// Opens the volume.
     mutating func open() throws(NeedleError) -> Volume.State {
         try finishCompaction()
-        makeNamesDurable()
+        syncDataDirectory()
         let isWritable: Bool
         let file: any DiskFile
         (file, isWritable) = try openData()
@@ -201,7 +201,7 @@ struct Recovery {
     /// sync.
     ///
     /// A power failure could otherwise undo the rename and lose all later writes.
-    private mutating func makeNamesDurable() {
+    private mutating func syncDataDirectory() {
         do throws(DiskError) {
             try disk.syncDirectory(paths.directory)
         } catch {

@@ -60,7 +60,7 @@ struct LiveScanner {
         }
         let place = scanner.position
         let isTail = place >= mark.watermark
-        if let step = try lookAgain(at: place, isTail: isTail) { return step }
+        if let step = try rescan(at: place, isTail: isTail) { return step }
         // Append times increase above the watermark, so an older record there is only file content.
         let since = isTail ? mark.counts.lastAppend : RecordScanner.earliestTime
         let damaged = try scanner.identify()
@@ -79,7 +79,7 @@ struct LiveScanner {
         }
         let deadline = ContinuousClock.now + LiveScanner.timeout
         while isTail {
-            if let step = try lookAgain(at: place, isTail: true) { return step }
+            if let step = try rescan(at: place, isTail: true) { return step }
             guard next == nil, waitsForWriter, ContinuousClock.now < deadline,
                 LiveScanner.wasModified(data.file.path, within: LiveScanner.quietSeconds)
             else { break }
@@ -93,7 +93,7 @@ struct LiveScanner {
 
     /// Rereads `place`, and returns the record now there, `.end` if only zeros follow, or else
     /// `nil`.
-    private mutating func lookAgain(at place: UInt64, isTail: Bool) throws(NeedleError) -> Step? {
+    private mutating func rescan(at place: UInt64, isTail: Bool) throws(NeedleError) -> Step? {
         let (end, isStrict) = (scanner.end, scanner.rejectsBrokenSeals)
         if isTail {
             let length = try disk { () throws(DiskError) in try data.file.length() }

@@ -237,7 +237,7 @@ struct RecordScanner {
                 offset: offset, header: header, length: length, checksum: footer.checksum,
                 appendedAt: footer.time,
                 isMarkedEmpty: header.size == 0 && footer.seal == .own && !footer.isDelete,
-                isTorn: footer.isTorn(header, at: offset, isLong: offset + length <= end),
+                isTorn: footer.isTorn(header, at: offset, endsWithinFile: offset + length <= end),
                 seal: footer.seal, fault: footer.fault))
     }
 
@@ -278,14 +278,14 @@ struct RecordScanner {
 
         /// Returns whether the record must be a torn write, assuming that weed wrote it.
         ///
-        /// `isLong` is whether the record ends within the file. A record that lost its last eight
+        /// `endsWithinFile` is whether the record ends within the file. A record that lost its last eight
         /// bytes has zero padding, just like SeaweedFS's deletes and small needles.
-        func isTorn(_ header: RecordHeader, at offset: UInt64, isLong: Bool) -> Bool {
+        func isTorn(_ header: RecordHeader, at offset: UInt64, endsWithinFile: Bool) -> Bool {
             guard header.size == 0 else {
                 return seal == .foreign && header.cookie == 0
-                    && Record.beginsWithItsCookieAlone(offset)
+                    && Record.hasSectorBoundaryAfterCookie(offset)
             }
-            return !isLong || seal == .foreign && UInt32(truncatingIfNeeded: time) == 0
+            return !endsWithinFile || seal == .foreign && UInt32(truncatingIfNeeded: time) == 0
         }
     }
 

@@ -82,7 +82,7 @@ public final class VolumeStore: Sendable {
     let space: DirectorySpace
     let inventory: Inventory?
     private let overlay: ReadOnlyOverlay
-    let offsets = KnownOffsets()
+    let offsets = OffsetWidthDetector()
     /// The rate limit shared by compactions, copies and checks.
     public let maintenance: MaintenanceBudget
     let logger: Logger
@@ -278,7 +278,7 @@ public final class VolumeStore: Sendable {
         }
         let writable = finished.filter { !space.readOnly.contains($0) }.flatMap(
             volumes(inDirectory:))
-        let missing = finish(across: finished) { self.leaveLegacyIndexes(of: writable) }
+        let missing = finish(across: finished) { self.writeLegacyIndexes(of: writable) }
         let released = finish(in: finished) { [self] number in
             for volume in volumes(inDirectory: number) { volume.release() }
             workers[number].maintainers.shutdown()

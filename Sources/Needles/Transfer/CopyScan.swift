@@ -21,7 +21,7 @@ struct CopyScan {
     private var window: Range<UInt64> = 0..<0
 
     /// Whether the scan has skipped damage of uncertain length since the last intact record.
-    private var isAdrift = false
+    private var isAfterUnknownDamage = false
 
     /// The end offset of the records.
     ///
@@ -69,7 +69,7 @@ struct CopyScan {
             switch try scanner.next() {
             case .end: return
             case .record(let record) where record.seal != .broken || start >= indexed && !isExact:
-                isAdrift = false
+                isAfterUnknownDamage = false
                 if start >= indexed { newer.insert(record.header.id) }
                 try builder.apply(
                     record, isDelete: record.header.size == 0 && !record.isMarkedEmpty)
@@ -105,7 +105,7 @@ struct CopyScan {
         let (named, next) = try bounds(at: start)
         // After damage of uncertain length, a rebuild would skip to the next intact record. Sealed
         // records before that one are left unindexed, so that `CopyCheck` appends them again.
-        if !isAdrift, let frame = try data.frame(at: start), frame.isSealed,
+        if !isAfterUnknownDamage, let frame = try data.frame(at: start), frame.isSealed,
             start + data.length(size: frame.header.size) <= next
         {
             let record = ScannedRecord(
@@ -116,7 +116,7 @@ struct CopyScan {
             scanner.skip(to: record.end)
             return true
         }
-        isAdrift = true
+        isAfterUnknownDamage = true
         if let named {
             scanner.skip(to: min(named, next))
         } else {

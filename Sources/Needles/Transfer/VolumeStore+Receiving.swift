@@ -21,7 +21,7 @@ extension VolumeStore {
     public func receive(
         _ ending: String, of id: VolumeID, collection: String, diskType: String, length: UInt64
     ) throws(NeedleError) -> IncomingCompanion {
-        let (directory, name) = try placeForFiles(
+        let (directory, name) = try reserveForReceiving(
             of: id, collection: collection, diskType: diskType, length: length)
         let paths = configuration.paths(directory, name)
         let (path, parent) =
@@ -35,10 +35,10 @@ extension VolumeStore {
         // checking the slot ensures that a concurrent mount and transfer cannot both proceed.
         if case .failed? = table.state.withLock({ $0.slots[id] }) { return file }
         file.abandon()
-        throw isHere(id)
+        throw alreadyExistsError(id)
     }
 
-    private func isHere(_ id: VolumeID) -> NeedleError {
+    private func alreadyExistsError(_ id: VolumeID) -> NeedleError {
         .invalid(
             "volume \(id) already exists: its files are not overwritten; delete it first to replace "
                 + "it")
@@ -50,7 +50,7 @@ extension VolumeStore {
         }
     }
 
-    private func placeForFiles(
+    private func reserveForReceiving(
         of id: VolumeID, collection: String, diskType: String, length: UInt64
     ) throws(NeedleError) -> (Int, VolumeName) {
         switch table.state.withLock({ $0.slots[id] }) {
@@ -68,7 +68,7 @@ extension VolumeStore {
                 return (number, name)
             }
             guard try find(id, skipping: workers.map(\.isStalled)).places.isEmpty else {
-                throw isHere(id)
+                throw alreadyExistsError(id)
             }
             let (directory, _) = try take(
                 id, collection: collection, diskType: diskType, bytes: length)
@@ -84,7 +84,7 @@ extension VolumeStore {
             do throws(NeedleError) {
                 try volume.stopIfEmpty()
             } catch .notEmpty {
-                throw isHere(id)
+                throw alreadyExistsError(id)
             }
             try unmount(id)
             try makeRoom(Int(volume.diskID), volume.paths.name)
@@ -92,7 +92,7 @@ extension VolumeStore {
             return (Int(volume.diskID), volume.paths.name)
         case let slot?:
             guard isReceiving(configuration.paths(slot.directory, slot.name)) else {
-                throw isHere(id)
+                throw alreadyExistsError(id)
             }
             return (slot.directory, slot.name)
         }
@@ -106,7 +106,7 @@ extension VolumeStore {
         try Needles.disk { () throws(DiskError) in
             try disk.replaceFile(paths.unfinishedCopyNote, in: paths.directory, with: note)
         }
-        try paths.removeFiles(disk, butNote: true)
+        try paths.removeFiles(disk, keepingNote: true)
     }
 
     /// Releases the id of a volume being received, unless a file has arrived or is in transit.

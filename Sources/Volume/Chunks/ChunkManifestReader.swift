@@ -259,7 +259,7 @@ final class ChunkManifestReader: ContentReader {
     func read(
         at offset: UInt64, count: Int, then: @escaping (Result<ByteBuffer, any Error>) -> Void
     ) {
-        let index = manifest.index(endingBehind: offset)
+        let index = manifest.index(endingAfter: offset)
         guard index < manifest.chunks.count else {
             return then(.failure(ContentEndedEarly(offset: offset)))
         }
@@ -302,7 +302,7 @@ extension ChunkManifest {
     func chunks(in ranges: [ByteRange]) -> [FileID] {
         var taken = Set<Int>()
         for range in ranges where range.length > 0 {
-            var index = index(endingBehind: range.start)
+            var index = index(endingAfter: range.start)
             while index < chunks.count, chunks[index].offset < range.start + range.length {
                 taken.insert(index)
                 index += 1
