@@ -22,7 +22,7 @@ package struct KeyWindows {
     /// The largest key that a volume has reported.
     ///
     /// A window whose reservation was in flight during that report may start below it.
-    private var shown: NeedleKey = 0
+    private var maxReportedKey: NeedleKey = 0
 
     package init() {}
 
@@ -73,7 +73,7 @@ package struct KeyWindows {
     /// Completes a refill with the reserved window, or with `nil` if the reservation failed.
     package mutating func finishRefill(_ window: Range<NeedleKey>?) {
         isRefilling = false
-        guard let window = window.map({ KeyWindows.cut($0, through: shown) }), !window.isEmpty
+        guard let window = window.map({ KeyWindows.cut($0, through: maxReportedKey) }), !window.isEmpty
         else { return }
         if current.isEmpty {
             current = window
@@ -89,11 +89,11 @@ package struct KeyWindows {
     }
 
     /// Returns whether a window reserved for a single request starts above every reported key.
-    package func isUsable(_ window: Range<NeedleKey>) -> Bool { window.lowerBound > shown }
+    package func isUsable(_ window: Range<NeedleKey>) -> Bool { window.lowerBound > maxReportedKey }
 
     /// Discards all keys up to and including one that a volume has reported.
     package mutating func skip(through key: NeedleKey) {
-        shown = max(shown, key)
+        maxReportedKey = max(maxReportedKey, key)
         current = KeyWindows.cut(current, through: key)
         standby = standby.map { KeyWindows.cut($0, through: key) }
         if standby?.isEmpty == true { standby = nil }

@@ -28,13 +28,13 @@ package protocol ClusterEnvironment: Sendable {
 
     /// Sends a directive. Short ones to one server that are sent at the same time share a message.
     func perform(
-        _ directive: Directive, on server: ServerFacts, timeout: Duration
+        _ directive: Directive, on server: ConnectedServer, timeout: Duration
     ) async throws(StepError) -> DirectiveReply
 
     /// Calls a method that SeaweedFS has too. `progress` hears how many bytes a copy has.
     @discardableResult
     func call(
-        _ call: ServerCall, on server: ServerFacts, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerCall, on server: ConnectedServer, progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> CallResult
 
     func log(_ level: ClusterLogLevel, _ message: String)

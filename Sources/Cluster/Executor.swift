@@ -17,7 +17,7 @@ package struct Executor: Sendable {
     package func run() async {
         await withDiscardingTaskGroup { group in
             group.addTask { try? await auditPeriodically() }
-            group.addTask { try? await keepDirectories() }
+            group.addTask { try? await updateDirectoryRows() }
             group.addTask { try? await vacuumPeriodically() }
             while !Task.isCancelled {
                 let state = try? environment.withState { scheduler, map, conditions in
@@ -202,7 +202,7 @@ package struct Executor: Sendable {
     // MARK: Directories
 
     /// Keeps the catalog's directories in line with the connected servers.
-    private func keepDirectories() async throws(StepError) {
+    private func updateDirectoryRows() async throws(StepError) {
         while true {
             let (catalog, servers, conditions) = try environment.withState { _, map, conditions in
                 (map.catalog, map.connectedServers, conditions)
@@ -254,7 +254,7 @@ package struct Executor: Sendable {
 }
 
 extension Catalog {
-    fileprivate func directoryChanges(_ servers: [ServerFacts], _ conditions: Conditions)
+    fileprivate func directoryChanges(_ servers: [ConnectedServer], _ conditions: Conditions)
         -> [CatalogChange]
     {
         let connected = servers.flatMap(\.directories)

@@ -20,7 +20,7 @@ enum ConfigCommand {
             part(VolumeCommand.self, "volume"),
         ])
 
-    private static func part<Task: Runnable & ServesBlobs & SendableMetatype>(
+    private static func part<Task: Runnable & ServerRunnable & SendableMetatype>(
         _ task: Task.Type, _ name: String
     )
         -> Command
@@ -31,7 +31,7 @@ enum ConfigCommand {
 }
 
 /// Shows the flags of a server in place of starting it.
-private struct ShownSettings<Task: Runnable & ServesBlobs>: Runnable {
+private struct ShownSettings<Task: Runnable & ServerRunnable>: Runnable {
     private let task: Task
     private let settings: [FlagSetting]
     private let format: OutputFormat

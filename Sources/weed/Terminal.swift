@@ -7,7 +7,7 @@ internal import Synchronization
 /// Unbuffered output to standard output and standard error.
 enum Terminal {
     /// The line width to use if the terminal's is unknown.
-    private static let usualColumns = 80
+    private static let defaultColumns = 80
 
     /// Prints a line to standard output.
     ///
@@ -66,7 +66,7 @@ enum Terminal {
     private static func columns(of descriptor: CInt) -> Int {
         var size = winsize()
         guard unsafe ioctl(descriptor, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else {
-            return usualColumns
+            return defaultColumns
         }
         return Int(size.ws_col)
     }

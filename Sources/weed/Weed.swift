@@ -108,11 +108,11 @@ enum Weed {
                 Terminal.error(text)
                 return 2
             case .run(let task, let notes):
-                if let server = task as? any ServesBlobs, server.process.isLogJSON {
+                if let server = task as? any ServerRunnable, server.process.isLogJSON {
                     Terminal.writeJSON()
                 }
                 for note in notes { Terminal.error("weed: \(note)") }
-                if let server = task as? any ServesBlobs { try TLSSetup.startServer(server) }
+                if let server = task as? any ServerRunnable { try TLSSetup.startServer(server) }
                 try task.run()
             }
             if let failure = Terminal.outputFailure { throw failure }

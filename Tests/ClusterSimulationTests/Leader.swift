@@ -27,7 +27,7 @@ final class Connection: @unchecked Sendable {
     unowned let machine: Machine
     let key: ServerKey
     private let directories: [Machine.Directory]
-    private(set) var facts: ServerFacts
+    private(set) var facts: ConnectedServer
     var report = Report()
     var lists: HeartbeatLists
     /// Replicas that appeared after the first heartbeat.
@@ -54,8 +54,8 @@ final class Connection: @unchecked Sendable {
     private static func facts(
         _ machine: Machine, _ key: ServerKey, _ directories: [Machine.Directory], isSilent: Bool,
         _ peerFailures: [String: String]
-    ) -> ServerFacts {
-        ServerFacts(
+    ) -> ConnectedServer {
+        ConnectedServer(
             key: key, id: directories[0].name, address: machine.address, location: machine.location,
             directories: directories.map { ($0.name, $0.path) }, takesDirectives: true,
             isSilent: isSilent, peerFailures: peerFailures)
@@ -193,13 +193,13 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
 
     var acceptedVolumeID: VolumeID { 1000 }
     var volumeSizeLimit: UInt64 { 4096 }
-    var connectedServers: [ServerFacts] { connections.map(\.facts).sorted { $0.key < $1.key } }
+    var connectedServers: [ConnectedServer] { connections.map(\.facts).sorted { $0.key < $1.key } }
 
     private func connection(_ key: ServerKey) -> Connection? { connections.first { $0.key == key } }
 
-    func server(_ key: ServerKey) -> ServerFacts? { connection(key)?.facts }
+    func server(_ key: ServerKey) -> ConnectedServer? { connection(key)?.facts }
 
-    func server(holding directory: PlaceID) -> ServerFacts? {
+    func server(holding directory: PlaceID) -> ConnectedServer? {
         connections.first { $0.facts.directories.contains { $0.id == directory } }?.facts
     }
 
@@ -284,7 +284,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     }
 
     func perform(
-        _ directive: Directive, on server: ServerFacts, timeout: Duration
+        _ directive: Directive, on server: ConnectedServer, timeout: Duration
     ) async throws(StepError) -> DirectiveReply {
         try requireTerm()
         let (machine, id) = (world.machine(at: server.url), directive.volume)
@@ -306,7 +306,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     }
 
     func call(
-        _ call: ServerCall, on server: ServerFacts, progress: @escaping @Sendable (UInt64) -> Void
+        _ call: ServerCall, on server: ConnectedServer, progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> CallResult {
         try requireTerm()
         let (machine, permit) = (world.machine(at: server.url), permit(call.volume))

@@ -25,7 +25,7 @@ extension World {
         let replication = anyPlacement
         var pool = leader.connectedServers.filter { !leader.isDrained($0) }
         pool.shuffle(using: &generator)
-        var chosen: [ServerFacts] = []
+        var chosen: [ConnectedServer] = []
         for server in pool where chosen.count < replication.copies {
             let places = chosen.map(\.location) + [server.location]
             let rest = pool.filter { other in
@@ -42,7 +42,7 @@ extension World {
         return createVolume(replication, ttl: ttl ?? usual, on: chosen)
     }
 
-    func createVolume(_ replication: ReplicaPlacement, ttl: TimeToLive, on chosen: [ServerFacts])
+    func createVolume(_ replication: ReplicaPlacement, ttl: TimeToLive, on chosen: [ConnectedServer])
         -> Bool
     {
         let id = oracle.addVolume(ttl: ttl)

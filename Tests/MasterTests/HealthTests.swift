@@ -10,7 +10,7 @@ private struct FixedMap: ClusterMap {
     var legacyMembership = VolumeHolders()
     let acceptedVolumeID: VolumeID = 100
     let volumeSizeLimit: UInt64 = 1 << 20
-    var connectedServers: [ServerFacts] = [0, 1, 2].map { FixedMap.server($0) }
+    var connectedServers: [ConnectedServer] = [0, 1, 2].map { FixedMap.server($0) }
     var open: [ObservedReplica] = []
     var absences: [ServerKey: Absence] = [:]
     var conditions = Conditions(now: .seconds(100), wallSeconds: 1_000_000)
@@ -20,9 +20,9 @@ private struct FixedMap: ClusterMap {
     static let names = ["a", "b", "c"]
 
     static func server(_ key: ServerKey, isSilent: Bool = false, isLegacy: Bool = false)
-        -> ServerFacts
+        -> ConnectedServer
     {
-        ServerFacts(
+        ConnectedServer(
             key: key, id: names[key], address: PeerAddress(host: names[key], port: 1, grpcPort: 2),
             location: Location(dataCenter: "dc", rack: "r"), directories: [(names[key], "/data")],
             takesDirectives: !isLegacy, isSilent: isSilent)
@@ -49,8 +49,8 @@ private struct FixedMap: ClusterMap {
         catalog.apply(.put(row))
     }
 
-    func server(_ key: ServerKey) -> ServerFacts? { connectedServers.first { $0.key == key } }
-    func server(holding directory: PlaceID) -> ServerFacts? {
+    func server(_ key: ServerKey) -> ConnectedServer? { connectedServers.first { $0.key == key } }
+    func server(holding directory: PlaceID) -> ConnectedServer? {
         connectedServers.first { $0.directories[0].id == directory }
     }
     func capacity(of server: ServerKey, diskType: String) -> Capacity { Capacity() }

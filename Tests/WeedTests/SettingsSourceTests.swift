@@ -42,6 +42,6 @@ struct SettingsSourceTests {
             ["master", "-port.grpc=19999", "-peers=a:9333.19999,b:9333,c:9333.19333"]
         ).settings().1
         #expect(master.ports.grpc == 19_999)
-        #expect(master.unusualPeers.map(\.long) == ["a:9333.19999"])
+        #expect(master.peersWithCustomGRPCPort.map(\.long) == ["a:9333.19999"])
     }
 }

@@ -9,7 +9,7 @@ package struct DrainHealth: Sendable {
     /// The drained directory, or `nil` if the whole server is drained.
     package let directory: DirectoryRow?
     /// The server, or `nil` while the drained server or directory is disconnected.
-    package let server: ServerFacts?
+    package let server: ConnectedServer?
     /// The ``DrainMark`` keys of this drain.
     package let marks: [PlaceID]
     /// The volumes that remain to be moved, with their sizes, in id order.
@@ -57,7 +57,7 @@ package struct DrainHealth: Sendable {
         guard !marks.isEmpty else { return [] }
         var away = Dictionary(grouping: map.disconnectedDirectories, by: \.url)
         var drains: [DrainHealth] = []
-        func add(_ url: String, _ id: String, _ rows: [DirectoryRow], _ server: ServerFacts?) {
+        func add(_ url: String, _ id: String, _ rows: [DirectoryRow], _ server: ConnectedServer?) {
             let whole = rows.flatMap { DrainMark.server(id: $0.serverID, directories: [$0.name]) }
             if whole.contains(where: marks.contains) {
                 drains.append(
@@ -88,7 +88,7 @@ package struct DrainHealth: Sendable {
     }
 
     private init(
-        url: String, serverID: String, directory: DirectoryRow?, server: ServerFacts?,
+        url: String, serverID: String, directory: DirectoryRow?, server: ConnectedServer?,
         marks: [PlaceID], directories: [PlaceID]
     ) {
         self.url = url

@@ -24,7 +24,7 @@ package struct Health: Sendable {
     /// The number of volumes in compatibility mode, by cause.
     package private(set) var compatibility: [CompatibilityCause: Int] = [:]
     /// Connected servers that send no heartbeats.
-    package let silentServers: [ServerFacts]
+    package let silentServers: [ConnectedServer]
     /// The servers with disconnected directories, sorted by address.
     package private(set) var absentServers: [AbsentServer] = []
     /// Whether the new leader is still waiting for known servers to reconnect.

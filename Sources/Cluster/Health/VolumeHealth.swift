@@ -8,7 +8,7 @@ package struct VolumeHealth: Sendable {
     private static let expirySlack: Int64 = 60
 
     package let set: ReplicaSet
-    package let note: VolumeNote?
+    package let note: VolumeSchedulingState?
     /// The volume's running job, if any.
     package let job: Job?
     package private(set) var issues: [VolumeIssue] = []
@@ -32,14 +32,14 @@ package struct VolumeHealth: Sendable {
     }
 
     private init(
-        _ set: ReplicaSet, note: VolumeNote?, job: Job?, acceptedID: VolumeID,
+        _ set: ReplicaSet, note: VolumeSchedulingState?, job: Job?, acceptedID: VolumeID,
         _ conditions: Conditions
     ) {
         self.set = set
         self.note = note
         self.job = job
         guard set.isLive else {
-            if set.row.stage == .deleted { judgeDeleted() }
+            if set.row.stage == .deleted { checkDeleted() }
             return
         }
         if set.id > acceptedID { add(.notAdopted) }
@@ -47,12 +47,12 @@ package struct VolumeHealth: Sendable {
             add(.expired)
             return
         }
-        judgeMembership()
+        checkMembership()
         // A volume that is being created has no data to check yet.
         guard job?.kind != .create else { return }
-        for member in set.members { judge(member) }
-        judgeMode()
-        judgeOthers()
+        for member in set.members { checkMember(member) }
+        checkMode()
+        checkNonMembers()
     }
 
     /// The severity of the worst issue, or `nil` if there is none.
@@ -97,7 +97,7 @@ package struct VolumeHealth: Sendable {
         return set.members.allSatisfy { $0.info.modifiedAtSecond <= lastChange }
     }
 
-    private mutating func judgeMembership() {
+    private mutating func checkMembership() {
         if set.members.isEmpty {
             add(set.replicas.contains { $0.observed != nil } ? .onlyStale : .lost)
         } else if !set.isWhole {
@@ -110,7 +110,7 @@ package struct VolumeHealth: Sendable {
         }
     }
 
-    private mutating func judge(_ member: ObservedReplica) {
+    private mutating func checkMember(_ member: ObservedReplica) {
         let (info, row) = (member.info, set.row)
         // If such a server has not reported a status yet, its replica counts as inactive.
         let isManaged = set.isManaged && member.server.takesDirectives
@@ -137,7 +137,7 @@ package struct VolumeHealth: Sendable {
         if info.isReadOnly { add(member.isMarkedReadOnly ? .marked : .readOnly, member) }
     }
 
-    private mutating func judgeMode() {
+    private mutating func checkMode() {
         guard let cause = compatibilityCause, !set.members.isEmpty else { return }
         if set.row.hasDiverged {
             add(.diverged)
@@ -148,7 +148,7 @@ package struct VolumeHealth: Sendable {
     }
 
     /// Adds the issues of non-member replicas, provided there is a member to compare them with.
-    private mutating func judgeOthers() {
+    private mutating func checkNonMembers() {
         guard !set.members.isEmpty else { return }
         for replica in set.replicas where replica.role != .member {
             guard let observed = replica.observed else { continue }
@@ -163,7 +163,7 @@ package struct VolumeHealth: Sendable {
         }
     }
 
-    private mutating func judgeDeleted() {
+    private mutating func checkDeleted() {
         for replica in set.replicas {
             guard let observed = replica.observed else { continue }
             add(replica.role == nil && observed.info.files > 0 ? .orphan : .stale, observed)

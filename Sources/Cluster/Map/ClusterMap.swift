@@ -17,10 +17,10 @@ package protocol ClusterMap {
     var volumeSizeLimit: UInt64 { get }
 
     /// The connected servers, sorted by key.
-    var connectedServers: [ServerFacts] { get }
-    func server(_ key: ServerKey) -> ServerFacts?
+    var connectedServers: [ConnectedServer] { get }
+    func server(_ key: ServerKey) -> ConnectedServer?
     /// Returns the connected server that has the directory in service.
-    func server(holding directory: PlaceID) -> ServerFacts?
+    func server(holding directory: PlaceID) -> ConnectedServer?
     func capacity(of server: ServerKey, diskType: String) -> Capacity
 
     /// Returns the open replicas of a volume, sorted by address.
@@ -38,7 +38,7 @@ package protocol ClusterMap {
 /// An immutable description of a connected volume server.
 ///
 /// This is a class so that each replica on the server stores only a reference.
-package final class ServerFacts: Sendable {
+package final class ConnectedServer: Sendable {
     package let key: ServerKey
     /// The server's persistent id.
     package let id: String
@@ -85,7 +85,7 @@ package final class ServerFacts: Sendable {
     }
 
     /// Returns whether replication between the two servers fails in either direction.
-    package func failsWith(_ other: ServerFacts) -> Bool {
+    package func failsWith(_ other: ConnectedServer) -> Bool {
         peerFailures[other.url] != nil || other.peerFailures[url] != nil
     }
 }
@@ -107,7 +107,7 @@ package struct Capacity: Sendable, Hashable {
 
 /// A replica as its server last reported it.
 package struct ObservedReplica: Sendable {
-    package var server: ServerFacts
+    package var server: ConnectedServer
     package var directory: PlaceID
     package var info: VolumeInfo
     /// `nil` if its server takes no directives, or the catalog is off.
@@ -120,7 +120,7 @@ package struct ObservedReplica: Sendable {
     package var isMarkedReadOnly = false
 
     package init(
-        server: ServerFacts, directory: PlaceID, info: VolumeInfo, status: ReplicaStatus?
+        server: ConnectedServer, directory: PlaceID, info: VolumeInfo, status: ReplicaStatus?
     ) {
         self.server = server
         self.directory = directory
@@ -175,7 +175,7 @@ extension ClusterMap {
     package var drains: [PlaceID] { legacyMembership.members[VolumeHolders.drained] ?? [] }
 
     /// Whether a whole server is being drained.
-    package func isDrained(_ server: ServerFacts) -> Bool {
+    package func isDrained(_ server: ConnectedServer) -> Bool {
         let drains = drains
         return !drains.isEmpty
             && DrainMark.server(id: server.id, directories: server.directories.map(\.name))

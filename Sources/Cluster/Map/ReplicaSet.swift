@@ -16,7 +16,7 @@ package struct ReplicaSet: Sendable {
         /// The reported state, or `nil` unless the replica is open on a connected server.
         package var observed: ObservedReplica?
         /// The directory's server, or `nil` while the directory is disconnected.
-        package var server: ServerFacts?
+        package var server: ConnectedServer?
         package var absence: Absence?
 
         /// Whether the directory is connected but has no trace of the replica.

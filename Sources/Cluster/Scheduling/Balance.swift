@@ -3,7 +3,7 @@ internal import Model
 
 /// A server's actual and target disk usage for one disk type.
 package struct ServerShare: Sendable {
-    package let server: ServerFacts
+    package let server: ConnectedServer
     package let diskType: String
     /// The total size of the server's volumes once all running moves have finished.
     package var bytes: Double
@@ -214,7 +214,7 @@ package struct Balance: Sendable {
 
 extension Planner {
     fileprivate func balance(
-        _ id: VolumeID, from source: ServerFacts, to target: ServerFacts
+        _ id: VolumeID, from source: ConnectedServer, to target: ConnectedServer
     ) throws(Obstacle) -> Job {
         guard let set = ReplicaSet(id, in: map),
             let member = set.members.first(where: { $0.server.key == source.key }),

@@ -19,7 +19,7 @@ extension Checker {
             dropVanished(&row)
         }
         if set.isLive {
-            followTools(&row)
+            recordExternalChanges(&row)
             if row.members.isEmpty || hasExpired {
                 return row.revision > 0 ? .drop(row.id, revision: row.revision) : nil
             }
@@ -128,7 +128,7 @@ extension Checker {
     }
 
     /// Records changes that tools and operators made without going through the leader.
-    private func followTools(_ row: inout VolumeRow) {
+    private func recordExternalChanges(_ row: inout VolumeRow) {
         for member in set.missing {
             let successor = set.unlisted.first { replica in
                 if case .remove(replica.directory, _) = running?.step { return false }

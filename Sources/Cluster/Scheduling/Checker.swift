@@ -11,7 +11,7 @@ struct Checker<Map: ClusterMap> {
 
     let planner: Planner<Map>
     let set: ReplicaSet
-    var note: VolumeNote
+    var note: VolumeSchedulingState
 
     var map: Map { planner.map }
     var now: Duration { planner.conditions.now }
@@ -19,7 +19,7 @@ struct Checker<Map: ClusterMap> {
     var running: Job? { planner.scheduler.running[set.id] }
 
     mutating func nextJob() -> Job? {
-        keepTime()
+        expireNoteEntries()
         // Correcting a restored catalog needs every member's epoch, so wait during the warm-up.
         if ReplicaEvidence(set).isCatalogOutdated, awaitsLateMember() { return nil }
         if let change = bookkeeping() { return job(.record, [.record(change)]) }
@@ -38,7 +38,7 @@ struct Checker<Map: ClusterMap> {
         } catch {
             noteObstacle(error)
         }
-        if let job = upkeep() { return job }
+        if let job = maintenanceJob() { return job }
         do throws(Obstacle) {
             return try relocation()
         } catch {
@@ -47,7 +47,7 @@ struct Checker<Map: ClusterMap> {
         }
     }
 
-    private mutating func keepTime() {
+    private mutating func expireNoteEntries() {
         (note.wakeAt, note.obstacle) = (nil, "")
         for (kind, backOff) in note.backOffs where note.hasReached(backOff.forgetAt, now: now) {
             (note.backOffs[kind], note.errors[kind]) = (nil, nil)
@@ -164,8 +164,8 @@ struct Checker<Map: ClusterMap> {
     // MARK: Redundancy
 
     private mutating func redundancy() throws(Obstacle) -> Job? {
-        let sound = set.members.count - note.failing.count
-        guard sound < set.wanted, sound > 0, set.row.stage == .established else { return nil }
+        let healthyMembers = set.members.count - note.failing.count
+        guard healthyMembers < set.wanted, healthyMembers > 0, set.row.stage == .established else { return nil }
         for job in [planner.rejoin(set), planner.readmission(set)] {
             if let job, note.mayTry(job.kind, now: now), !awaitsLateMember() { return job }
         }
@@ -191,7 +191,7 @@ struct Checker<Map: ClusterMap> {
         return steps.isEmpty ? nil : job(.delete, steps)
     }
 
-    private mutating func upkeep() -> Job? {
+    private mutating func maintenanceJob() -> Job? {
         if let held = set.members.first(where: { $0.isHeld && $0.status == nil }),
             let job = job(.cleanup, [.resume(held.directory)])
         {

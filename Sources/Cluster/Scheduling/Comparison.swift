@@ -7,7 +7,7 @@ struct Comparison: Sendable {
     /// Identifies one opening of a replica.
     ///
     /// Swapping or restoring a disk changes it.
-    private struct Life: Equatable {
+    private struct Incarnation: Equatable {
         let directory: PlaceID
         let server: ServerKey
         let openID: OpenID?
@@ -21,12 +21,12 @@ struct Comparison: Sendable {
 
     /// The number of files and deletes that no member has.
     let uniqueFiles: UInt64
-    private let lives: [Life]
+    private let incarnations: [Incarnation]
     private let size: UInt64
 
     init(uniqueFiles: UInt64, of replica: ObservedReplica, in set: ReplicaSet) {
         self.uniqueFiles = uniqueFiles
-        lives = (set.members + [replica]).map(Life.init)
+        incarnations = (set.members + [replica]).map(Incarnation.init)
         size = replica.info.size
     }
 
@@ -35,7 +35,7 @@ struct Comparison: Sendable {
     /// The size is checked because a replica that takes no directives, or that a tool writes to,
     /// can gain files while it stays open.
     func holds(for replica: ObservedReplica, in set: ReplicaSet) -> Bool {
-        lives == (set.members + [replica]).map(Life.init)
+        incarnations == (set.members + [replica]).map(Incarnation.init)
             && (uniqueFiles > 0 || replica.info.size == size)
     }
 }

@@ -149,7 +149,7 @@ package struct Job: Sendable {
     package internal(set) var collection = ""
     package internal(set) var diskType = ""
     /// The server that a replica leaves or is copied from, and the one that it goes to.
-    package internal(set) var source, target: ServerFacts?
+    package internal(set) var source, target: ConnectedServer?
     /// The volume's size, and how much of it is copied.
     package internal(set) var bytes: UInt64 = 0
     package internal(set) var copied: UInt64 = 0

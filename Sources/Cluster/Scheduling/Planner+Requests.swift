@@ -94,7 +94,7 @@ extension Planner {
         }
     }
 
-    private func connected(_ key: ServerKey) throws(Obstacle) -> ServerFacts {
+    private func connected(_ key: ServerKey) throws(Obstacle) -> ConnectedServer {
         guard let server = map.server(key) else {
             throw Obstacle(.invalid, "a volume server of the request has disconnected")
         }

@@ -23,7 +23,7 @@ struct Planner<Map: ClusterMap> {
 
     /// Returns a leftover replica whose location would improve the placement.
     private func leftover(of set: ReplicaSet, toward relocation: Relocation?) -> ObservedReplica? {
-        let (replication, staying) = (set.row.replication, sound(set).map(\.server.location))
+        let (replication, staying) = (set.row.replication, healthyMembers(set).map(\.server.location))
         return set.leftovers.first { replica in
             let place = replica.server.location
             let isWanted =
@@ -52,7 +52,7 @@ struct Planner<Map: ClusterMap> {
     }
 
     private func readmissible(in set: ReplicaSet) -> ObservedReplica? {
-        let (replication, staying) = (set.row.replication, sound(set).map(\.server.location))
+        let (replication, staying) = (set.row.replication, healthyMembers(set).map(\.server.location))
         return set.unlisted.first { replica in
             guard !mayHaveUniqueFiles(replica, set), !replica.server.isSilent,
                 replica.info.collection.isExactly(set.row.collection),
@@ -75,7 +75,7 @@ struct Planner<Map: ClusterMap> {
     /// Plans the creation of one new replica.
     func repair(_ set: ReplicaSet) throws(Obstacle) -> Job {
         try requireCatalog(set)
-        let staying = sound(set)
+        let staying = healthyMembers(set)
         guard let source = staying.min(by: { $0.sourceRank < $1.sourceRank }) else {
             throw Obstacle(.refused, "no member of volume \(set.id) is connected")
         }
@@ -86,7 +86,7 @@ struct Planner<Map: ClusterMap> {
             return job
         }
         var row = set.row
-        let target: ServerFacts
+        let target: ConnectedServer
         do {
             target = try self.target(
                 for: set, staying: staying, near: lost.first ?? source.server.location.dataCenter,
@@ -150,7 +150,7 @@ struct Planner<Map: ClusterMap> {
     }
 
     /// Returns the responsive members that did not fail in the last reconfiguration.
-    private func sound(_ set: ReplicaSet) -> [ObservedReplica] {
+    private func healthyMembers(_ set: ReplicaSet) -> [ObservedReplica] {
         let failing = scheduler.notes[set.id]?.failing ?? []
         return set.responsive.filter { !failing.contains($0.directory) }
     }
@@ -158,8 +158,8 @@ struct Planner<Map: ClusterMap> {
     /// Returns the missing or failing member that a new one replaces, if the row is already full.
     private func replaced(in set: ReplicaSet) -> [PlaceID] {
         guard set.row.members.count >= set.wanted else { return [] }
-        let sound = sound(set).map(\.directory)
-        return Array(set.row.members.filter { !sound.contains($0) }.prefix(1))
+        let healthyMembers = healthyMembers(set).map(\.directory)
+        return Array(set.row.members.filter { !healthyMembers.contains($0) }.prefix(1))
     }
 
     // MARK: Moves
@@ -208,7 +208,7 @@ struct Planner<Map: ClusterMap> {
     }
 
     func move(
-        _ kind: Job.Kind, _ member: ObservedReplica, of set: ReplicaSet, to target: ServerFacts
+        _ kind: Job.Kind, _ member: ObservedReplica, of set: ReplicaSet, to target: ConnectedServer
     ) -> Job {
         let (key, old) = (target.key, member.directory)
         // A replica left on the target by an interrupted move only needs to catch up.
@@ -246,7 +246,7 @@ struct Planner<Map: ClusterMap> {
         }
     }
 
-    static func cannotMove(_ server: ServerFacts) -> String {
+    static func cannotMove(_ server: ConnectedServer) -> String {
         "\(server.url) does not support moves (it runs SeaweedFS or an earlier release): upgrade "
             + "it, or use volume.move in the SeaweedFS shell"
     }
@@ -284,7 +284,7 @@ struct Planner<Map: ClusterMap> {
     func target(
         for set: ReplicaSet, staying: [ObservedReplica], near center: String, mustComplete: Bool,
         requiresDirectives: Bool, toward relocation: Relocation? = nil
-    ) throws(Obstacle) -> ServerFacts {
+    ) throws(Obstacle) -> ConnectedServer {
         let replication = set.row.replication
         let places = staying.map(\.server.location)
         let fit = replication.fit(places)
@@ -328,13 +328,13 @@ struct Planner<Map: ClusterMap> {
         return best.server
     }
 
-    static func misplaced(_ server: ServerFacts) -> String {
+    static func misplaced(_ server: ConnectedServer) -> String {
         "\(server.url) is in data center \(server.location.dataCenter), rack "
             + "\(server.location.rack), where no replica is wanted"
     }
 
     /// Returns why a server cannot receive a replica of the volume, ignoring placement rules.
-    func whyIneligible(_ server: ServerFacts, for set: ReplicaSet) -> String? {
+    func whyIneligible(_ server: ConnectedServer, for set: ReplicaSet) -> String? {
         let (url, type) = (server.url, set.row.diskType)
         if server.isSilent { return "\(url) is not responding" }
         if map.isDrained(server) { return "\(url) is being drained" }

@@ -35,7 +35,7 @@ package struct Scheduler: Sendable {
     package private(set) var waiting: [Job] = []
     /// The recently ended jobs, oldest first.
     package private(set) var ended: [Job] = []
-    package internal(set) var notes = VolumeTable<VolumeNote>()
+    package internal(set) var notes = VolumeTable<VolumeSchedulingState>()
 
     private(set) var controlling: [VolumeID: Job] = [:]
     /// Results of jobs that a caller awaits, by job id; the caller removes its entry.
@@ -47,7 +47,7 @@ package struct Scheduler: Sendable {
     private var serverLoads: [ServerKey: [Load: Int]] = [:]
     /// Scheduled rechecks.
     ///
-    /// An entry is ignored unless it still equals ``VolumeNote/wakeAt``.
+    /// An entry is ignored unless it still equals ``VolumeSchedulingState/wakeAt``.
     private var timers = TimerQueue()
     /// The next volume id of the sweep, or `nil` once the sweep has finished.
     private var sweepCursor: VolumeID? = 0
@@ -255,7 +255,7 @@ package struct Scheduler: Sendable {
         // Skipping is safe, because each job marks its volume dirty when it ends.
         guard controlling[id] == nil, running[id]?.isReconfiguring != true else { return [] }
         var checker = Checker(
-            planner: planner(map, conditions), set: set, note: notes[id] ?? VolumeNote())
+            planner: planner(map, conditions), set: set, note: notes[id] ?? VolumeSchedulingState())
         let job = checker.nextJob()
         var note = checker.note
         _ = consume checker
@@ -343,7 +343,7 @@ package struct Scheduler: Sendable {
         count(job, -1)
         dirty.append(id)
         if job.load != .light { retryBacklog() }
-        var note = notes[id] ?? VolumeNote()
+        var note = notes[id] ?? VolumeSchedulingState()
         note.errors[job.kind] = error?.description
         // These kinds back off even on success, so that one slow disk cannot cause a storm of
         // epochs.

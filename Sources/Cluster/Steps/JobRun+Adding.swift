@@ -11,7 +11,7 @@ extension JobRun {
     func create(on keys: [ServerKey], preallocate: UInt64, timeout: Duration)
         async throws(StepError)
     {
-        let row = try look().row
+        let row = try currentReplicas().row
         let info = VolumeInfo(
             id: id, collection: row.collection, replication: row.replication, ttl: row.ttl,
             diskType: row.diskType)
@@ -21,7 +21,7 @@ extension JobRun {
         }
         for (key, result) in zip(keys, results) {
             guard case .failure(let error) = result else { continue }
-            show { $0.failedServer = key }
+            updateJob { $0.failedServer = key }
             throw error
         }
         try await awaitReport { set in
@@ -31,7 +31,7 @@ extension JobRun {
                 } ?? false
             }
         }
-        let set = try look()
+        let set = try currentReplicas()
         var directories: [PlaceID] = []
         for key in keys { directories.append(try set.require(on: key).directory) }
         // Empty replicas are equal, so commit epoch mode right away. Then they cannot accept writes
@@ -48,7 +48,7 @@ extension JobRun {
     }
 
     func copy(to key: ServerKey) async throws(StepError) {
-        let (set, target) = (try look(), try server(key))
+        let (set, target) = (try currentReplicas(), try server(key))
         let failing = try environment.withState { scheduler, _, _ in
             scheduler.notes[id]?.failing ?? []
         }
@@ -77,16 +77,16 @@ extension JobRun {
         do throws(StepError) {
             try await call(.copy(id, from: source.server.address, isJoining: isJoining), on: target)
             {
-                [self] bytes in show { $0.copied = bytes }
+                [self] bytes in updateJob { $0.copied = bytes }
             }
         } catch {
-            remember { $0.failedTargets = $0.failedTargets.filter { $0 != key } + [key] }
+            updateNote { $0.failedTargets = $0.failedTargets.filter { $0 != key } + [key] }
             throw error
         }
         try await awaitReport { set in
             set.replica(on: key).map { $0.status != nil || !isJoining } ?? false
         }
-        let made = try look().require(on: key).directory
+        let made = try currentReplicas().require(on: key).directory
         try await update { row in
             for directory in target.directories
             where directory.id != made && row[directory.id] == .joining {
@@ -99,10 +99,10 @@ extension JobRun {
     ///
     /// Only that replica is fenced, so the members keep serving.
     func catchUp(_ key: ServerKey) async throws(StepError) {
-        var set = try look()
+        var set = try currentReplicas()
         let target = try set.require(on: key)
         try await prepare(set.responsive + [target])
-        set = try look()
+        set = try currentReplicas()
         guard set.hasSource else {
             throw StepError(.unreachable, "no member of volume \(id) is known to be current")
         }
@@ -134,7 +134,7 @@ extension JobRun {
     }
 
     func notify(_ notices: [PlaceID: Standby]) async throws(StepError) {
-        let set = try look()
+        let set = try currentReplicas()
         let sent = set.replicas.compactMap { replica in
             notices[replica.directory].flatMap { notice in replica.observed.map { ($0, notice) } }
         }
@@ -146,7 +146,7 @@ extension JobRun {
     }
 
     func configure(_ replication: ReplicaPlacement) async throws(StepError) {
-        for member in try look().members
+        for member in try currentReplicas().members
         where member.info.replication != replication && member.status == nil {
             try await call(.configure(id, replication), on: member.server)
         }
@@ -154,7 +154,7 @@ extension JobRun {
     }
 
     func resume(_ directory: PlaceID) async throws(StepError) {
-        guard let replica = try look().replica(in: directory) else { return }
+        guard let replica = try currentReplicas().replica(in: directory) else { return }
         try await call(.resume(id), on: replica.server)
         try await awaitReport { $0.replica(in: directory)?.isHeld != true }
     }

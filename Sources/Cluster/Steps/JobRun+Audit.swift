@@ -6,9 +6,9 @@ internal import ReplicaControl
 extension JobRun {
     /// Marks the volume as diverged if its members differ for no known reason; none of them is overwritten.
     func audit() async throws(StepError) {
-        guard try look().isAuditable else { return }
-        try await prepare(try look().members)
-        let set = try look()
+        guard try currentReplicas().isAuditable else { return }
+        try await prepare(try currentReplicas().members)
+        let set = try currentReplicas()
         do throws(StepError) {
             guard set.isAuditable, try await membersDiffer(set) else { return }
             try await update { row throws(StepError) in

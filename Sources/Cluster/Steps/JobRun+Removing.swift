@@ -6,14 +6,14 @@ internal import ReplicaControl
 extension JobRun {
     /// Directs each member to replace its damaged files from the other replicas.
     func heal() async throws(StepError) {
-        let set = try look()
+        let set = try currentReplicas()
         var stillDamaged = 0
         for member in set.responsive where set.needsHealing(member) {
             let reply = try await heal(member, in: set, readsAll: false)
             if reply.status.damagedFiles > 0 { stillDamaged += 1 }
             guard reply.files > 0 else { continue }
             // Reset the back-off, since healing made progress.
-            remember { $0.backOffs[.heal] = nil }
+            updateNote { $0.backOffs[.heal] = nil }
             environment.log(
                 .info, "volume \(id): repaired \(reply.files) damaged files on \(member.server.url)"
             )
@@ -36,7 +36,7 @@ extension JobRun {
     }
 
     func compare(_ directory: PlaceID) async throws(StepError) {
-        let set = try look()
+        let set = try currentReplicas()
         guard let replica = set.replica(in: directory), !set.members.isEmpty else { return }
         let count = try await ReplicaGate(self).compare(
             replica, with: set.members, set, isThorough: false)
@@ -53,7 +53,7 @@ extension JobRun {
 
     /// Verifies every record of the remaining members, and stores the result in ``proof``.
     mutating func verify(without directories: [PlaceID]) async throws(StepError) {
-        let set = try look()
+        let set = try currentReplicas()
         let staying = set.members.filter { !directories.contains($0.directory) }
         let leaving = directories.compactMap(set.replica(in:))
         guard !staying.isEmpty, set.hasSource || set.row.mode == .compatibility else {
@@ -70,9 +70,9 @@ extension JobRun {
             let reply = try await heal(member, in: set, readsAll: true)
             // A leaving replica may hold the only intact copy of a damaged file. The gate can check
             // that only if the replica is open and takes directives.
-            let isUnasked =
+            let cannotCheckLeaving =
                 leaving.count < directories.count || leaving.contains { $0.status == nil }
-            guard reply.unresolved == 0, reply.status.damagedFiles == 0 || !isUnasked else {
+            guard reply.unresolved == 0, reply.status.damagedFiles == 0 || !cannotCheckLeaving else {
                 throw StepError(
                     .refused,
                     "the replica on \(member.server.url) has \(reply.status.damagedFiles) damaged files"
@@ -106,7 +106,7 @@ extension JobRun {
         if case .discard(let key) = job.request {
             return try await delete(on: try server(key), .replica)
         }
-        let set = try look()
+        let set = try currentReplicas()
         guard let victim = set.replicas.first(where: { $0.directory == directory }) else { return }
         guard let server = victim.server else {
             throw StepError(.unreachable, "the server of the replica to delete has disconnected")
@@ -147,13 +147,13 @@ extension JobRun {
     /// Deletes a replica after verification.
     ///
     /// The replica is fenced first, so that a delayed request cannot delete it after it rejoins.
-    private func deleteWithProof(_ victim: ReplicaSet.Replica, on server: ServerFacts)
+    private func deleteWithProof(_ victim: ReplicaSet.Replica, on server: ConnectedServer)
         async throws(StepError)
     {
         let directory = victim.directory
-        try checkProof(for: directory, try look())
+        try checkProof(for: directory, try currentReplicas())
         let epoch = try await ReplicaGate(self).pass(directory, toDelete: true)
-        let set = try look()
+        let set = try currentReplicas()
         try checkProof(for: directory, set)
         try await update { row throws(StepError) in
             guard row.members == set.row.members else {
@@ -174,7 +174,7 @@ extension JobRun {
         try await direct(replica, .remove, epoch: epoch)
     }
 
-    private func deleteByForce(_ victim: ReplicaSet.Replica, on server: ServerFacts)
+    private func deleteByForce(_ victim: ReplicaSet.Replica, on server: ConnectedServer)
         async throws(StepError)
     {
         let directory = victim.directory
@@ -199,7 +199,7 @@ extension JobRun {
         }
     }
 
-    private func delete(on server: ServerFacts, _ scope: DeletionScope) async throws(StepError) {
+    private func delete(on server: ConnectedServer, _ scope: DeletionScope) async throws(StepError) {
         do throws(StepError) {
             try await call(.delete(id, scope), on: server)
         } catch {
@@ -209,21 +209,21 @@ extension JobRun {
 
     /// Compacts every member that has garbage, and commits only when all have finished.
     func compact(_ threshold: Double) async throws(StepError) {
-        let members = try look().members
+        let members = try currentReplicas().members
         var garbage: [Double] = []
         for member in members {
             garbage.append(try await call(.measureGarbage(id), on: member.server).garbage)
         }
         guard garbage.contains(where: { $0 > threshold }) else { return }
-        show { $0.isCompacting = true }
+        updateJob { $0.isCompacting = true }
         let wanting = zip(members, garbage).filter { $1 > 0 }.map(\.0.server)
-        var begun: [ServerFacts] = []
+        var begun: [ConnectedServer] = []
         do throws(StepError) {
             for server in wanting {
                 begun.append(server)
                 try await call(.compact(id), on: server)
             }
-            let set = try look()
+            let set = try currentReplicas()
             guard set.isActive, set.members.map(\.directory) == members.map(\.directory) else {
                 throw StepError(.stale, "a replica was lost during the compaction")
             }
@@ -235,7 +235,7 @@ extension JobRun {
             for server in begun { _ = try? await call(.discardCompaction(id), on: server) }
             throw error
         }
-        show { $0.hasCompacted = true }
+        updateJob { $0.hasCompacted = true }
         environment.log(.info, "volume \(id) vacuumed on \(wanting.count) replicas")
     }
 }

@@ -74,7 +74,7 @@ struct JobRun: Sendable {
         case .catchUp(let server): try await catchUp(server)
         case .reconfigure(let change): try await Reconfiguration(self, change).run()
         case .notify(let notices): try await notify(notices)
-        case .prepare: try await prepare(try look().members)
+        case .prepare: try await prepare(try currentReplicas().members)
         case .heal: try await heal()
         case .audit: try await audit()
         case .compare(let directory): try await compare(directory)
@@ -90,7 +90,7 @@ struct JobRun: Sendable {
     // MARK: Shared by all steps
 
     /// Returns the volume's current replica set.
-    func look() throws(StepError) -> ReplicaSet {
+    func currentReplicas() throws(StepError) -> ReplicaSet {
         guard let set = try environment.withState({ _, map, _ in ReplicaSet(id, in: map) }) else {
             throw StepError(.notFound, "volume \(id) is gone")
         }
@@ -165,7 +165,7 @@ struct JobRun: Sendable {
 
     @discardableResult
     func call(
-        _ call: ServerCall, on server: ServerFacts,
+        _ call: ServerCall, on server: ConnectedServer,
         progress: @escaping @Sendable (UInt64) -> Void = { _ in }
     ) async throws(StepError) -> CallResult {
         do throws(StepError) {
@@ -175,17 +175,17 @@ struct JobRun: Sendable {
         }
     }
 
-    func show(_ body: (inout Job) -> Void) {
+    func updateJob(_ body: (inout Job) -> Void) {
         try? environment.withState { scheduler, _, _ in scheduler.update(job, body) }
     }
 
-    func remember(_ body: (inout VolumeNote) -> Void) {
+    func updateNote(_ body: (inout VolumeSchedulingState) -> Void) {
         try? environment.withState { scheduler, _, _ in
-            body(&scheduler.notes[id, default: VolumeNote()])
+            body(&scheduler.notes[id, default: VolumeSchedulingState()])
         }
     }
 
-    func server(_ key: ServerKey) throws(StepError) -> ServerFacts {
+    func server(_ key: ServerKey) throws(StepError) -> ConnectedServer {
         guard let server = try environment.withState({ _, map, _ in map.server(key) }) else {
             throw StepError(.unreachable, "a server of the job has disconnected")
         }
@@ -194,7 +194,7 @@ struct JobRun: Sendable {
 }
 
 extension StepError {
-    fileprivate func naming(_ server: ServerFacts) -> StepError {
+    fileprivate func naming(_ server: ConnectedServer) -> StepError {
         kind == .cancelled || description.hasPrefix(server.url)
             ? self : StepError(kind, "\(server.url): \(description)")
     }

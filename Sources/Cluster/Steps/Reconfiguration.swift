@@ -50,7 +50,7 @@ struct Reconfiguration: Sendable {
     init(_ job: JobRun, _ change: MemberChange) throws(StepError) {
         self.job = job
         self.change = change
-        let set = try job.look()
+        let set = try job.currentReplicas()
         guard set.isLive else { throw StepError(.stale, "volume \(set.id) was deleted") }
         self.set = set
         if let key = change.add { added = try set.require(on: key) } else { added = nil }
@@ -71,7 +71,7 @@ struct Reconfiguration: Sendable {
         if invited.count + outsiders.count > 1 {
             // Computing fingerprints is slow, so leave out members that lack them if possible.
             let ready = invited.filter { $0.status?.hasFingerprints == true }
-            if isPlain, suffice(ready) { invited = ready }
+            if isPlain, canFormEpoch(ready) { invited = ready }
             try await job.prepare(invited + outsiders)
         }
         let epoch = try await beginEpoch(invited)
@@ -107,7 +107,7 @@ struct Reconfiguration: Sendable {
     }
 
     /// Returns whether these members include a witness and form a quorum after the change.
-    private func suffice(_ members: [ObservedReplica]) -> Bool {
+    private func canFormEpoch(_ members: [ObservedReplica]) -> Bool {
         set.row.mode == .epochs && members.contains(where: \.isWitness)
             && members.count { !change.drop.contains($0.directory) } + (added == nil ? 0 : 1)
                 >= quorum
@@ -161,7 +161,7 @@ struct Reconfiguration: Sendable {
             let resets = change.merges || isMember && set.row.mode != .epochs
             let reply = try await job.direct(
                 replica, .fence(resetsChanges: resets), epoch: epoch, timeout: timeout)
-            if resets { job.remember { $0.resets[reply.status.openID] = epoch } }
+            if resets { job.updateNote { $0.resets[reply.status.openID] = epoch } }
             var fenced = Fenced(replica: replica, digest: reply.digest)
             fenced.replica.status = reply.status
             return fenced
@@ -171,7 +171,7 @@ struct Reconfiguration: Sendable {
             try await fence(replica, Reconfiguration.fenceTimeout)
         }
         let answered = results.prefix(members.count).compactMap { try? $0.get().replica }
-        let isEnough = suffice(answered) && change == MemberChange()
+        let isEnough = canFormEpoch(answered) && change == MemberChange()
         let slow = results.indices.filter { index in
             guard case .failure(let error) = results[index] else { return false }
             return error.kind == .unreachable && !isEnough
@@ -322,7 +322,7 @@ struct Reconfiguration: Sendable {
             let failing = set.members.map(\.directory).filter { member in
                 !change.drop.contains(member) && !done.contains { $0.directory == member }
             }
-            job.remember { $0.failing = failing }
+            job.updateNote { $0.failing = failing }
             for result in results { try result.get() }
             throw StepError(
                 .unreachable, "only \(done.count) replicas of volume \(id) have answered")
@@ -420,7 +420,7 @@ struct Reconfiguration: Sendable {
                 mode, epoch, .established, false
             )
         }
-        job.remember { note in
+        job.updateNote { note in
             note.failing = []
             if change.merges { note.comparisons = [:] }
         }

@@ -22,7 +22,7 @@ struct ReplicaGate {
     ///   directives.
     @discardableResult
     func pass(_ directory: PlaceID, toDelete: Bool) async throws(StepError) -> Epoch? {
-        let set = try job.look()
+        let set = try job.currentReplicas()
         guard set.row[directory] != .member, !ReplicaEvidence(set).isCatalogOutdated else {
             throw StepError(.stale, "the members of volume \(id) have changed")
         }
@@ -44,7 +44,7 @@ struct ReplicaGate {
         replica.status = try await job.direct(replica, .fence(resetsChanges: false), epoch: epoch)
             .status
         if set.row.formerMembers.contains(directory) { try await awaitVerdictOfMembers() }
-        let now = try job.look()
+        let now = try job.currentReplicas()
         if ReplicaEvidence(now).provesStale(replica) {
             guard toDelete, try await hasOnlyIntactCopy(replica, in: now) else { return epoch }
         }
@@ -69,7 +69,7 @@ struct ReplicaGate {
     /// Waits until a member vouches or it is certain that none can, since unlisting is
     /// irreversible.
     private func awaitVerdictOfMembers() async throws(StepError) {
-        let set = try job.look()
+        let set = try job.currentReplicas()
         if ReplicaEvidence(set).doesMemberVouch { return }
         if try await hasLostProof(set) { return }
         guard set.hasSource, try await job.awaitReport({ ReplicaEvidence($0).doesMemberVouch })
@@ -121,7 +121,7 @@ struct ReplicaGate {
     }
 
     private func requireNothingUnique(on replica: ObservedReplica) async throws(StepError) {
-        let set = try job.look()
+        let set = try job.currentReplicas()
         try requireMember(in: set)
         try await requireNothingUnique(on: replica, beside: set.members, set)
     }
@@ -163,7 +163,7 @@ struct ReplicaGate {
                 isThorough: isThorough && !haveFingerprints)
             count = try await job.call(.countUniqueFiles(audit), on: replica.server).files
         }
-        job.remember {
+        job.updateNote {
             $0.comparisons[replica.directory] = Comparison(uniqueFiles: count, of: replica, in: set)
         }
         return count

@@ -99,14 +99,14 @@ final class LeaderEnvironment: ClusterEnvironment {
     }
 
     func perform(
-        _ directive: Directive, on server: ServerFacts, timeout: Duration
+        _ directive: Directive, on server: ConnectedServer, timeout: Duration
     ) async throws(StepError) -> DirectiveReply {
         let peer = try await link(to: server, within: timeout).peer
         return try await directives.perform(directive, on: server.key, peer, timeout: timeout)
     }
 
     /// The way to a server, once it has been told the catalog's authority; it would refuse directives before.
-    func link(to server: ServerFacts, within timeout: Duration) async throws(StepError)
+    func link(to server: ConnectedServer, within timeout: Duration) async throws(StepError)
         -> ServerLink
     {
         let deadline = ContinuousClock.now + timeout

@@ -124,7 +124,7 @@ extension Parameters {
 
 extension LeaderView {
     /// The connected server that an operator names.
-    func server(named name: String) throws(Refusal) -> ServerFacts {
+    func server(named name: String) throws(Refusal) -> ConnectedServer {
         guard let server = topology.server(named: name).flatMap({ topology.server($0.key) }) else {
             throw Refusal(
                 400,

@@ -2,8 +2,8 @@ import Cluster
 
 /// Two connected servers between which changes fail; the leader cannot tell which of them is at fault.
 struct PeerFailure {
-    let server: ServerFacts
-    let peer: ServerFacts
+    let server: ConnectedServer
+    let peer: ConnectedServer
     let reason: String
 
     /// A silent server is reported as such, so failures that involve one are left out.

@@ -37,7 +37,7 @@ struct ServerNode {
     /// The catalog authority of the last response on its stream; `nil` before the first.
     var sentAuthority: UInt64?
     /// What the scheduler knows of it; `nil` once it is about to stop.
-    private(set) var facts: ServerFacts?
+    private(set) var facts: ConnectedServer?
     /// Whether ``facts`` is to be made anew.
     private var areFactsStale = true
     /// The ids of ``disks`` in the catalog.
@@ -195,7 +195,7 @@ struct ServerNode {
             let bytes = path(number).utf8.prefix(ServerNode.pathBytes)
             return (name: name, path: String(decoding: bytes, as: UTF8.self))
         }
-        facts = ServerFacts(
+        facts = ConnectedServer(
             key: key, id: id, address: location.address, publicURL: publicURL,
             location: Location(dataCenter: dataCenter, rack: rack), directories: usable,
             diskTypes: maxVolumes.keys.sorted(), takesDirectives: takesDirectives,

@@ -18,7 +18,7 @@ struct Topology {
 
     private(set) var servers = ServerTable()
     /// The servers that are not about to stop, by key.
-    private(set) var connectedServers: [ServerFacts] = []
+    private(set) var connectedServers: [ConnectedServer] = []
     /// The servers that report each volume, by address.
     private(set) var replicaServers = VolumeTable<ServerList>()
     /// Reported volumes whose id is above ``acceptedVolumeID``.
@@ -266,7 +266,7 @@ struct Topology {
         return true
     }
 
-    private mutating func replaceFacts(_ old: ServerFacts?, with new: ServerFacts?) {
+    private mutating func replaceFacts(_ old: ConnectedServer?, with new: ConnectedServer?) {
         if let old {
             connectedServers.removeAll { $0 === old }
             for directory in old.directories where directoryOwners[directory.id] == old.key {
@@ -309,11 +309,11 @@ struct Topology {
 }
 
 extension Topology: ClusterMap {
-    func server(_ key: ServerKey) -> ServerFacts? {
+    func server(_ key: ServerKey) -> ConnectedServer? {
         servers.index(forKey: key).flatMap { servers.values[$0].facts }
     }
 
-    func server(holding directory: PlaceID) -> ServerFacts? {
+    func server(holding directory: PlaceID) -> ConnectedServer? {
         directoryOwners[directory].flatMap { server($0) }
     }
 

@@ -94,7 +94,7 @@ struct BenchmarkCommand: Runnable {
         var plan = BenchmarkPlan(
             master: master.masters[0], size: size, collection: collection,
             replication: replication, forcesSync: forcesSync, seed: seed)
-        if master.masters.count > 1 { plan.choice = MasterChoice(master.masters) }
+        if master.masters.count > 1 { plan.choice = MasterFailover(master.masters) }
         let loops = Loops(count: min(concurrency, threads ?? Processors.threads))
         var limits = HTTPClient.Limits()
         limits.connections = concurrency

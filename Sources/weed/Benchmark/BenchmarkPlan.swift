@@ -19,7 +19,7 @@ struct BenchmarkPlan: Sendable {
     var seed: UInt64
 
     /// The failover state, if several masters were given.
-    var choice: MasterChoice?
+    var choice: MasterFailover?
 
     /// The master currently used for assigns and lookups.
     var currentMaster: PeerAddress { choice?.current ?? master }
@@ -34,7 +34,7 @@ struct BenchmarkPlan: Sendable {
 }
 
 /// Round-robin failover between masters, shared by all connections.
-final class MasterChoice: Sendable {
+final class MasterFailover: Sendable {
     private let masters: [PeerAddress]
     private let index = Atomic(0)
 

@@ -132,7 +132,7 @@ extension RaftCommand {
             let log = try CommandFailure.passing { () throws(RaftLogError) in
                 try RaftOffline.status(master.raft).log
             }
-            try refuseLiving(log)
+            try requireClusterDown(log)
             let drains = log.flatMap { try? StoredState($0.image) }?.drainCommands ?? []
             let report = try CommandFailure.passing { () throws(RaftLogError) in
                 try RaftOffline.recover(
@@ -155,7 +155,7 @@ extension RaftCommand {
         ///
         /// A leader with a newer epoch is ignored: it was recovered first, and this master is to
         /// join it.
-        private func refuseLiving(_ log: OfflineStatus.Contents?) throws {
+        private func requireClusterDown(_ log: OfflineStatus.Contents?) throws {
             guard let log, let identity = log.standing.identity else { return }
             let addresses =
                 log.membership.members.map(\.address) + log.hints.map(\.address)
@@ -231,7 +231,7 @@ extension RaftCommand {
                     "\(file) does not name a cluster of weed masters: start a new master, and the "
                         + "volume servers will join it")
             }
-            try refuseLiving(memory)
+            try requireClusterDown(memory)
             let node = try CommandFailure.passing { () throws(RaftLogError) in
                 try RaftOffline.adopt(
                     master.raft, identity, address: address,
@@ -244,7 +244,7 @@ extension RaftCommand {
         }
 
         /// Throws if a master of the cluster responds at the new address or at a remembered one.
-        private func refuseLiving(_ memory: ClusterMemory) throws(CommandFailure) {
+        private func requireClusterDown(_ memory: ClusterMemory) throws(CommandFailure) {
             let found = try MasterStatus.first(of: [address] + memory.masters) {
                 $0.topologyID == memory.topologyID
             }

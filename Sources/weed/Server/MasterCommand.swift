@@ -3,7 +3,7 @@ internal import Flags
 internal import Platform
 
 /// `weed master`: a master in a process of its own.
-struct MasterCommand: Runnable, ServesBlobs {
+struct MasterCommand: Runnable, ServerRunnable {
     static let command = Command(
         "master", "Start a master, which assigns file ids and tracks volume locations.",
         details: """

@@ -134,7 +134,7 @@ struct MasterPart: Sendable {
         let own = PeerAddress(
             host: process.address.host, port: ports.http, grpcPort: ports.grpc)
         let others = settings.peers.addresses.compactMap { PeerAddress($0) }.map { peer in
-            settings.unusualPeers.first { $0 == peer } ?? peer
+            settings.peersWithCustomGRPCPort.first { $0 == peer } ?? peer
         }
         return MasterList(masters: [own] + others.filter { $0 != own }, isGiven: false)
     }
@@ -162,7 +162,7 @@ extension MasterConfiguration {
         isAdvertisedExplicitly = process.isAddressGiven
         peers = settings.peers
         raft = settings.raft
-        unusualMasters = settings.unusualPeers
+        unusualMasters = settings.peersWithCustomGRPCPort
         grpcPort = settings.ports.grpc
         volumeSizeLimitMB = settings.volumeSizeLimit >> 20
         defaultReplication = settings.defaultReplication

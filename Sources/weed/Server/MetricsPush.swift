@@ -8,7 +8,7 @@ internal import Sockets
 /// Periodically pushes the metrics of a master or volume server to a Prometheus push gateway.
 struct MetricsPush: Sendable {
     /// The polling interval while no gateway is configured.
-    static let lookSeconds = 5
+    static let pollSeconds = 5
     /// The timeout for one push.
     static let timeout = Duration.seconds(10)
 
@@ -50,7 +50,7 @@ struct MetricsPush: Sendable {
                     }
                     wasFailure = problem != nil
                 }
-                let seconds = gateway?.intervalSeconds ?? MetricsPush.lookSeconds
+                let seconds = gateway?.intervalSeconds ?? MetricsPush.pollSeconds
                 try? await Task.sleep(for: .seconds(seconds))
             }
             client.shutdown()

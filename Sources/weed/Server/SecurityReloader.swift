@@ -43,7 +43,7 @@ actor SecurityReloader {
         do {
             hasInvalidOptions = true
             if case .run(let task, _) = try Weed.read(Weed.arguments),
-                let command = task as? any ServesBlobs
+                let command = task as? any ServerRunnable
             {
                 try access.update(command.process)
             }

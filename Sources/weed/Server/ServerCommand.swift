@@ -1,7 +1,7 @@
 internal import Flags
 
 /// `weed server`: a master and a volume server in one process.
-struct ServerCommand: Runnable, ServesBlobs {
+struct ServerCommand: Runnable, ServerRunnable {
     static let command = Command(
         "server", "Start a master and a volume server in one process.",
         details: """
@@ -33,7 +33,7 @@ struct ServerCommand: Runnable, ServesBlobs {
     func run() throws {
         let configuration = try ServerConfiguration(self)
         try ServerProcess(configuration.process, process) { context in
-            try await DirectoryRecall.checkMasterDirectory(configuration, loops: context.loops)
+            try await DirectoryHistoryQuery.checkMasterDirectory(configuration, loops: context.loops)
             return try await ComposedServer.start(configuration, context)
         }.runUntilStopped()
     }

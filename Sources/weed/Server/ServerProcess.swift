@@ -79,7 +79,7 @@ struct ServerProcess: Sendable {
         }
         listening.adopt(settings, logger: logger)
         let loops = Loops(count: settings.threads)
-        let ending = Ending()
+        let ending = ShutdownRequest()
         var departure: Departure?
         repeat {
             let context = Context(
@@ -95,7 +95,7 @@ struct ServerProcess: Sendable {
     }
 
     /// Starts all parts, and stops them when that is asked for.
-    private func serve(_ context: Context, _ signals: StopSignals, until ending: Ending)
+    private func serve(_ context: Context, _ signals: StopSignals, until ending: ShutdownRequest)
         async throws
     {
         let began = ContinuousClock.now
@@ -147,7 +147,7 @@ struct ServerProcess: Sendable {
 }
 
 /// A command that starts a server.
-protocol ServesBlobs {
+protocol ServerRunnable {
     /// What every server is told.
     var process: ProcessFlags { get }
 }

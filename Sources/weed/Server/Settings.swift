@@ -72,7 +72,7 @@ struct MasterSettings: Sendable {
     /// The election timeout and heartbeat interval to start from.
     var raft: RaftSettings
     /// The peers whose gRPC port is not the default.
-    var unusualPeers: [PeerAddress]
+    var peersWithCustomGRPCPort: [PeerAddress]
 
     /// Validates the flags.
     init(_ flags: MasterFlags, _ process: ProcessSettings, directory: String) throws {
@@ -127,7 +127,7 @@ struct MasterSettings: Sendable {
         }
         raft = try RaftSettings(flags.raft)
         peers = try Checked.peers(flags.peers, "\(prefix)peers")
-        unusualPeers = Checked.list(flags.peers).compactMap { PeerAddress(argument: $0[...]) }
+        peersWithCustomGRPCPort = Checked.list(flags.peers).compactMap { PeerAddress(argument: $0[...]) }
             .filter { $0.grpcPort != $0.port + PeerAddress.grpcOffset }
     }
 }
@@ -202,13 +202,13 @@ struct VolumeSettings: Sendable {
         fileSizeLimit = min(
             try Checked.megabytes(flags.fileSizeLimitMB, "\(prefix)fileSizeLimitMB"),
             Checked.fileSizeLimit)
-        compactionBytesPerSecond = try VolumeSettings.pace(
+        compactionBytesPerSecond = try VolumeSettings.rateLimit(
             flags.compactionMBps, "\(prefix)compactionMBps")
-        maintenanceBytesPerSecond = try VolumeSettings.pace(
+        maintenanceBytesPerSecond = try VolumeSettings.rateLimit(
             flags.maintenanceMBps, "\(prefix)maintenanceMBps")
         scrubPeriodSeconds = try Checked.seconds(
             flags.scrubPeriodSeconds, "\(prefix)scrubPeriodSeconds", 0...31_536_000)
-        cachedBytesPerSecond = try VolumeSettings.pace(
+        cachedBytesPerSecond = try VolumeSettings.rateLimit(
             flags.cachedUploadMBps, "\(prefix)cachedUploadMBps")
         readMode = flags.readMode
         sync = store.sync
@@ -223,7 +223,7 @@ struct VolumeSettings: Sendable {
         try Checked.count(minFreeSpace?.values.count ?? 1, prefix + name, directories.count)
     }
 
-    private static func pace(_ megabytes: Int, _ flag: String) throws -> Int {
+    private static func rateLimit(_ megabytes: Int, _ flag: String) throws -> Int {
         guard (0...1_000_000).contains(megabytes) else {
             throw UsageError("-\(flag) must be 0 (no limit) to 1000000")
         }

@@ -3,7 +3,7 @@ internal import Flags
 internal import Model
 
 /// `weed volume`: a volume server in a process of its own.
-struct VolumeCommand: Runnable, ServesBlobs {
+struct VolumeCommand: Runnable, ServerRunnable {
     static let command = Command(
         "volume",
         "Start a volume server, or manage volumes with a subcommand such as `weed volume list`.",

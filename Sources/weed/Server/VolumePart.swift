@@ -21,7 +21,7 @@ struct VolumePart: Sendable {
     private let push: Task<Void, Never>
     /// Detects the offset width of the cluster's SeaweedFS build, for `.idx` files written at
     /// shutdown.
-    private let question: Task<Void, Never>
+    private let offsetWidthProbe: Task<Void, Never>
     /// Repeats the directory query after joining, in case no master was reachable at start-up.
     private let recall: Task<Void, Never>
 
@@ -41,7 +41,7 @@ struct VolumePart: Sendable {
         do {
             var configuration = VolumeConfiguration(settings, process)
             if let volumeSizeLimit { configuration.store.volumeSizeLimit = volumeSizeLimit }
-            let recall = DirectoryRecall(
+            let recall = DirectoryHistoryQuery(
                 masters: settings.masters.addresses,
                 server: HostPort(host: process.address.host, port: settings.ports.http),
                 loops: context.loops)
@@ -71,7 +71,7 @@ struct VolumePart: Sendable {
             return VolumePart(
                 service: service, recoverySeconds: recoverySeconds, settings: settings, link: link,
                 remote: remote, channels: channels, push: push,
-                question: Task { await service.awaitOffsetWidth() },
+                offsetWidthProbe: Task { await service.awaitOffsetWidth() },
                 recall: Task {
                     while !Task.isCancelled, link.remote.heartbeat.membership == nil {
                         try? await Task.sleep(for: .milliseconds(200))
@@ -156,7 +156,7 @@ struct VolumePart: Sendable {
     /// indexes.
     func stop() async {
         push.cancel()
-        question.cancel()
+        offsetWidthProbe.cancel()
         recall.cancel()
         let wasMember = await leave()
         if wasMember, settings.preStopSeconds > 0 {

@@ -235,7 +235,7 @@ struct TLSConfiguration {
 
 extension TLSConfiguration {
     /// The configuration of the server that `command` starts.
-    init(_ settings: SecuritySettings, for command: any ServesBlobs) {
+    init(_ settings: SecuritySettings, for command: any ServerRunnable) {
         let flags = command.process
         let address = try? AdvertisedAddress.choose(
             flag: flags.ip.map(AdvertisedAddress.bare), bind: flags.bind.map(AdvertisedAddress.bare)

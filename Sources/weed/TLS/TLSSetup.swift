@@ -36,7 +36,7 @@ enum TLSSetup {
     }
 
     /// Applies a server's settings now, and again whenever they or their files change.
-    static func startServer(_ command: any ServesBlobs) throws(CommandFailure) {
+    static func startServer(_ command: any ServerRunnable) throws(CommandFailure) {
         let monitor = try SecurityFile.monitor()
         for endpoint in TLSEndpoint.all { endpoint.apply(.plaintext) }
         let first = TLSConfiguration(monitor.current, for: command)

@@ -3,7 +3,7 @@ internal import Raft
 internal import Synchronization
 
 /// Signals a server's services to stop, either to exit or to restart within the same process.
-final class Ending: Sendable {
+final class ShutdownRequest: Sendable {
     private struct State {
         var isFinal = false
         var failure: CommandFailure?

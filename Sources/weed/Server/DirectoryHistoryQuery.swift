@@ -10,7 +10,7 @@ internal import Sockets
 /// Asks the masters which volumes this server's directories used to hold.
 ///
 /// This lets the server tell an unmounted or wiped disk from a new directory.
-struct DirectoryRecall: Sendable {
+struct DirectoryHistoryQuery: Sendable {
     /// The timeout for each master.
     static let timeout = Duration.seconds(2)
 
@@ -25,7 +25,7 @@ struct DirectoryRecall: Sendable {
         // A server on an ephemeral port has no stable address to look up.
         guard server.port != 0 else { return [] }
         var limits = HTTPClient.Limits()
-        limits.connect = DirectoryRecall.timeout
+        limits.connect = DirectoryHistoryQuery.timeout
         limits.collected = UInt64(DirectoryRecord.textLimit)
         let client = HTTPClient(loops: loops, limits: limits)
         defer { client.shutdown() }
@@ -36,7 +36,7 @@ struct DirectoryRecall: Sendable {
                     let answer = try? await client.send {
                         var request = ClientRequest(
                             address: master, head: ClientRequest.head("GET", target, to: master))
-                        request.timeout = DirectoryRecall.timeout
+                        request.timeout = DirectoryHistoryQuery.timeout
                         return request
                     }
                     guard let answer, answer.status == 200 else { return [] }
@@ -61,7 +61,7 @@ struct DirectoryRecall: Sendable {
         var store = StoreConfiguration(volume)
         guard !store.disk.exists(master.directory) else { return }
         let own = HostPort(host: configuration.process.address.host, port: volume.ports.http)
-        store.recalledDirectories = await DirectoryRecall(
+        store.recalledDirectories = await DirectoryHistoryQuery(
             masters: master.peers.addresses, server: own, loops: loops
         ).records(for: store)
         guard let refusal = VolumeStore.refusal(toCreate: master.directory, store) else { return }

@@ -47,7 +47,7 @@ package struct Conditions: Sendable {
 /// The leader's in-memory scheduling state for a volume that needs attention.
 ///
 /// It holds only timers, back-off and diagnostics, so losing it in an election merely delays work.
-package struct VolumeNote: Sendable {
+package struct VolumeSchedulingState: Sendable {
     /// When the volume started to lack a member.
     package internal(set) var degradedSince: Duration?
     /// Why a needed job, such as a repair, cannot start.
