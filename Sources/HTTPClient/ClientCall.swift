@@ -10,7 +10,7 @@ public final class ClientCall: BodySink {
     public var address: String { request.address }
     private(set) var request: ClientRequest
     private let loop: Loop
-    private var receiver: (any AnswerReceiver)?
+    private var receiver: (any ResponseReceiver)?
     private var connection: ClientConnection?
     private var deadline: ContinuousClock.Instant
     /// Pieces that came before there was a connection.
@@ -23,7 +23,7 @@ public final class ClientCall: BodySink {
     /// Sent once already, over a connection that turned out to be closed.
     private(set) var isSecondTry = false
 
-    init(_ request: ClientRequest, receiver: any AnswerReceiver, loop: Loop) {
+    init(_ request: ClientRequest, receiver: any ResponseReceiver, loop: Loop) {
         self.request = request
         self.receiver = receiver
         self.loop = loop
@@ -67,7 +67,7 @@ public final class ClientCall: BodySink {
         connection?.setReading(true)
     }
 
-    /// Whether the server takes more of the body now; ``AnswerReceiver/canTakeMore()`` is called
+    /// Whether the server takes more of the body now; ``ResponseReceiver/canTakeMore()`` is called
     /// when it does again.
     public var isWritable: Bool { connection?.isWritable ?? (early.count < ClientCall.earlyLimit) }
 
@@ -196,7 +196,7 @@ public final class ClientCall: BodySink {
 
     func bodyIsAwaited() { receiver?.bodyIsAwaited() }
 
-    func begin(_ head: AnswerHead) {
+    func begin(_ head: ResponseHead) {
         do throws(ClientError) {
             redirect = try request.redirected(by: head)
         } catch {
@@ -208,7 +208,7 @@ public final class ClientCall: BodySink {
         if redirect == nil { receiver?.begin(head) }
     }
 
-    func answer(_ piece: ByteBuffer) {
+    func receiveBody(_ piece: ByteBuffer) {
         if redirect == nil { receiver?.receive(piece) }
     }
 

@@ -15,7 +15,7 @@ final class ClientConnection: ConnectionEvents {
     /// Bytes received and not yet understood.
     private var pending = ByteBuffer()
     private var call: ClientCall?
-    private var head: AnswerHead?
+    private var head: ResponseHead?
     private var remaining: UInt64 = 0
     private var decoder = ChunkedDecoder()
     private var requests = 0
@@ -135,7 +135,7 @@ final class ClientConnection: ConnectionEvents {
             if pending.readableBytes > 0 { close() }
             return
         }
-        do throws(MalformedAnswer) {
+        do throws(MalformedResponse) {
             try advance(call)
         } catch {
             self.call = nil
@@ -144,12 +144,12 @@ final class ClientConnection: ConnectionEvents {
         }
     }
 
-    private func advance(_ call: ClientCall) throws(MalformedAnswer) {
+    private func advance(_ call: ClientCall) throws(MalformedResponse) {
         while head == nil {
-            guard let head = try AnswerHead.take(from: &pending, hasBody: !call.request.isHead)
+            guard let head = try ResponseHead.take(from: &pending, hasBody: !call.request.isHead)
             else {
                 guard pending.readableBytes <= pool.limits.head else {
-                    throw MalformedAnswer("headers larger than \(pool.limits.head) bytes")
+                    throw MalformedResponse("headers larger than \(pool.limits.head) bytes")
                 }
                 return
             }
@@ -170,30 +170,30 @@ final class ClientConnection: ConnectionEvents {
             let count = Int(min(remaining, UInt64(pending.readableBytes)))
             if count > 0, connection.isReading, let piece = pending.readSlice(length: count) {
                 remaining -= UInt64(count)
-                call.answer(piece)
+                call.receiveBody(piece)
             }
             if remaining == 0, self.call === call { finish(call, head) }
         case .untilClose:
             guard connection.isReading, pending.readableBytes > 0 else { return }
             let piece = pending
             pending = ByteBuffer()
-            call.answer(piece)
+            call.receiveBody(piece)
         case .chunked: try advanceChunks(call, head)
         }
     }
 
-    private func advanceChunks(_ call: ClientCall, _ head: AnswerHead) throws(MalformedAnswer) {
+    private func advanceChunks(_ call: ClientCall, _ head: ResponseHead) throws(MalformedResponse) {
         while connection.isReading, self.call === call {
             switch decoder.next(&pending) {
             case .incomplete: return
-            case .piece(let piece): call.answer(piece)
+            case .piece(let piece): call.receiveBody(piece)
             case .end: return finish(call, head)
-            case .failure(let reason): throw MalformedAnswer(reason)
+            case .failure(let reason): throw MalformedResponse(reason)
             }
         }
     }
 
-    private func finish(_ call: ClientCall, _ head: AnswerHead) {
+    private func finish(_ call: ClientCall, _ head: ResponseHead) {
         self.call = nil
         self.head = nil
         isInFlight = false

@@ -78,14 +78,14 @@ public struct ClientRequest {
 }
 
 /// A whole answer.
-public struct ClientAnswer: Sendable {
+public struct ClientResponse: Sendable {
     /// Status and header lines.
-    public var head: AnswerHead
+    public var head: ResponseHead
     /// The body.
     public var body: ByteBuffer
 
     /// An answer from its parts.
-    public init(head: AnswerHead, body: ByteBuffer) {
+    public init(head: ResponseHead, body: ByteBuffer) {
         self.head = head
         self.body = body
     }
@@ -97,9 +97,9 @@ public struct ClientAnswer: Sendable {
 /// Takes an answer as it arrives.
 ///
 /// Called on the event loop. Either ``end()`` or ``failed(_:)`` is called once, at the last.
-public protocol AnswerReceiver: AnyObject {
+public protocol ResponseReceiver: AnyObject {
     /// The head; bodies follow.
-    func begin(_ head: AnswerHead)
+    func begin(_ head: ResponseHead)
     /// One piece of the body, never empty.
     func receive(_ piece: ByteBuffer)
     /// The answer is complete.
@@ -112,7 +112,7 @@ public protocol AnswerReceiver: AnyObject {
     func bodyIsAwaited()
 }
 
-extension AnswerReceiver {
+extension ResponseReceiver {
     /// Does nothing.
     public func canTakeMore() {}
     /// Does nothing.

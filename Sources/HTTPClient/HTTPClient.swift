@@ -41,7 +41,7 @@ public final class HTTPClient: Sendable {
     /// Called on `loop`, one of the client's.
     public func send(
         _ request: ClientRequest, on loop: Loop,
-        completion: @escaping (Result<ClientAnswer, ClientError>) -> Void
+        completion: @escaping (Result<ClientResponse, ClientError>) -> Void
     ) {
         let collector = Collector(
             address: request.address, limit: limits.collected, completion: completion)
@@ -53,7 +53,7 @@ public final class HTTPClient: Sendable {
     /// Called on `loop`, one of the client's.
     @discardableResult
     public func open(
-        _ request: ClientRequest, on loop: Loop, receiver: any AnswerReceiver
+        _ request: ClientRequest, on loop: Loop, receiver: any ResponseReceiver
     ) -> ClientCall {
         let call = ClientCall(request, receiver: receiver, loop: loop)
         pools[loop].run(call)
@@ -65,7 +65,7 @@ public final class HTTPClient: Sendable {
     /// `make` is called on that loop.
     public func send(
         _ make: @escaping @Sendable () -> ClientRequest
-    ) async throws(ClientError) -> ClientAnswer {
+    ) async throws(ClientError) -> ClientResponse {
         let loop = loops.next()
         let result = await withCheckedContinuation { continuation in
             loop.execute {
@@ -82,24 +82,24 @@ public final class HTTPClient: Sendable {
 }
 
 /// Collects an answer in memory.
-private final class Collector: AnswerReceiver {
+private final class Collector: ResponseReceiver {
     let address: String
     let limit: UInt64
     weak var call: ClientCall?
-    private var completion: ((Result<ClientAnswer, ClientError>) -> Void)?
-    private var head: AnswerHead?
+    private var completion: ((Result<ClientResponse, ClientError>) -> Void)?
+    private var head: ResponseHead?
     private var body = ByteBuffer()
 
     init(
         address: String, limit: UInt64,
-        completion: @escaping (Result<ClientAnswer, ClientError>) -> Void
+        completion: @escaping (Result<ClientResponse, ClientError>) -> Void
     ) {
         self.address = address
         self.limit = limit
         self.completion = completion
     }
 
-    func begin(_ head: AnswerHead) { self.head = head }
+    func begin(_ head: ResponseHead) { self.head = head }
 
     func receive(_ piece: ByteBuffer) {
         guard UInt64(body.readableBytes + piece.readableBytes) <= limit else {
@@ -116,12 +116,12 @@ private final class Collector: AnswerReceiver {
 
     func end() {
         guard let head else { return finish(.failure(.closed(address))) }
-        finish(.success(ClientAnswer(head: head, body: body)))
+        finish(.success(ClientResponse(head: head, body: body)))
     }
 
     func failed(_ error: ClientError) { finish(.failure(error)) }
 
-    private func finish(_ result: Result<ClientAnswer, ClientError>) {
+    private func finish(_ result: Result<ClientResponse, ClientError>) {
         let completion = completion
         self.completion = nil
         completion?(result)

@@ -17,9 +17,9 @@ package final class ProxyRequest {
     }
 
     private enum State {
-        case awaitingHead((AnswerHead) -> Void)
-        case collecting(AnswerHead, (ClientAnswer) -> Void)
-        case streaming(AnswerStream)
+        case awaitingHead((ResponseHead) -> Void)
+        case collecting(ResponseHead, (ClientResponse) -> Void)
+        case streaming(ResponseStream)
         case idle
     }
 
@@ -66,7 +66,7 @@ package final class ProxyRequest {
     /// awaited or the response is being collected.
     package func send(
         _ request: ClientRequest, over client: HTTPClient,
-        onHead: @escaping (AnswerHead) -> Void, onFailure: @escaping (Failure) -> Void
+        onHead: @escaping (ResponseHead) -> Void, onFailure: @escaping (Failure) -> Void
     ) {
         state = .awaitingHead(onHead)
         self.onFailure = onFailure
@@ -86,26 +86,26 @@ package final class ProxyRequest {
     }
 
     /// Reads the whole response into memory.
-    package func collect(_ head: AnswerHead, then completion: @escaping (ClientAnswer) -> Void) {
+    package func collect(_ head: ResponseHead, then completion: @escaping (ClientResponse) -> Void) {
         state = .collecting(head, completion)
     }
 
     /// Returns a body that relays the response at the speed of the client.
     ///
     /// A later upstream failure aborts the client's connection.
-    package func stream(_ head: AnswerHead) -> ResponseBody {
+    package func stream(_ head: ResponseHead) -> ResponseBody {
         finish()
         if isHead { return head.contentLength.map { .omitted(length: $0) } ?? .none }
         if head.status == 304 || head.status == 204 { return .none }
         if head.contentLength == 0 { return .empty }
-        let stream = AnswerStream()
+        let stream = ResponseStream()
         stream.follow(call)
         state = .streaming(stream)
         return .stream(length: head.contentLength, source: stream)
     }
 
     /// Drops the response.
-    package func discard(_ head: AnswerHead) {
+    package func discard(_ head: ResponseHead) {
         finish()
         let isShort = (head.contentLength ?? .max) <= Self.drainLimit
         if isShort { call?.abandon() } else { call?.cancel() }
@@ -135,7 +135,7 @@ package final class ProxyRequest {
     }
 }
 
-extension ProxyRequest: AnswerReceiver {
+extension ProxyRequest: ResponseReceiver {
     package func canTakeMore() {
         if let feed { return feed.resume() }
         if !expectsContinue { isReadyForBody = true }
@@ -147,7 +147,7 @@ extension ProxyRequest: AnswerReceiver {
         readBodyIfReady()
     }
 
-    package func begin(_ head: AnswerHead) {
+    package func begin(_ head: ResponseHead) {
         if case .awaitingHead(let onHead) = state { onHead(head) }
     }
 
@@ -168,7 +168,7 @@ extension ProxyRequest: AnswerReceiver {
         case .streaming(let stream): stream.end()
         case .collecting(let head, let completion):
             finish()
-            completion(ClientAnswer(head: head, body: collected))
+            completion(ClientResponse(head: head, body: collected))
             feed?.resume()
         case .awaitingHead, .idle: break
         }

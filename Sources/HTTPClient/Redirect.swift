@@ -7,7 +7,7 @@ extension ClientRequest {
     /// The request that an answer asks for in place of this one; `nil` when the answer is one.
     ///
     /// Requests with a body are not sent elsewhere. Another server does not learn what names the user.
-    func redirected(by head: AnswerHead) throws(ClientError) -> ClientRequest? {
+    func redirected(by head: ResponseHead) throws(ClientError) -> ClientRequest? {
         guard case .none = body, redirects > 0, [301, 302, 303, 307, 308].contains(head.status),
             let location = head.header("location")
         else { return nil }

@@ -12,7 +12,7 @@ public final class Exchange: @unchecked Sendable {
     // read by `loop` and `enqueue` does not change while a handler retains the exchange.
     private(set) var connection: ConnectionHandler
     private(set) var id: UInt64
-    private var isAnswered = false
+    private var hasResponded = false
 
     init(connection: ConnectionHandler, id: UInt64) {
         self.connection = connection
@@ -20,7 +20,7 @@ public final class Exchange: @unchecked Sendable {
     }
 
     deinit {
-        guard !isAnswered else { return }
+        guard !hasResponded else { return }
         let (connection, id) = (connection, id)
         connection.loop.execute { connection.abandon(id) }
     }
@@ -31,13 +31,13 @@ public final class Exchange: @unchecked Sendable {
     func begin(_ connection: ConnectionHandler, _ id: UInt64) {
         if connection !== self.connection { self.connection = connection }
         self.id = id
-        (isAnswered, wasDelayed) = (false, false)
+        (hasResponded, wasDelayed) = (false, false)
     }
 
     /// Ends the exchange and returns true if the handler did not respond.
     func end() -> Bool {
-        defer { isAnswered = true }
-        return !isAnswered
+        defer { hasResponded = true }
+        return !hasResponded
     }
 
     /// The event loop of the exchange.
@@ -96,7 +96,7 @@ public final class Exchange: @unchecked Sendable {
         _ status: HTTPStatus, body: ResponseBody, headers: (inout HeaderWriter) -> Void = { _ in }
     ) {
         loop.preconditionCurrent()
-        isAnswered = true
+        hasResponded = true
         connection.respond(id, status, body, headers)
     }
 
@@ -120,7 +120,7 @@ public final class Exchange: @unchecked Sendable {
         headers: (inout HeaderWriter, ByteBuffer) -> Void
     ) {
         loop.preconditionCurrent()
-        isAnswered = true
+        hasResponded = true
         connection.respond(id, status, record, body, headers)
     }
 

@@ -76,19 +76,19 @@ public final class HTTPServer: Sendable {
     }
 
     /// Runs `question` on each event loop in sequence and returns the results.
-    private func ask<Answer: Sendable>(
-        _ question: @escaping @Sendable (LoopContext) -> Answer
-    ) async -> [Answer] {
-        var answers: [Answer] = []
+    private func ask<Response: Sendable>(
+        _ question: @escaping @Sendable (LoopContext) -> Response
+    ) async -> [Response] {
+        var responses: [Response] = []
         for loop in loops where !isOver.load(ordering: .relaxed) {
-            answers.append(
+            responses.append(
                 await withCheckedContinuation { continuation in
                     loop.execute { [contexts] in
                         continuation.resume(returning: question(contexts[loop]))
                     }
                 })
         }
-        return answers
+        return responses
     }
 
     /// Stops accepting, waits up to `grace` for in-flight requests, then closes all connections.

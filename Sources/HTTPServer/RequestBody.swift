@@ -13,7 +13,7 @@ public protocol BodySink: AnyObject {
     func end()
     /// Called if the body cannot be completed.
     ///
-    /// A response can be sent only if `error.canAnswer` is true.
+    /// A response can be sent only if `error.canRespond` is true.
     func failed(_ error: BodyError)
 }
 
@@ -31,7 +31,7 @@ public enum BodyError: Error, Sendable, Equatable, CustomStringConvertible {
     case malformed(String)
 
     /// Whether a response can still be sent.
-    public var canAnswer: Bool {
+    public var canRespond: Bool {
         switch self {
         case .tooLarge, .timedOut, .malformed: true
         case .disconnected: false

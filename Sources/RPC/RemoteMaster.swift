@@ -67,11 +67,11 @@ public struct RemoteMaster: MasterPeer {
     /// Looks up the replica addresses of many volumes in one call; `nil` if the call fails.
     private func locations(of volumes: [VolumeID]) async -> [VolumeID: [String]]? {
         guard let master = heartbeat.mastersToAsk.first,
-            let answer = try? await channels.call(
+            let response = try? await channels.call(
                 master, timeout: RemoteMaster.questionTime, MasterPb_Seaweed.lookupVolume,
                 .with { $0.volumeOrFileIds = volumes.map { "\($0)" } })
         else { return nil }
-        return answer.volumeIDLocations.reduce(into: [:]) { found, entry in
+        return response.volumeIDLocations.reduce(into: [:]) { found, entry in
             if let id = VolumeID(entry.volumeOrFileID) { found[id] = entry.locations.map(\.url) }
         }
     }
@@ -85,10 +85,10 @@ public struct RemoteMaster: MasterPeer {
         for master in masters {
             let limit = masters.count > 1 ? RemoteMaster.lookupTime : RemoteMaster.questionTime
             do throws(PeerError) {
-                let answer = try await channels.call(
+                let response = try await channels.call(
                     master, timeout: limit, MasterPb_Seaweed.lookupVolume,
                     .with { $0.volumeOrFileIds = ["\(volume)"] })
-                let found = answer.volumeIDLocations.first { $0.volumeOrFileID == "\(volume)" }
+                let found = response.volumeIDLocations.first { $0.volumeOrFileID == "\(volume)" }
                 // A new leader does not know yet, or the volume's servers are down: not "no such volume".
                 if let found, found.locations.isEmpty,
                     LegacyError.isTemporaryLookupFailure(found.error)

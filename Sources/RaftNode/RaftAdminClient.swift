@@ -13,7 +13,7 @@ public enum RaftAdminClient {
     /// - Throws: If the connection fails, is rejected or times out.
     public static func send(
         _ request: AdminRequest, to address: String
-    ) async throws -> AdminAnswer {
+    ) async throws -> AdminResponse {
         let hello = Hello(
             node: UInt64.random(in: 1 ... .max), boot: UInt64.random(in: 1 ... .max),
             phase: .blank, advertise: "")
@@ -27,6 +27,6 @@ public enum RaftAdminClient {
                 }
             }
         }
-        return AdminAnswer(from: try result.get())
+        return AdminResponse(from: try result.get())
     }
 }

@@ -193,13 +193,13 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         return members
     }
 
-    private func ask(_ request: AdminRequest) async throws(NodeError) -> AdminAnswer {
-        let answer: AdminAnswer = await withCheckedContinuation { continuation in
+    private func ask(_ request: AdminRequest) async throws(NodeError) -> AdminResponse {
+        let response: AdminResponse = await withCheckedContinuation { continuation in
             driver.post(
                 .admin(request) { continuation.resume(returning: $0) })
         }
-        switch answer {
-        case .ok, .members: return answer
+        switch response {
+        case .ok, .members: return response
         case .refused(let reason): throw .refused(reason)
         case .redirect(let leader, let address):
             throw .notLeader(leader: Member(id: leader, role: .voter, address: address))

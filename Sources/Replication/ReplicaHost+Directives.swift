@@ -68,7 +68,7 @@ extension ReplicaHost {
         }
         let volume = try source()
         let reply = try await environment.run(for: volume.id, isLong: false) {
-            try ReplicaSource(volume: volume).answer(read.query)
+            try ReplicaSource(volume: volume).respond(read.query)
         }
         _ = try source()
         return reply

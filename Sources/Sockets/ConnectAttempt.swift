@@ -106,8 +106,8 @@ private final class ConnectAttempt {
         }
     }
 
-    func resolved(_ answer: Resolver.Answer) {
-        switch answer {
+    func resolved(_ response: Resolver.LookupResult) {
+        switch response {
         case .success(let found): add(found)
         case .failure(let error): if hosts.isEmpty { finish(.failure(error)) }
         }
@@ -154,7 +154,7 @@ private final class ConnectAttempt {
             return failed(code)
         }
         underWay.insert(descriptor)
-        loop.watch(descriptor, EPOLLOUT.rawValue) { _ in self.answered(descriptor, address) }
+        loop.watch(descriptor, EPOLLOUT.rawValue) { _ in self.connectFinished(descriptor, address) }
         next = loop.after(ConnectAttempt.attemptDelay) { self.tryNext() }
     }
 
@@ -164,7 +164,7 @@ private final class ConnectAttempt {
         tryNext()
     }
 
-    private func answered(_ descriptor: CInt, _ address: SocketAddress) {
+    private func connectFinished(_ descriptor: CInt, _ address: SocketAddress) {
         loop.unwatch(descriptor)
         underWay.remove(descriptor)
         let code = socketError(descriptor)

@@ -32,9 +32,9 @@ public struct HostTable: Sendable {
     public func contains(_ address: String, in hosts: Set<String>) async -> Bool {
         if isKnown(address, in: hosts) { return true }
         guard let address = IPAddress(address) else { return false }
-        let (answers, feed) = AsyncStream.makeStream(of: [String].self)
+        let (responses, feed) = AsyncStream.makeStream(of: [String].self)
         for host in hosts { resolver.lookUp(host) { feed.yield((try? $0.get()) ?? []) } }
-        for await found in answers.prefix(hosts.count)
+        for await found in responses.prefix(hosts.count)
         where found.contains(where: { IPAddress($0) == address }) {
             return true
         }

@@ -3,7 +3,7 @@ internal import Glibc
 /// The system's functions for host names and numeric addresses.
 enum Names {
     /// Asks the system for the numeric addresses of a host; blocks.
-    static func lookUp(_ host: String) -> Resolver.Answer {
+    static func lookUp(_ host: String) -> Resolver.LookupResult {
         query(host, port: 0, flags: 0).map { found in
             var seen: Set<String> = []
             return found.map(\.host).filter { seen.insert($0).inserted }

@@ -8,7 +8,7 @@ internal import Synchronization
 /// - A failed lookup never replaces the last good addresses; only a successful one does.
 public final class Resolver: Sendable {
     /// The numeric addresses of a host in the system's order, or why there are none.
-    public typealias Answer = Result<[String], SocketError>
+    public typealias LookupResult = Result<[String], SocketError>
 
     /// The resolver that all connections of this process use.
     public static let shared = Resolver()
@@ -38,9 +38,9 @@ public final class Resolver: Sendable {
         var startedAt: ContinuousClock.Instant?
         var finishedAt: ContinuousClock.Instant?
         var wasSlow = false
-        var waiters: [@Sendable (Answer) -> Void] = []
+        var waiters: [@Sendable (LookupResult) -> Void] = []
 
-        var answer: Answer { addresses.isEmpty ? .failure(failure) : .success(addresses) }
+        var response: LookupResult { addresses.isEmpty ? .failure(failure) : .success(addresses) }
     }
 
     private struct State {
@@ -57,14 +57,14 @@ public final class Resolver: Sendable {
     }
 
     private let reuse: Duration
-    private let query: @Sendable (String) -> Answer
+    private let query: @Sendable (String) -> LookupResult
     private let state = Mutex(State())
 
     /// Creates a resolver that uses `getaddrinfo`.
     public convenience init() { self.init { Names.lookUp($0) } }
 
     /// Creates a resolver that calls `query`, which may block, and caches each result for `reuse`.
-    public init(reuse: Duration = .seconds(1), query: @escaping @Sendable (String) -> Answer) {
+    public init(reuse: Duration = .seconds(1), query: @escaping @Sendable (String) -> LookupResult) {
         self.reuse = reuse
         self.query = query
     }
@@ -84,7 +84,7 @@ public final class Resolver: Sendable {
     }
 
     /// The current addresses of a host, or the last good ones if the lookup fails.
-    public func addresses(of host: String) async -> Answer {
+    public func addresses(of host: String) async -> LookupResult {
         await withCheckedContinuation { waiting in lookUp(host) { waiting.resume(returning: $0) } }
     }
 
@@ -92,13 +92,13 @@ public final class Resolver: Sendable {
     ///
     /// `then` is called once with the same result as ``addresses(of:)``, on any thread and possibly
     /// before this method returns. It must not block.
-    public func lookUp(_ host: String, then: (@Sendable (Answer) -> Void)? = nil) {
+    public func lookUp(_ host: String, then: (@Sendable (LookupResult) -> Void)? = nil) {
         guard !Names.isNumeric(host) else {
             then?(.success([host]))
             return
         }
         let now = ContinuousClock.now
-        let (ready, starts) = state.withLock { state -> (Answer?, Bool) in
+        let (ready, starts) = state.withLock { state -> (LookupResult?, Bool) in
             if state.entries[host] == nil { state.makeRoom() }
             var entry = state.entries.removeValue(forKey: host) ?? Entry(usedAt: now)
             defer { state.entries[host] = entry }
@@ -107,12 +107,12 @@ public final class Resolver: Sendable {
             if starts {
                 let isRecent = entry.finishedAt.map { now - $0 < reuse } ?? false
                 if isRecent || state.running >= Resolver.lookupLimit {
-                    return (entry.answer, false)
+                    return (entry.response, false)
                 }
                 entry.startedAt = now
                 state.running += 1
             }
-            guard entry.waiters.count < Resolver.waiterLimit else { return (entry.answer, false) }
+            guard entry.waiters.count < Resolver.waiterLimit else { return (entry.response, false) }
             if let then { entry.waiters.append(then) }
             return (nil, starts)
         }
@@ -124,9 +124,9 @@ public final class Resolver: Sendable {
         if !isStarted { finish(host, with: .failure(.lookupFailed)) }
     }
 
-    private func finish(_ host: String, with outcome: Answer) {
+    private func finish(_ host: String, with outcome: LookupResult) {
         let now = ContinuousClock.now
-        let (answer, waiters) = state.withLock { state in
+        let (response, waiters) = state.withLock { state in
             var entry = state.entries[host] ?? Entry(usedAt: now)
             defer { state.entries[host] = entry }
             switch outcome {
@@ -138,8 +138,8 @@ public final class Resolver: Sendable {
             entry.wasSlow = now - (entry.startedAt ?? now) > Resolver.grace
             (entry.startedAt, entry.finishedAt, entry.waiters) = (nil, now, [])
             state.running -= 1
-            return (entry.answer, waiters)
+            return (entry.response, waiters)
         }
-        for waiter in waiters { waiter(answer) }
+        for waiter in waiters { waiter(response) }
     }
 }

@@ -47,7 +47,7 @@ enum Forwarding {
     }
 
     /// The headers of an answer for the client.
-    static func headers(of head: AnswerHead) -> [(name: String, value: String)] {
+    static func headers(of head: ResponseHead) -> [(name: String, value: String)] {
         head.headers.filter { !own.contains($0.name.lowercased()) }
     }
 

@@ -69,7 +69,7 @@ final class LocationCache: Sendable {
     /// A question to the master that is under way.
     private struct Question {
         let number: Int
-        let answer: Task<Result<Entry, PeerError>, Never>
+        let response: Task<Result<Entry, PeerError>, Never>
     }
 
     private struct State {
@@ -225,12 +225,12 @@ final class LocationCache: Sendable {
     /// The question under way for a volume, or a new one.
     private func question(_ volume: VolumeID) -> Task<Result<Entry, PeerError>, Never> {
         state.withLock { state in
-            if let question = state.questions[volume] { return question.answer }
+            if let question = state.questions[volume] { return question.response }
             state.lastQuestion += 1
             let number = state.lastQuestion
-            let answer = Task { await self.ask(volume, number) }
-            state.questions[volume] = Question(number: number, answer: answer)
-            return answer
+            let response = Task { await self.ask(volume, number) }
+            state.questions[volume] = Question(number: number, response: response)
+            return response
         }
     }
 

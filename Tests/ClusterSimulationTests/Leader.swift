@@ -89,7 +89,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     private var verifications: [VolumeID: Ticks] = [:]
     private let began: Ticks
     private var stateVersion: UInt64 = 0
-    private var waiters: [Answer<Void>] = []
+    private var waiters: [Completion<Void>] = []
     private var task: Task<Void, Never>?
 
     init(_ world: World, term: Int) {
@@ -268,17 +268,17 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
             }
             world.disturbJob(of: id, on: nil)
         }
-        return try await world.timeline.suspend { (answer: @escaping Answer<CatalogOutcome>) in
+        return try await world.timeline.suspend { (respond: @escaping Completion<CatalogOutcome>) in
             world.timeline.after(world.commitTime) { [self] in
                 guard let outcome = world.commit(change, by: self) else {
                     world.timeline.after(world.pick(1...3000) * millisecond) {
-                        answer(.failure(StepError(.cancelled, "this master leads no more")))
+                        respond(.failure(StepError(.cancelled, "this master leads no more")))
                     }
                     return
                 }
                 scheduler.markDirty([change.volume].compactMap(\.self))
                 notifyStateChanged()
-                world.timeline.after(world.pick(0...500)) { answer(.success(outcome)) }
+                world.timeline.after(world.pick(0...500)) { respond(.success(outcome)) }
             }
         }
     }
@@ -295,13 +295,13 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         // A server may notice that the caller has gone.
         defer { if world.chance(50) { task.value?.cancel() } }
         return try await world.timeline.suspend(timeout: timeout.ticks) {
-            (answer: @escaping Answer<DirectiveReply>) in
+            (respond: @escaping Completion<DirectiveReply>) in
             world.request(
                 from: node, to: machine,
                 { server, reply in
                     machine.directives = machine.directives.suffix(11) + [(directive, permit)]
                     task.value = server.perform(directive, permit, reply)
-                }, answer)
+                }, respond)
         }
     }
 
@@ -312,9 +312,9 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         let (machine, permit) = (world.machine(at: server.url), permit(call.volume))
         world.disturbJob(of: call.volume, on: machine)
         return try await world.timeline.suspend(timeout: 60 * second) {
-            (answer: @escaping Answer<CallResult>) in
+            (respond: @escaping Completion<CallResult>) in
             world.request(
-                from: node, to: machine, mayRepeat: false, { $0.handle(call, permit, $1) }, answer)
+                from: node, to: machine, mayRepeat: false, { $0.handle(call, permit, $1) }, respond)
         }
     }
 

@@ -19,7 +19,7 @@ enum Plant: String, CaseIterable, Sendable {
     /// Changes of a key are made in the order in which they arrive.
     case orderPerKey
     /// A member that did not answer counts as having the change.
-    case allAnswers
+    case allResponses
     /// A deposed leader's commit replaces a newer row.
     case conditionalCommit
     /// A directive for an earlier life of a replica is carried out.
@@ -96,7 +96,7 @@ enum Plant: String, CaseIterable, Sendable {
         // A restarted server has forgotten the versions that would refuse a late change too.
         case .epochCheck: [.repetition, .repetition, .restart]
         case .orderPerKey: [.delay, .repetition]
-        case .allAnswers, .twoMembers: [.crash, .loss]
+        case .allResponses, .twoMembers: [.crash, .loss]
         case .conditionalCommit: [.election, .move, .restart, .setReplication]
         case .openID, .openInactive, .witness, .reconciling: [.restore, .restart]
         case .membersAsSource, .membership: [.move]
@@ -171,7 +171,7 @@ extension World {
     }
 
     func planted(_ reply: ChangeOutcome<Void>) -> ChangeOutcome<Void> {
-        if plant == .allAnswers, case .failure(.indeterminate) = reply {
+        if plant == .allResponses, case .failure(.indeterminate) = reply {
             .success(())
         } else {
             reply

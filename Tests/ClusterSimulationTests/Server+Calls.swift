@@ -32,13 +32,13 @@ extension Server {
     /// Returns the task, which a caller that has given up may cancel.
     @discardableResult
     func perform(
-        _ sent: Directive, _ permit: Permit?, _ answer: @escaping Answer<DirectiveReply>
+        _ sent: Directive, _ permit: Permit?, _ respond: @escaping Completion<DirectiveReply>
     ) -> Task<Void, Never> {
         let (directive, host) = (world.planted(sent, at: self), host)
         if let permit { permits[directive.volume] = permit }
         return world.timeline.spawn { [self] in
             if let reply = world.plantedReply(to: directive, at: self) {
-                return answer(.success(reply))
+                return respond(.success(reply))
             }
             let (text, id) = (World.isTelling ? "\(name): \(directive.text)" : "", directive.volume)
             world.noteArrival(of: directive, at: self)
@@ -49,23 +49,23 @@ extension Server {
                 var reply = try await host.perform(directive)
                 reply.status = world.planted(reply.status, of: id, at: self)
                 world.tell("\(text): done, \(reply.files) files, \(reply.status.text)")
-                answer(.success(reply))
+                respond(.success(reply))
             } catch {
                 world.tell("\(text): \(error)")
-                answer(.failure(error))
+                respond(.failure(error))
             }
             world.touch(id)
         }
     }
 
-    func handle(_ call: ServerCall, _ permit: Permit?, _ answer: @escaping Answer<CallResult>) {
+    func handle(_ call: ServerCall, _ permit: Permit?, _ respond: @escaping Completion<CallResult>) {
         if case .copy(let id, let source, let isJoining) = call {
-            return copy(id, from: world.machine(at: source.http), isHeld: isJoining, answer)
+            return copy(id, from: world.machine(at: source.http), isHeld: isJoining, respond)
         }
-        after(diskTime, orElse: { answer(.failure(StepError(.cancelled, "killed"))) }) { [self] in
+        after(diskTime, orElse: { respond(.failure(StepError(.cancelled, "killed"))) }) { [self] in
             let result = Result { try carryOut(call, permit) }.mapError { StepError($0) }
             world.tell("\(name): \(call): \(result)")
-            answer(result)
+            respond(result)
         }
     }
 
@@ -128,17 +128,17 @@ extension Server {
     // MARK: Copies
 
     func copy(
-        _ id: VolumeID, from source: Machine, isHeld: Bool, _ answer: @escaping Answer<CallResult>
+        _ id: VolumeID, from source: Machine, isHeld: Bool, _ respond: @escaping Completion<CallResult>
     ) {
         guard volumes[id] == nil, absences[id] == nil || absences[id] == .expired,
             world.plant != .convergence
-        else { return answer(.failure(StepError(NeedleError.exists(id)))) }
+        else { return respond(.failure(StepError(NeedleError.exists(id)))) }
         absences[id] = .opening
         machine.place(id)
         statusChanged()
         world.request(
             from: machine.number, to: source, mayRepeat: false,
-            { (server, reply: @escaping Answer<VolumeImage>) in
+            { (server, reply: @escaping Completion<VolumeImage>) in
                 let image = Result {
                     guard let volume = server.volumes[id] else { throw NeedleError.noVolume(id) }
                     return try VolumeImage(volume)
@@ -147,16 +147,16 @@ extension Server {
             }
         ) { [self] image in
             let delay = world.pick(1...(world.chance(30) ? 2500 : 50)) * millisecond
-            after(delay, orElse: { answer(.failure(StepError(.cancelled, "killed"))) }) { [self] in
+            after(delay, orElse: { respond(.failure(StepError(.cancelled, "killed"))) }) { [self] in
                 do {
                     serve(try install(try image.get(), as: id, isHeld: isHeld))
                     world.tell("\(name) has copied volume \(id) from \(source.address.host)")
-                    answer(.success(CallResult()))
+                    respond(.success(CallResult()))
                 } catch {
                     try? machine.paths(id).removeFiles(machine.disk)
                     absences[id] = nil
                     statusChanged()
-                    answer(.failure(StepError(error)))
+                    respond(.failure(StepError(error)))
                 }
             }
         }

@@ -250,7 +250,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         guard isAlive else { return }
         world.request(
             from: machine.number, to: world.machine(at: peer), mayRepeat: false,
-            { [machine] (server, reply: @escaping Answer<Bool>) in
+            { [machine] (server, reply: @escaping Completion<Bool>) in
                 reply(.success(server.machine.hasWrongKey == machine.hasWrongKey))
             }
         ) { [self] result in
@@ -284,11 +284,11 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     func run<R: Sendable>(
         for id: VolumeID, isLong: Bool, _ work: @escaping @Sendable () throws -> R
     ) async throws(StepError) -> R {
-        try await world.timeline.suspend(isCancellable: false) { (answer: @escaping Answer<R>) in
+        try await world.timeline.suspend(isCancellable: false) { (respond: @escaping Completion<R>) in
             let delay =
                 diskTime + (isLong && world.chance(10) ? world.pick(1...800) * millisecond : 0)
-            after(delay, orElse: { answer(.failure(StepError(.cancelled, "killed"))) }) { [self] in
-                answer(Result { try work() }.mapError { StepError($0) })
+            after(delay, orElse: { respond(.failure(StepError(.cancelled, "killed"))) }) { [self] in
+                respond(Result { try work() }.mapError { StepError($0) })
                 for volume in volumes.values where readings[volume.id]?.isCurrent(volume) != true {
                     world.touch(volume.id)
                 }
@@ -305,7 +305,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         guard isAlive else { throw StepError(.cancelled, "killed") }
         let peer = world.machine(at: address.http)
         let reply = try await world.timeline.suspend(timeout: 30 * second) {
-            (answer: @escaping Answer<PeerReadReply>) in
+            (respond: @escaping Completion<PeerReadReply>) in
             world.request(
                 from: machine.number, to: peer,
                 { [world] server, reply in
@@ -319,7 +319,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
                     }
                 }
             ) { [self] result in
-                after(0, orElse: { answer(result) }) { answer(result) }
+                after(0, orElse: { respond(result) }) { respond(result) }
             }
         }
         return world.planted(reply)

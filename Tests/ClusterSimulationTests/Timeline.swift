@@ -3,7 +3,7 @@ import ReplicaControl
 /// Microseconds of simulated time.
 typealias Ticks = Int
 typealias Action = @Sendable () -> Void
-typealias Answer<R> = @Sendable (Result<R, StepError>) -> Void
+typealias Completion<R> = @Sendable (Result<R, StepError>) -> Void
 
 let millisecond: Ticks = 1000
 let second: Ticks = 1_000_000
@@ -118,24 +118,24 @@ final class Timeline: TaskExecutor, @unchecked Sendable {
 
     /// Suspends the task until the first answer, the timeout, or its cancellation.
     func suspend<R: Sendable>(
-        timeout: Ticks? = nil, isCancellable: Bool = true, _ start: (@escaping Answer<R>) -> Void
+        timeout: Ticks? = nil, isCancellable: Bool = true, _ start: (@escaping Completion<R>) -> Void
     ) async throws(StepError) -> R {
         if isCancellable, Task.isCancelled { throw StepError(.cancelled, "stopped") }
         let waiting = Box<CheckedContinuation<Result<R, StepError>, Never>?>(nil)
-        let answer: Answer<R> = { result in
+        let response: Completion<R> = { result in
             waiting.value?.resume(returning: result)
             waiting.value = nil
         }
         let timer = timeout.map {
-            after($0) { answer(.failure(StepError(.unreachable, "timeout"))) }
+            after($0) { respond(.failure(StepError(.unreachable, "timeout"))) }
         }
         let result = await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
                 waiting.value = continuation
-                start(answer)
+                start(response)
             }
         } onCancel: {
-            if isCancellable { after(0) { answer(.failure(StepError(.cancelled, "stopped"))) } }
+            if isCancellable { after(0) { respond(.failure(StepError(.cancelled, "stopped"))) } }
         }
         timer?.action = nil
         return try result.get()

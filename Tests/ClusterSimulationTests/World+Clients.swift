@@ -54,23 +54,23 @@ struct ClientChange: Change {
         _ peer: String, _ stamp: ChangeStamp, isProbe: Bool,
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
-        let (world, isAnswered) = (server.world, Box(false))
-        let answer: Answer<ChangeOutcome<Void>> = { [server] result in
-            guard !isAnswered.value else { return }
-            isAnswered.value = true
+        let (world, hasResponded) = (server.world, Box(false))
+        let response: Completion<ChangeOutcome<Void>> = { [server] result in
+            guard !hasResponded.value else { return }
+            hasResponded.value = true
             let reply = world.planted((try? result.get()) ?? .failure(.indeterminate("no answer")))
             server.after(.zero) { completion(reply) }
         }
-        guard server.isAlive else { return answer(.success(.failure(.indeterminate("killed")))) }
+        guard server.isAlive else { return respond(.success(.failure(.indeterminate("killed")))) }
         let timer = Box(
             world.timeline.after(3 * second) {
-                answer(.success(.failure(.indeterminate("timeout"))))
+                respond(.success(.failure(.indeterminate("timeout"))))
             })
         world.request(
             from: server.machine.number, to: world.machine(at: peer),
             {
                 [operation, sender = server.machine]
-                (member, reply: @escaping Answer<ChangeOutcome<Void>>) in
+                (member, reply: @escaping Completion<ChangeOutcome<Void>>) in
                 guard sender.hasWrongKey == member.machine.hasWrongKey else {
                     let history = world.oracle.volumes[operation.volume]
                     if history?.refusedSince == nil { history?.refusedSince = world.now }
@@ -82,7 +82,7 @@ struct ClientChange: Change {
             }
         ) { result in
             timer.value.action = nil
-            answer(result)
+            respond(result)
         }
     }
 }
@@ -125,7 +125,7 @@ extension Server {
 
     func receive(
         _ operation: Operation, _ stamp: ChangeStamp, isProbe: Bool,
-        _ reply: @escaping Answer<ChangeOutcome<Void>>
+        _ reply: @escaping Completion<ChangeOutcome<Void>>
     ) {
         guard let volume = volumes[operation.volume] else {
             return reply(.success(.failure(.wrongEpoch(operation.volume))))
@@ -161,7 +161,7 @@ extension Server {
     }
 
     /// Makes a change that came with `type=replicate`, which may replace any other.
-    func receiveWithoutEpoch(_ operation: Operation, _ reply: @escaping Answer<Void>) {
+    func receiveWithoutEpoch(_ operation: Operation, _ reply: @escaping Completion<Void>) {
         guard let volume = volumes[operation.volume], let admission = host.admitWithoutEpoch(volume)
         else { return reply(.failure(StepError(.refused, "no member"))) }
         apply(operation, to: volume) { [world] result in

@@ -25,7 +25,7 @@ struct Network {
 }
 
 extension World {
-    typealias Handler<R> = @Sendable (Server, @escaping Answer<R>) -> Void
+    typealias Handler<R> = @Sendable (Server, @escaping Completion<R>) -> Void
 
     func isOpen(from: Int, to: Int) -> Bool { network.isOpen(from: from, to: to, at: now) }
 
@@ -43,10 +43,10 @@ extension World {
     /// The first answer counts. A lost message ends as a broken connection does, after some seconds.
     func request<R: Sendable>(
         from: Int, to machine: Machine, mayRepeat: Bool = true, _ handler: @escaping Handler<R>,
-        _ answer: @escaping Answer<R>
+        _ respond: @escaping Completion<R>
     ) {
         let fail = { @Sendable [self] (delay: Ticks) -> Void in
-            timeline.after(delay) { answer(.failure(StepError(.unreachable, "no connection"))) }
+            timeline.after(delay) { respond(.failure(StepError(.unreachable, "no connection"))) }
         }
         let arrive = { @Sendable [self] (isRepeated: Bool) -> Void in
             guard let server = machine.server else {
@@ -61,7 +61,7 @@ extension World {
                         return fail(
                             server.isAlive ? pick(1...10) * second : pick(1...500) * millisecond)
                     }
-                    timeline.after(delay) { answer(result) }
+                    timeline.after(delay) { respond(result) }
                 }
             }
         }

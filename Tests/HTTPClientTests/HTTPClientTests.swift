@@ -11,12 +11,12 @@ struct HTTPClientTests {
     /// Runs `body` with a client and a server that answers as told.
     private static func run(
         _ limits: HTTPClient.Limits = HTTPClient.Limits(),
-        _ answer: @escaping @Sendable (HTTPRequest, Exchange) -> Void,
+        _ respond: @escaping @Sendable (HTTPRequest, Exchange) -> Void,
         _ body: (HTTPClient, String) async throws -> Void
     ) async throws {
         let server = try await HTTPServer.start(
             host: "127.0.0.1", port: 0, loops: .shared, logger: .silent,
-            handler: Answering(answer: answer))
+            handler: Responding(respond: respond))
         let client = HTTPClient(loops: .shared, limits: limits)
         do {
             try await body(client, "127.0.0.1:\(server.port)")
@@ -29,10 +29,10 @@ struct HTTPClientTests {
         await server.shutdown(grace: .zero)
     }
 
-    private struct Answering: RequestHandler {
-        let answer: @Sendable (HTTPRequest, Exchange) -> Void
+    private struct Responding: RequestHandler {
+        let respond: @Sendable (HTTPRequest, Exchange) -> Void
 
-        func handle(_ request: HTTPRequest, _ exchange: Exchange) { answer(request, exchange) }
+        func handle(_ request: HTTPRequest, _ exchange: Exchange) { respond(request, exchange) }
     }
 
     /// A request without a body.
@@ -43,7 +43,7 @@ struct HTTPClientTests {
     }
 
     @Test("bodies of known and unknown length arrive whole, headers with them")
-    func answers() async throws {
+    func responses() async throws {
         try await Self.run { request, exchange in
             switch request.path {
             case "/empty": exchange.respond(204, body: .none)
@@ -182,12 +182,12 @@ struct HTTPClientTests {
 
     @Test("interim answers are skipped, and an answer may end with its connection")
     func oldServers() async throws {
-        let answer = "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 200 OK\r\nX: y\r\n\r\nto the end"
-        try await Self.withRawServer([answer]) { address in
+        let response = "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 200 OK\r\nX: y\r\n\r\nto the end"
+        try await Self.withRawServer([response]) { address in
             let client = HTTPClient(loops: .shared)
-            let answer = try await client.send { Self.get("/", address) }
-            #expect(answer.status == 200)
-            #expect(String(buffer: answer.body) == "to the end")
+            let response = try await client.send { Self.get("/", address) }
+            #expect(response.status == 200)
+            #expect(String(buffer: response.body) == "to the end")
             client.shutdown()
         }
     }
@@ -210,10 +210,10 @@ struct HTTPClientTests {
     /// A server that answers the n-th piece it gets over a connection with the n-th text, and closes
     /// after the last.
     private static func withRawServer(
-        _ answers: [String], _ body: (String) async throws -> Void
+        _ responses: [String], _ body: (String) async throws -> Void
     ) async throws {
         let listener = try await Listener.start(host: "127.0.0.1", port: 0, on: .shared) {
-            $0.events = RawAnswers(answers, $0)
+            $0.events = RawResponses(responses, $0)
         }
         do {
             try await body("127.0.0.1:\(listener.port)")
@@ -225,19 +225,19 @@ struct HTTPClientTests {
     }
 }
 
-private final class RawAnswers: ConnectionEvents {
-    private var answers: [String]
+private final class RawResponses: ConnectionEvents {
+    private var responses: [String]
     private let connection: Connection
 
-    init(_ answers: [String], _ connection: Connection) {
-        self.answers = answers
+    init(_ responses: [String], _ connection: Connection) {
+        self.responses = responses
         self.connection = connection
     }
 
     func received(_ bytes: ByteBuffer) {
-        guard !answers.isEmpty else { return }
-        connection.write(ByteBuffer(string: answers.removeFirst()))
-        if answers.isEmpty { connection.closeWhenWritten() }
+        guard !responses.isEmpty else { return }
+        connection.write(ByteBuffer(string: responses.removeFirst()))
+        if responses.isEmpty { connection.closeWhenWritten() }
     }
 
     func inputClosed() { connection.close() }

@@ -17,7 +17,7 @@ struct PushedBodyTests {
     }
 
     /// Sends a body when it is asked for, as a server does that passes a request on.
-    private final class Sender: AnswerReceiver {
+    private final class Sender: ResponseReceiver {
         private let then: (Result<String, ClientError>) -> Void
         private var call: ClientCall?
         private var hasSent = false
@@ -40,7 +40,7 @@ struct PushedBodyTests {
             call?.end()
         }
 
-        func begin(_ head: AnswerHead) {}
+        func begin(_ head: ResponseHead) {}
 
         func receive(_ piece: ByteBuffer) { text += String(buffer: piece) }
 

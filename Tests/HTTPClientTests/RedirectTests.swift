@@ -33,7 +33,7 @@ struct RedirectTests {
 
     private func ask(
         _ client: HTTPClient, _ path: String, _ address: String, redirects: Int = 5
-    ) async throws(ClientError) -> ClientAnswer {
+    ) async throws(ClientError) -> ClientResponse {
         try await client.send {
             let head = ClientRequest.head(
                 "GET", path, to: address, headers: [("Authorization", "BEARER x"), ("X-A", "b")])
@@ -71,9 +71,9 @@ struct RedirectTests {
                 ("/other", "/end? no secret \(other)"), ("/short", "/? no secret \(other)"),
                 ("/1", "/end? BEARER x \(address)"),
             ] {
-                let answer = try await ask(client, path, address)
-                #expect(answer.status == 200)
-                #expect(String(buffer: answer.body) == text)
+                let response = try await ask(client, path, address)
+                #expect(response.status == 200)
+                #expect(String(buffer: response.body) == text)
             }
             let unfollowed = try await ask(client, "/same", address, redirects: 0)
             #expect(unfollowed.status == 302)
@@ -93,8 +93,8 @@ struct RedirectTests {
                     try await ask(client, path, address)
                 }
             }
-            let answer = try await ask(client, "/end", address)
-            #expect(answer.status == 200)
+            let response = try await ask(client, "/end", address)
+            #expect(response.status == 200)
         }
     }
 }

@@ -9,17 +9,17 @@ struct ResetTests {
     /// Reports how its connection ended: with the error code of a reset, or 0.
     private final class Observer: ConnectionEvents {
         let connection: Connection
-        let answers: Bool
+        let responses: Bool
         let report: AsyncStream<CInt>.Continuation
 
-        init(_ connection: Connection, answers: Bool, _ report: AsyncStream<CInt>.Continuation) {
+        init(_ connection: Connection, responses: Bool, _ report: AsyncStream<CInt>.Continuation) {
             self.connection = connection
-            self.answers = answers
+            self.responses = responses
             self.report = report
         }
 
         func received(_ bytes: ByteBuffer) {
-            guard answers else { return }
+            guard responses else { return }
             connection.write(ByteBuffer(string: "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"))
         }
 
@@ -54,32 +54,32 @@ struct ResetTests {
             accept: { $0.events = Unframed($0, resets: isReset) })
         let address = "127.0.0.1:\(listener.port)"
         let client = HTTPClient(loops: .shared)
-        let answer = try? await client.send {
+        let response = try? await client.send {
             ClientRequest(
                 address: address, head: ClientRequest.head("GET", "/", to: address, headers: []))
         }
-        #expect(answer?.body.readableBytes == (isReset ? nil : 4))
+        #expect(response?.body.readableBytes == (isReset ? nil : 4))
         client.shutdown()
         await listener.close()
     }
 
     @Test("a request that times out is reset, an idle connection is not", arguments: [false, true])
-    func ending(isAnswered: Bool) async throws {
+    func ending(hasResponded: Bool) async throws {
         let (ends, report) = AsyncStream.makeStream(of: CInt.self)
         let listener = try await Listener.start(
             host: "127.0.0.1", port: 0, on: .shared,
-            accept: { $0.events = Observer($0, answers: isAnswered, report) })
+            accept: { $0.events = Observer($0, responses: hasResponded, report) })
         let address = "127.0.0.1:\(listener.port)"
         let client = HTTPClient(loops: .shared)
-        let answer = try? await client.send {
+        let response = try? await client.send {
             var request = ClientRequest(
                 address: address, head: ClientRequest.head("GET", "/", to: address, headers: []))
-            if !isAnswered { request.timeout = .milliseconds(50) }
+            if !hasResponded { request.timeout = .milliseconds(50) }
             return request
         }
-        #expect((answer != nil) == isAnswered)
+        #expect((response != nil) == hasResponded)
         client.shutdown()
-        #expect(await ends.first { _ in true } == (isAnswered ? 0 : ECONNRESET))
+        #expect(await ends.first { _ in true } == (hasResponded ? 0 : ECONNRESET))
         await listener.close()
     }
 }

@@ -56,7 +56,7 @@ private final class Slices: FileSource {
             let client = try Client(port: server.port)
             let expected = Array(bytes[offset..<offset + length])
             try client.send(get + get + get)
-            for _ in 0..<3 { #expect(try client.readAnswer()?.body == expected) }
+            for _ in 0..<3 { #expect(try client.readResponse()?.body == expected) }
             let head = try client.ask("HEAD / HTTP/1.1\r\nHost: h\r\n\r\n", toHead: true)
             #expect(head.headers["content-length"] == "\(length)")
             #expect(try client.ask("GET / HTTP/1.0\r\n\r\n").body == expected)

@@ -34,11 +34,11 @@ import Testing
         try await withServer(handler: Self.ok) { server in
             let client = try Client(port: server.port)
             // The same again behind it must not be taken for a request.
-            let answer = try client.ask(text + get)
-            #expect(answer.status == status)
-            #expect(answer.text.hasPrefix(#"{"error":""#))
-            #expect(answer.headers["content-type"] == "application/json")
-            #expect(answer.headers["connection"] == "close")
+            let response = try client.ask(text + get)
+            #expect(response.status == status)
+            #expect(response.text.hasPrefix(#"{"error":""#))
+            #expect(response.headers["content-type"] == "application/json")
+            #expect(response.headers["connection"] == "close")
             #expect(try client.isClosedByServer())
         }
     }
@@ -56,9 +56,9 @@ import Testing
                 #expect(sent < 20 << 20, "took \(sent) bytes of one head")
             }
             let client = try Client(port: server.port)
-            let answer = try client.ask(
+            let response = try client.ask(
                 "GET / HTTP/1.1\r\nX: \(String(repeating: "v", count: 70_000))\r\n\r\n")
-            #expect(answer.status == 431)
+            #expect(response.status == 431)
             #expect(try client.isClosedByServer())
         }
     }
@@ -67,7 +67,7 @@ import Testing
         try await withServer(limits: hurried, handler: Self.ok) { server in
             let client = try Client(port: server.port)
             try client.send("GET / HT")
-            #expect(try client.readAnswer()?.status == 408)
+            #expect(try client.readResponse()?.status == 408)
             #expect(try client.isClosedByServer())
         }
     }
@@ -194,8 +194,8 @@ import Testing
         #expect(try await eventually { idle.hasEnded })
         #expect(throws: ClientError.self) { try Client(port: port).ask(get) }
         exchange.loop.execute { exchange.respond(200, body: .empty) }
-        let answer = try busy.readAnswer()
-        #expect(answer?.status == 200 && answer?.headers["connection"] == "close")
+        let response = try busy.readResponse()
+        #expect(response?.status == 200 && response?.headers["connection"] == "close")
         await stopping.value
     }
 
@@ -214,11 +214,11 @@ import Testing
             // Connections learn of the end after the listener.
             #expect(
                 try await eventually {
-                    guard let answer = try? client.ask(get), answer.status == 200 else {
+                    guard let response = try? client.ask(get), response.status == 200 else {
                         Issue.record("a request was lost")
                         return true
                     }
-                    return answer.headers["connection"] == "close"
+                    return response.headers["connection"] == "close"
                 })
             #expect(try client.isClosedByServer())
         }
@@ -251,7 +251,7 @@ import Testing
         try await Task.sleep(for: .milliseconds(50))
         released.add(1)
         for client in clients + [holder] {
-            #expect(try client.readAnswer()?.status == 200)
+            #expect(try client.readResponse()?.status == 200)
             // The shutdown would wait ten seconds for another request on an open connection.
             client.close()
         }

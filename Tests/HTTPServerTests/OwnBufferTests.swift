@@ -43,7 +43,7 @@ import Testing
             ]
             for request in bodies.map({ Self.post($0, isChunked: false) }) + others {
                 try client.send(request)
-                #expect(try client.readAnswer()?.status == 201)
+                #expect(try client.readResponse()?.status == 201)
             }
             #expect(kept.all == bodies.map { ByteBuffer(bytes: $0) } + [nil, nil, nil])
         }
@@ -75,7 +75,7 @@ import Testing
             let body = patterned(count)
             for round in 1...2 {
                 try client.send(Self.post(body, isChunked: isChunked))
-                #expect(try client.readAnswer()?.status == 201)
+                #expect(try client.readResponse()?.status == 201)
                 let last = try #require(try await seen.wait(for: round).last)
                 #expect(last.pieces == count)
                 #expect(last.hasRoom)
@@ -98,7 +98,7 @@ import Testing
                 let client = try Client(port: server.port)
                 let body = patterned(size)
                 try client.send("POST / HTTP/1.1\r\nHost: h\r\nContent-Length: \(size)\r\n\r\n")
-                #expect(try client.readAnswer()?.status == 409)
+                #expect(try client.readResponse()?.status == 409)
                 try client.send(body)
                 #expect(try client.ask(Self.get).status == 200)
             }
@@ -158,11 +158,11 @@ import Testing
             try client.send(
                 Self.get + "GET /none HTTP/1.1\r\nHost: h\r\n\r\n" + Self.get + Self.get)
             for status in [200, 404, 200, 200] {
-                let answer = try client.readAnswer()
-                #expect(answer?.status == status)
+                let response = try client.readResponse()
+                #expect(response?.status == status)
                 guard status == 200 else { continue }
-                #expect(answer?.body == body)
-                #expect(answer?.headers["x-name"] == "name" && answer?.headers["x-b"] == "2")
+                #expect(response?.body == body)
+                #expect(response?.headers["x-name"] == "name" && response?.headers["x-b"] == "2")
             }
             let head = try client.ask("HEAD / HTTP/1.1\r\nHost: h\r\n\r\n", toHead: true)
             #expect(head.headers["content-length"] == "\(count)")

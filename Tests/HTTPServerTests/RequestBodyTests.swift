@@ -137,9 +137,9 @@ final class NotingSink: BodySink {
             let client = try Client(port: server.port)
             let body = String(repeating: "x", count: 2_000)
             let sent = framing.contains("chunked") ? "7d0\r\n\(body)\r\n0\r\n\r\n" : body
-            let answer = try client.ask(post(framing, sent))
-            #expect(answer.status == 413 && answer.headers["connection"] == "close")
-            #expect(answer.text.contains("larger than 1000 bytes"))
+            let response = try client.ask(post(framing, sent))
+            #expect(response.status == 413 && response.headers["connection"] == "close")
+            #expect(response.text.contains("larger than 1000 bytes"))
             #expect(notes.all.last == .failed(.tooLarge(limit: 1_000)))
             #expect(try client.isClosedByServer())
         }
@@ -195,15 +195,15 @@ final class NotingSink: BodySink {
                 let body = String(repeating: "x", count: size)
                 try client.send(post("Content-Length: \(size)", body))
                 client.shutdownWrite()
-                let answer = try client.readAnswer()
-                #expect(answer?.text == body && answer?.headers["connection"] == "close")
+                let response = try client.readResponse()
+                #expect(response?.text == body && response?.headers["connection"] == "close")
                 #expect(try client.isClosedByServer())
             }
             let pipelined = try Client(port: server.port)
             let one = post("Content-Length: 1", "x")
             try pipelined.send(one + one + one + "POST / HT")
             pipelined.shutdownWrite()
-            for _ in 0..<3 { #expect(try pipelined.readAnswer()?.status == 200) }
+            for _ in 0..<3 { #expect(try pipelined.readResponse()?.status == 200) }
             #expect(try pipelined.isClosedByServer())
         }
     }
@@ -218,7 +218,7 @@ final class NotingSink: BodySink {
                 try client.send("GET / HTTP/1.1\r\nHost: h\r\n\r\n")
                 _ = try await Task.sleep(for: .milliseconds(5))
                 client.shutdownWrite()
-                #expect(try client.readAnswer()?.body.count == 500_000)
+                #expect(try client.readResponse()?.body.count == 500_000)
             }
         }
     }
@@ -263,9 +263,9 @@ final class NotingSink: BodySink {
         let notes = Recorder<Note>()
         try await withServer(handler: Self.stream(notes)) { server in
             let client = try Client(port: server.port)
-            let answer = try client.ask(
+            let response = try client.ask(
                 post("Transfer-Encoding: chunked", "3\r\nabcX\r\n0\r\n\r\nGET / HTTP/1.1\r\n\r\n"))
-            #expect(answer.status == 400 && answer.text.contains("chunked coding"))
+            #expect(response.status == 400 && response.text.contains("chunked coding"))
             // What follows is never taken for a request.
             #expect(try client.isClosedByServer())
         }
@@ -303,7 +303,7 @@ final class NotingSink: BodySink {
             let client = try Client(port: server.port)
             for round in 1...3 {
                 try client.send(post("Content-Length: 8", "abcd"))
-                #expect(try client.readAnswer()?.status == 409)
+                #expect(try client.readResponse()?.status == 409)
                 // The rest is discarded, not given to the sink nor taken for a request.
                 try client.send("efgh")
                 #expect(notes.all == [Note](repeating: .piece(4), count: round))

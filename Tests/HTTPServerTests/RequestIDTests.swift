@@ -6,32 +6,32 @@ import Testing
 @Suite("The name of an answer", OwnThread()) struct RequestIDTests {
     private static let name = "x-amz-request-id"
 
-    private func answers(
+    private func responses(
         isNamed: Bool, _ requests: [String]
-    ) async throws -> [Answer] {
+    ) async throws -> [Response] {
         let server = try await HTTPServer.start(
             host: "127.0.0.1", port: 0, loops: .shared, logger: silent, addsRequestIDs: isNamed,
             handler: Closure { request, exchange in
                 exchange.respond(request.path == "/" ? 200 : 404, body: .empty)
             })
-        var answers: [Answer] = []
+        var responses: [Response] = []
         do {
             let client = try Client(port: server.port)
             for request in requests {
-                answers.append(try client.ask(request))
+                responses.append(try client.ask(request))
             }
         } catch {
             await server.shutdown(grace: .zero)
             throw error
         }
         await server.shutdown(grace: .zero)
-        return answers
+        return responses
     }
 
     @Test func eachHasItsOwn() async throws {
         let get = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
         let other = "GET /other HTTP/1.1\r\nHost: a\r\n\r\n"
-        let names = try await answers(isNamed: true, Array(repeating: get, count: 20) + [other])
+        let names = try await responses(isNamed: true, Array(repeating: get, count: 20) + [other])
             .map { try #require($0.headers[Self.name]) }
         #expect(Set(names).count == 21)
         for name in names {
@@ -45,13 +45,13 @@ import Testing
     @Test func aRequestMayBringIt() async throws {
         let named = "GET / HTTP/1.1\r\nHost: a\r\nX-Amz-Request-Id: mine-1\r\n\r\n"
         let next = "GET / HTTP/1.1\r\nHost: a\r\nX-Amz-Request-Id: \r\n\r\n"
-        let names = try await answers(isNamed: true, [named, next]).map { $0.headers[Self.name] }
+        let names = try await responses(isNamed: true, [named, next]).map { $0.headers[Self.name] }
         #expect(names[0] == "mine-1")
         #expect(names[1]?.count == 24)
     }
 
     @Test func otherServersHaveNone() async throws {
         let get = "GET / HTTP/1.1\r\nHost: a\r\nX-Amz-Request-Id: mine\r\n\r\n"
-        #expect(try await answers(isNamed: false, [get])[0].headers[Self.name] == nil)
+        #expect(try await responses(isNamed: false, [get])[0].headers[Self.name] == nil)
     }
 }

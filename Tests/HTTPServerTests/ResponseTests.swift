@@ -192,7 +192,7 @@ func inode(_ descriptor: CInt) -> UInt64 {
     @Test func answersAfterTheClientLeftGiveTheirBodyBack() async throws {
         let (descriptor, _) = try temporaryFile(bytes: 100)
         let node = inode(descriptor)
-        let answered = Recorder<Bool>()
+        let responded = Recorder<Bool>()
         let waiting = Mutex<Exchange?>(nil)
         try await withServer { _, exchange in
             waiting.withLock { $0 = exchange }
@@ -208,9 +208,9 @@ func inode(_ descriptor: CInt) -> UInt64 {
                 })
             exchange.enqueue { exchange in
                 exchange.respond(200, body: FileReader.body(descriptor, offset: 0, length: 100))
-                answered.add(true)
+                responded.add(true)
             }
-            _ = try await answered.wait(for: 1)
+            _ = try await responded.wait(for: 1)
             #expect(!isOpen(descriptor, inode: node))
         }
     }
@@ -229,9 +229,9 @@ func inode(_ descriptor: CInt) -> UInt64 {
             }
             let client = try Client(port: server.port)
             for round in 1...3 {
-                let answer = try client.ask(get)
-                #expect(answer.body == expected)
-                #expect((answer.headers["transfer-encoding"] == "chunked") == (length == nil))
+                let response = try client.ask(get)
+                #expect(response.body == expected)
+                #expect((response.headers["transfer-encoding"] == "chunked") == (length == nil))
                 _ = try await finished.wait(for: round)
                 #expect(finished.all.count == round)
             }
@@ -314,7 +314,7 @@ func inode(_ descriptor: CInt) -> UInt64 {
             for _ in 0..<100 {
                 #expect(try quick.ask("GET /small HTTP/1.1\r\nHost: h\r\n\r\n").status == 200)
             }
-            for client in slow { #expect(try client.readAnswer()?.body.count == 12_000_000) }
+            for client in slow { #expect(try client.readResponse()?.body.count == 12_000_000) }
         }
     }
 }

@@ -12,10 +12,10 @@ import Testing
         exchange.readBody(limit: 1 << 20) { result in
             switch result {
             case .success(let body):
-                var answer = ByteBuffer(string: line)
-                answer.writeImmutableBuffer(body)
-                exchange.respond(200, body: .bytes(answer)) {
-                    $0.add("X-Length", answer.readableBytes)
+                var response = ByteBuffer(string: line)
+                response.writeImmutableBuffer(body)
+                exchange.respond(200, body: .bytes(response)) {
+                    $0.add("X-Length", response.readableBytes)
                 }
             case .failure(let error):
                 exchange.refuse(error.status, error)
@@ -68,8 +68,8 @@ import Testing
             // All at once fits into the buffers between the two; the answers too.
             try client.send(all)
             for index in 0..<count {
-                let answer = try client.readAnswer()
-                try #require(answer?.text == "POST /\(index)? abc")
+                let response = try client.readResponse()
+                try #require(response?.text == "POST /\(index)? abc")
             }
         }
     }
@@ -86,7 +86,7 @@ import Testing
         } _: { server in
             let client = try Client(port: server.port)
             try client.send((0..<20).map { "GET /\($0) HTTP/1.1\r\nHost: h\r\n\r\n" }.joined())
-            for index in 0..<20 { #expect(try client.readAnswer()?.text == "/\(index)") }
+            for index in 0..<20 { #expect(try client.readResponse()?.text == "/\(index)") }
         }
     }
 
@@ -103,8 +103,8 @@ import Testing
                 try client.send(Array(rest.prefix(size)))
                 rest = rest.dropFirst(size)
             }
-            #expect(try client.readAnswer()?.text == "POST /p? 0123456789")
-            #expect(try client.readAnswer()?.text == "PUT /c? 0123456789")
+            #expect(try client.readResponse()?.text == "POST /p? 0123456789")
+            #expect(try client.readResponse()?.text == "PUT /c? 0123456789")
         }
     }
 
@@ -119,16 +119,16 @@ import Testing
             }
         } _: { server in
             let client = try Client(port: server.port)
-            func head(_ path: String) throws -> Answer {
+            func head(_ path: String) throws -> Response {
                 try client.ask("HEAD \(path) HTTP/1.1\r\nHost: h\r\n\r\n", toHead: true)
             }
             #expect(try head("/bytes").headers["content-length"] == "5")
             #expect(try head("/omitted").headers["content-length"] == "77")
             #expect(try head("/else").headers["content-length"] == "0")
             for path in ["/304", "/204"] {
-                let answer = try client.ask("GET \(path) HTTP/1.1\r\nHost: h\r\n\r\n")
-                #expect("/\(answer.status)" == path)
-                #expect(answer.headers["content-length"] == nil)
+                let response = try client.ask("GET \(path) HTTP/1.1\r\nHost: h\r\n\r\n")
+                #expect("/\(response.status)" == path)
+                #expect(response.headers["content-length"] == nil)
             }
             let omitted = try client.ask("GET /omitted HTTP/1.1\r\nHost: h\r\n\r\n")
             #expect(omitted.headers["content-length"] == "0")
@@ -178,7 +178,7 @@ import Testing
                 let path = round % 2 == 0 ? "/execute" : "/mail"
                 for client in clients { try client.send("GET \(path) HTTP/1.1\r\nHost: h\r\n\r\n") }
                 for client in clients {
-                    let text = try client.readAnswer()?.text
+                    let text = try client.readResponse()?.text
                     #expect(text == (round % 2 == 0 ? "late" : "mailed"))
                 }
             }
@@ -191,8 +191,8 @@ import Testing
                 "\(exchange.remoteAddress) \(exchange.isFromLoopback) \(exchange.isConnected)"
             exchange.respond(200, body: .bytes(ByteBuffer(string: text)))
         } _: { server in
-            let answer = try Client(port: server.port).ask("GET / HTTP/1.1\r\nHost: h\r\n\r\n")
-            #expect(answer.text == "127.0.0.1 true true")
+            let response = try Client(port: server.port).ask("GET / HTTP/1.1\r\nHost: h\r\n\r\n")
+            #expect(response.text == "127.0.0.1 true true")
         }
     }
 
@@ -210,8 +210,8 @@ import Testing
     @Test func anExchangeLetGoIsAnswered() async throws {
         try await withServer { _, _ in
         } _: { server in
-            let answer = try Client(port: server.port).ask("GET / HTTP/1.1\r\nHost: h\r\n\r\n")
-            #expect(answer.status == 500)
+            let response = try Client(port: server.port).ask("GET / HTTP/1.1\r\nHost: h\r\n\r\n")
+            #expect(response.status == 500)
         }
     }
 

@@ -108,7 +108,7 @@ func eventually(_ condition: () -> Bool) async throws -> Bool {
 struct ClientError: Error, CustomStringConvertible { let description: String }
 
 /// An answer as a client sees it.
-struct Answer {
+struct Response {
     var status: Int
     var head: String
     var headers: [String: String]
@@ -220,7 +220,7 @@ final class Client {
     func isClosedByServer() throws -> Bool { try readToEnd().isEmpty }
 
     /// Reads one answer; `nil` when the connection ends before one.
-    func readAnswer(toHead: Bool = false) throws -> Answer? {
+    func readResponse(toHead: Bool = false) throws -> Response? {
         guard let lines = try readHead() else { return nil }
         let status = Int(lines[0].split(separator: " ")[1]) ?? 0
         var headers: [String: String] = [:]
@@ -228,32 +228,32 @@ final class Client {
             let parts = line.split(separator: ":", maxSplits: 1)
             headers[parts[0].lowercased()] = parts.count > 1 ? String(parts[1].dropFirst()) : ""
         }
-        var answer = Answer(
+        var response = Response(
             status: status, head: lines.joined(separator: "\n"), headers: headers, body: [])
-        guard !toHead, status >= 200, status != 204, status != 304 else { return answer }
+        guard !toHead, status >= 200, status != 204, status != 304 else { return response }
         if let length = headers["content-length"].flatMap({ Int($0) }) {
-            answer.body = try readBytes(length)
+            response.body = try readBytes(length)
         } else if headers["transfer-encoding"] == "chunked" {
             while true {
                 let size = Int(try readLine(), radix: 16) ?? -1
                 guard size >= 0 else { throw ClientError(description: "chunk size") }
-                answer.body += try readBytes(size)
+                response.body += try readBytes(size)
                 guard try readLine().isEmpty else { throw ClientError(description: "chunk end") }
                 if size == 0 { break }
             }
         } else {
-            answer.body = try readToEnd()
+            response.body = try readToEnd()
         }
-        return answer
+        return response
     }
 
     /// Sends a request and reads its answer.
-    func ask(_ request: String, toHead: Bool = false) throws -> Answer {
+    func ask(_ request: String, toHead: Bool = false) throws -> Response {
         try send(request)
-        guard let answer = try readAnswer(toHead: toHead) else {
+        guard let response = try readResponse(toHead: toHead) else {
             throw ClientError(description: "closed without an answer")
         }
-        return answer
+        return response
     }
 
     private func readHead() throws -> [String]? {

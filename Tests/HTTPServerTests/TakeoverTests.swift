@@ -84,10 +84,10 @@ private final class Echo: ConnectionEvents {
             #expect(try client.ask("GET / HTTP/1.1\r\nHost: a\r\n\r\n").status == 200)
             // not at the beginning of the connection: refused like any garbage
             try client.send(TakeoverTests.magic)
-            #expect(try client.readAnswer()?.status == 400)
+            #expect(try client.readResponse()?.status == 400)
             let similar = try Client(port: server.port)
             try similar.send([0xD3, 0x41, 0x42, 0x44])
-            #expect(try similar.readAnswer()?.status == 400)
+            #expect(try similar.readResponse()?.status == 400)
             #expect(handed.all.isEmpty)
         }
     }

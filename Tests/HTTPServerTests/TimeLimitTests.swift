@@ -62,7 +62,7 @@ struct Line {
     func sent() -> String { String(decoding: socket.takeSent(), as: UTF8.self) }
 
     /// How many answers were sent since the last call.
-    func answers() -> Int {
+    func responses() -> Int {
         sent().utf8.split(separator: 0x0a).count { $0.starts(with: "HTTP/1.1 ".utf8) }
     }
 
@@ -94,7 +94,7 @@ struct Line {
         #expect(line.released.all == [true])
     }
 
-    @Test func theDateIsThatOfTheAnswer() throws {
+    @Test func theDateIsThatOfTheResponse() throws {
         let line = try Line { request, exchange in
             exchange.respond(request.path == "/" ? 200 : 404, body: .empty)
         }
@@ -117,11 +117,11 @@ struct Line {
         #expect(line.isOpen)
         #expect(line.sent().isEmpty)
         line.pass(1)
-        let answer = line.sent()
-        #expect(answer.hasPrefix("HTTP/1.1 408 Request Timeout\r\n"))
-        #expect(answer.contains("Connection: close\r\n"))
-        #expect(answer.contains("Content-Type: application/json\r\n"))
-        #expect(answer.hasSuffix(#"{"error":"request head not received in time"}"#))
+        let response = line.sent()
+        #expect(response.hasPrefix("HTTP/1.1 408 Request Timeout\r\n"))
+        #expect(response.contains("Connection: close\r\n"))
+        #expect(response.contains("Content-Type: application/json\r\n"))
+        #expect(response.hasSuffix(#"{"error":"request head not received in time"}"#))
         #expect(line.socket.isOutputClosed && line.isOpen, "the client has time to read it")
         line.pass(2)
         #expect(!line.isOpen)
@@ -257,7 +257,7 @@ struct Line {
         #expect(order.all.isEmpty)
         line.loop.settle()
         #expect(order.all == Array(0...100))
-        #expect(line.answers() == 1)
+        #expect(line.responses() == 1)
     }
 
     @Test func bytesUnderstoodAreNotKept() throws {
@@ -269,6 +269,6 @@ struct Line {
             line.receive(String(get.suffix(10)) + part)
         }
         #expect(line.connection.pending.storageCapacity < 4_096)
-        #expect(line.answers() == 60_002)
+        #expect(line.responses() == 60_002)
     }
 }

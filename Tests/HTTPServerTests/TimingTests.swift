@@ -6,24 +6,24 @@ import Testing
 /// One request of a run, and what its answer has to say.
 private struct Step {
     enum Reading: Int, CaseIterable { case none, collect, room, stream, pausing }
-    enum Answering: Int, CaseIterable { case small, late, record, large, stream }
+    enum Responding: Int, CaseIterable { case small, late, record, large, stream }
 
     let number: Int
     let reading: Reading
-    let answering: Answering
+    let responding: Responding
     let isChunked: Bool
     let body: [UInt8]
 
     init(_ number: Int, using random: inout Seeded) {
         self.number = number
         reading = Reading.allCases.randomElement(using: &random) ?? .none
-        answering = Answering.allCases.randomElement(using: &random) ?? .small
+        responding = Responding.allCases.randomElement(using: &random) ?? .small
         isChunked = Bool.random(using: &random)
         let sizes = [0, 1, 10, 900, 5_000, 70_000, 200_000]
         body = patterned(sizes.randomElement(using: &random) ?? 0)
     }
 
-    var path: String { "/\(number)/\(reading.rawValue)/\(answering.rawValue)" }
+    var path: String { "/\(number)/\(reading.rawValue)/\(responding.rawValue)" }
 
     /// The request as it is sent.
     var request: [UInt8] {
@@ -40,16 +40,16 @@ private struct Step {
     }
 
     /// The body of the answer to a request with this path, of which so much was read.
-    static func answer(_ path: String, _ answering: Answering, read: [UInt8]) -> [UInt8] {
+    static func respond(_ path: String, _ responding: Responding, read: [UInt8]) -> [UInt8] {
         let text = Array("\(path) \(read.count) \(read.last ?? 0) ".utf8)
-        return switch answering {
+        return switch responding {
         case .small, .late: text
         case .record, .stream: text + patterned(6_000)
         case .large: text + patterned(150_000)
         }
     }
 
-    var answer: [UInt8] { Step.answer(path, answering, read: reading == .none ? [] : body) }
+    var response: [UInt8] { Step.respond(path, responding, read: reading == .none ? [] : body) }
 }
 
 /// Reads and answers as a path says.
@@ -57,20 +57,20 @@ private struct Stepper: Sendable {
     func handle(_ request: HTTPRequest, _ exchange: Exchange) {
         let parts = request.path.split(separator: "/").compactMap { Int($0) }
         guard parts.count == 3, let reading = Step.Reading(rawValue: parts[1]),
-            let answering = Step.Answering(rawValue: parts[2])
+            let responding = Step.Responding(rawValue: parts[2])
         else { return exchange.respond(400, body: .empty) }
-        let answer = { (read: [UInt8]) in
-            respond(exchange, answering, Step.answer(request.path, answering, read: read))
+        let response = { (read: [UInt8]) in
+            respond(exchange, responding, Step.respond(request.path, responding, read: read))
         }
         let collected = { (result: consuming Result<ByteBuffer, BodyError>) in
-            if case .success(let body) = result { answer(Self.bytes(body)) }
+            if case .success(let body) = result { respond(Self.bytes(body)) }
         }
         switch reading {
-        case .none: answer([])
+        case .none: respond([])
         case .collect: exchange.readBody(limit: 1 << 30, collected)
         case .room: exchange.readBody(limit: 1 << 30, headroom: 7, tailroom: 9, collected)
         case .stream, .pausing:
-            let sink = Gathering(exchange, pauses: reading == .pausing, then: answer)
+            let sink = Gathering(exchange, pauses: reading == .pausing, then: response)
             exchange.readBody(limit: 1 << 30, into: sink)
         }
     }
@@ -79,7 +79,7 @@ private struct Stepper: Sendable {
         buffer.getBytes(at: buffer.readerIndex, length: buffer.readableBytes) ?? []
     }
 
-    private func respond(_ exchange: Exchange, _ how: Step.Answering, _ body: [UInt8]) {
+    private func respond(_ exchange: Exchange, _ how: Step.Responding, _ body: [UInt8]) {
         let bytes = ByteBuffer(bytes: body)
         switch how {
         case .small, .large: exchange.respond(200, body: .bytes(bytes))
@@ -212,7 +212,7 @@ private final class PartSource: BodySource {
             }
             let bodies = Self.bodies(line.socket.takeSent())
             try #require(bodies?.count == steps.count, "seed \(seed)")
-            let isRight = bodies == steps.map(\.answer)
+            let isRight = bodies == steps.map(\.response)
             try #require(isRight, "seed \(seed)")
             try #require(line.isOpen != isHalfClosed, "seed \(seed)")
         }

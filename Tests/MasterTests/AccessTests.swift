@@ -58,11 +58,11 @@ extension MasterConfiguration {
                 #expect(!text.contains("c0ffee42"), "\(path)")
                 #expect(text.contains("3,07xxxxxxxx") == pages.contains(path), "\(path)")
                 for method in ["GET", "POST"] {
-                    let answer = try await http(master.port, method, path)
-                    #expect((answer.status == 401) != open.contains(path), "\(method) \(path)")
-                    guard answer.status == 401 else { continue }
-                    #expect(answer.body.isEmpty)
-                    #expect(answer.headers["x-weed-refusal"]?.contains("-whiteList") == true)
+                    let response = try await http(master.port, method, path)
+                    #expect((response.status == 401) != open.contains(path), "\(method) \(path)")
+                    guard response.status == 401 else { continue }
+                    #expect(response.body.isEmpty)
+                    #expect(response.headers["x-weed-refusal"]?.contains("-whiteList") == true)
                 }
             }
             #expect(try await http(master.port, "GET", "/3,01637037d6").status == 404)

@@ -37,8 +37,8 @@ import ReplicaControl
         try await withVolumeHTTP { request, exchange in
             exchange.readBody(limit: 1 << 30) { result in
                 received.withLock { $0 = (try? result.get().readableBytes) ?? -1 }
-                let answer = ByteBuffer(string: #"{"name":"n","size":1}"#)
-                exchange.respond(201, body: .bytes(answer))
+                let response = ByteBuffer(string: #"{"name":"n","size":1}"#)
+                exchange.respond(201, body: .bytes(response))
             }
         } _: { port in
             try await withMasters { masters in
@@ -49,10 +49,10 @@ import ReplicaControl
                 let headers =
                     [("Content-Type", "text/plain")]
                     + (isChunked ? [("Transfer-Encoding", "chunked")] : [])
-                let answer = try await http(
+                let response = try await http(
                     masters.ports[1], "POST", "/submit", headers: headers,
                     body: isChunked ? nil : text, chunks: chunks)
-                #expect(answer.status == 201 && answer.body.contains(#""fileName":"n""#))
+                #expect(response.status == 201 && response.body.contains(#""fileName":"n""#))
                 #expect(received.withLock { $0 } == size)
             }
         }
@@ -60,23 +60,23 @@ import ReplicaControl
 
     @Test func aRequestThatWasPassedOnIsNotPassedOnAgain() async throws {
         try await withMasters { masters in
-            let answer = try await http(
+            let response = try await http(
                 masters.ports[1], "GET", "/dir/assign",
                 headers: [("X-Weed-Forwarded", "0000000000000001")])
-            #expect(answer.status == 503 && answer.headers["retry-after"] == "1")
-            #expect(answer.headers["x-weed-not-leader"] == "1")
-            #expect(answer.body.contains("the leader is 127.0.0.1:\(masters.ports[0])"))
+            #expect(response.status == 503 && response.headers["retry-after"] == "1")
+            #expect(response.headers["x-weed-not-leader"] == "1")
+            #expect(response.body.contains("the leader is 127.0.0.1:\(masters.ports[0])"))
         }
     }
 
-    @Test func withoutALeaderTheAnswerIs503AndWhyAtOnce() async throws {
+    @Test func withoutALeaderTheResponseIs503AndWhyAtOnce() async throws {
         try await withMasters { masters in
             masters.cluster.elect(nil)
             for path in ["/dir/assign", "/dir/lookup?volumeId=3", "/vol/grow?count=1", "/3,01"] {
                 let began = ContinuousClock.now
-                let answer = try await http(masters.ports[1], "GET", path)
-                #expect(answer.status == 503 && answer.headers["retry-after"] == "1", "\(path)")
-                #expect(answer.body.contains(#"{"error":"no leader"#))
+                let response = try await http(masters.ports[1], "GET", path)
+                #expect(response.status == 503 && response.headers["retry-after"] == "1", "\(path)")
+                #expect(response.body.contains(#"{"error":"no leader"#))
                 #expect(ContinuousClock.now - began < .seconds(15))
             }
             #expect(try await http(masters.ports[1], "GET", "/readyz").status == 503)
@@ -110,9 +110,9 @@ import ReplicaControl
     @Test func aFormWaitsAtTheSuccessorUntilThatServes() async throws {
         try await withMasters { masters in
             let successor = masters.cores[1]
-            var answer: Answer?
+            var response: Response?
             // a machine that stands still for a second has no handover any more
-            for _ in 0..<10 where answer?.status ?? 503 == 503 {
+            for _ in 0..<10 where response?.status ?? 503 == 503 {
                 masters.cluster.elect(1)
                 await settled { masters.cores[0].isLeading }
                 masters.cluster.elect(2, serves: false, isHandover: true)
@@ -126,9 +126,9 @@ import ReplicaControl
                     try await Task.sleep(for: .milliseconds(2))
                 }
                 masters.cluster.serve()
-                answer = try await asked
+                response = try await asked
             }
-            #expect(answer?.status == 406, "it has no volume servers, and says so")
+            #expect(response?.status == 406, "it has no volume servers, and says so")
         }
     }
 
@@ -137,11 +137,11 @@ import ReplicaControl
             let server = FakeServer("127.0.0.1:8080")
             try await masters.cores[0].report(server.report, from: server)
             for port in masters.ports {
-                let answer = try await http(
+                let response = try await http(
                     port, "POST", "/dir/assign?count=2&collection=a%20b",
                     headers: [("Content-Type", "application/x-www-form-urlencoded")],
                     body: "count=3&x=\r\nGET / #\u{e9}")
-                #expect(answer.status == 200 && answer.body.hasSuffix(#""count":3}"#))
+                #expect(response.status == 200 && response.body.hasSuffix(#""count":3}"#))
             }
             #expect(server.report.volumes.allSatisfy { $0.collection == "a b" })
         }
@@ -151,11 +151,11 @@ import ReplicaControl
         try await withMasters { masters in
             let server = FakeServer("127.0.0.1:8080")
             masters.cluster.elect(nil, isHandover: true)
-            async let answer = http(masters.ports[1], "GET", "/dir/status")
+            async let response = http(masters.ports[1], "GET", "/dir/status")
             try await Task.sleep(for: .milliseconds(20))
             masters.cluster.elect(1)
             try await masters.cores[0].report(server.report, from: server)
-            #expect(try await answer.status == 200)
+            #expect(try await response.status == 200)
         }
     }
 }

@@ -10,7 +10,7 @@ import Testing
 @testable import Master
 
 /// An answer as it came.
-struct Answer: Sendable {
+struct Response: Sendable {
     var status = 0
     var headers: [String: String] = [:]
     var body = ""
@@ -22,7 +22,7 @@ struct Answer: Sendable {
 func http(
     _ port: Int, _ method: String = "GET", _ path: String, headers: [(String, String)] = [],
     body: String? = nil, chunks: String? = nil, pieces: Int = 0
-) async throws -> Answer {
+) async throws -> Response {
     var text = "\(method) \(path) HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n"
     for (name, value) in headers { text += "\(name): \(value)\r\n" }
     if let body { text += "Content-Length: \(body.utf8.count)\r\n" }
@@ -36,14 +36,14 @@ func http(
         return try connection.readUntilClosed()
     }
     let parts = String(decoding: bytes, as: UTF8.self).split(separator: "\r\n\r\n", maxSplits: 1)
-    var answer = Answer(body: parts.count > 1 ? String(parts[1]) : "")
+    var response = Response(body: parts.count > 1 ? String(parts[1]) : "")
     let lines = try #require(parts.first).split(separator: "\r\n")
-    answer.status = Int(lines[0].split(separator: " ")[1]) ?? 0
+    response.status = Int(lines[0].split(separator: " ")[1]) ?? 0
     for line in lines.dropFirst() {
         let pair = line.split(separator: ":", maxSplits: 1)
-        answer.headers[pair[0].lowercased()] = pair.count > 1 ? pair[1].drop { $0 == " " } + "" : ""
+        response.headers[pair[0].lowercased()] = pair.count > 1 ? pair[1].drop { $0 == " " } + "" : ""
     }
-    return answer
+    return response
 }
 
 /// A directory that is gone after the test.

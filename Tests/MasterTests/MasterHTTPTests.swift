@@ -74,8 +74,8 @@ import ReplicaControl
     @Test func assignRefusals() async throws {
         try await withMaster { master in
             func error(_ query: String) async throws -> (Int, String, String?) {
-                let answer = try await http(master.port, "GET", "/dir/assign?" + query)
-                return (answer.status, answer.body, answer.headers["retry-after"])
+                let response = try await http(master.port, "GET", "/dir/assign?" + query)
+                return (response.status, response.body, response.headers["retry-after"])
             }
             #expect(
                 try await error("replication=abc")
@@ -99,8 +99,8 @@ import ReplicaControl
             #expect(racks.1.contains("no writable volumes for {"))
             #expect(racks.1.contains(", volume growth in progress"))
             for count in ["0", "-1", "x", ""] {
-                let answer = try await http(master.port, "GET", "/dir/assign?count=\(count)")
-                #expect(answer.body.hasSuffix(#","count":1}"#), "\(answer.body)")
+                let response = try await http(master.port, "GET", "/dir/assign?count=\(count)")
+                #expect(response.body.hasSuffix(#","count":1}"#), "\(response.body)")
             }
         }
     }
@@ -166,8 +166,8 @@ import ReplicaControl
             let server = FakeServer("127.0.0.1:8080", slots: ["": 8])
             try await master.core.report(server.report, from: server)
             func grow(_ query: String) async throws -> (Int, String) {
-                let answer = try await http(master.port, "GET", "/vol/grow?" + query)
-                return (answer.status, answer.body)
+                let response = try await http(master.port, "GET", "/vol/grow?" + query)
+                return (response.status, response.body)
             }
             #expect(try await grow("count=2&collection=pics") == (200, #"{"count":2}"#))
             #expect(try await grow("count=0") == (200, #"{"count":0}"#))
@@ -203,8 +203,8 @@ import ReplicaControl
             #expect(try await http(master.port, "GET", "/collection/info").status == 400)
 
             func delete(_ query: String) async throws -> (Int, String) {
-                let answer = try await http(master.port, "GET", "/col/delete" + query)
-                return (answer.status, answer.body)
+                let response = try await http(master.port, "GET", "/col/delete" + query)
+                return (response.status, response.body)
             }
             #expect(try await delete("") == (400, #"{"error":"collection is required"}"#))
             #expect(
@@ -241,10 +241,10 @@ import ReplicaControl
             server.add(VolumeInfo(id: 44))
             try await master.core.report(server.report, from: server)
             for path in ["/44,01637037d6", "/44,01637037d6.jpg?w=1&x=2", "/44", "/44%2C01"] {
-                let answer = try await http(master.port, "GET", path)
-                #expect(answer.status == 308)
-                #expect(answer.headers["location"] == "http://127.0.0.1:8080" + path)
-                #expect(answer.headers["content-type"] == "text/html; charset=utf-8")
+                let response = try await http(master.port, "GET", path)
+                #expect(response.status == 308)
+                #expect(response.headers["location"] == "http://127.0.0.1:8080" + path)
+                #expect(response.headers["content-type"] == "text/html; charset=utf-8")
             }
             let posted = try await http(master.port, "POST", "/44,01637037d6", body: "x")
             #expect(posted.status == 308)
@@ -284,9 +284,9 @@ import ReplicaControl
             #expect(later.body.contains(#","MaxVolumeId":7,"#))
             #expect(try await http(port, "POST", "/cluster/status").status == 405)
             for path in ["/cluster/healthz", "/readyz", "/healthz"] {
-                let answer = try await http(port, "GET", path)
-                #expect(answer.status == 200)
-                #expect(answer.body.isEmpty)
+                let response = try await http(port, "GET", path)
+                #expect(response.status == 200)
+                #expect(response.body.isEmpty)
                 #expect(try await http(port, "HEAD", path).status == 200)
             }
             #expect(try await http(port, "PUT", "/readyz").status == 405)
@@ -308,8 +308,8 @@ import ReplicaControl
 
     @Test func disabledHTTPLeavesStatusPages() async throws {
         try await withMaster(change: { $0.disableHTTP = true }) { master in
-            let answer = try await http(master.port, "GET", "/dir/assign")
-            #expect(answer.status == 404)
+            let response = try await http(master.port, "GET", "/dir/assign")
+            #expect(response.status == 404)
             #expect(try await http(master.port, "GET", "/healthz").status == 200)
             #expect(try await http(master.port, "GET", "/cluster/status").status == 200)
         }
@@ -339,9 +339,9 @@ import ReplicaControl
                     }
                     topology = master.topologyID
                     try await master.core.report(server.report, from: server)
-                    let answer = try await http(master.port, "GET", "/dir/assign")
+                    let response = try await http(master.port, "GET", "/dir/assign")
                     await settled { master.core.growths.isEmpty }
-                    let fid = answer.body.split(separator: "\"")[3]
+                    let fid = response.body.split(separator: "\"")[3]
                     keys.append(String(fid.split(separator: ",")[1].dropLast(8)))
                 }
             }

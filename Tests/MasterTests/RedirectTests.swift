@@ -16,9 +16,9 @@ import ReplicaControl
             var report = server.report
             report.publicURL = address
             try await master.core.report(report, from: server)
-            let answer = try await http(master.port, "GET", "/44,01637037d6?a=<b>")
-            #expect(answer.headers["location"] == target + "/44,01637037d6?a=%3Cb%3E")
-            #expect(answer.headers["cache-control"] == "no-store")
+            let response = try await http(master.port, "GET", "/44,01637037d6?a=<b>")
+            #expect(response.headers["location"] == target + "/44,01637037d6?a=%3Cb%3E")
+            #expect(response.headers["cache-control"] == "no-store")
         }
     }
 
@@ -41,8 +41,8 @@ import ReplicaControl
                 #expect(got.headers["cache-control"] == "no-store", "\(path)")
                 #expect(got.headers["content-length"] == "\(got.body.utf8.count)", "\(path)")
                 // the time, and how long what has just been counted is
-                func lines(_ answer: Answer) -> [String: String] {
-                    answer.headers.filter { !["date", "content-length"].contains($0.key) }
+                func lines(_ response: Response) -> [String: String] {
+                    response.headers.filter { !["date", "content-length"].contains($0.key) }
                 }
                 #expect(lines(head) == lines(got), "\(path)")
             }

@@ -58,17 +58,17 @@ import ReplicaControl
         try await withCluster(reply: {
             SubmitTests.created($0, #"{"name":"submit","size":11,"eTag":"c99465aa"}"#)
         }) { master, port, upload in
-            let answer = try await http(
+            let response = try await http(
                 master.port, "POST", "/submit?ts=1400000000&ttl=3m&pretty=",
                 headers: [
                     ("Content-Type", "text/plain"), ("Seaweed-Foo", "bar"), ("X-Other", "y"),
                 ],
                 body: "hello world")
-            #expect(answer.status == 201)
+            #expect(response.status == 201)
             let shape = try Regex(
                 #"^\{"eTag":"c99465aa","fid":"([0-9]+,[0-9a-f]{10})","fileName":"submit","#
                     + #""fileUrl":"127.0.0.1:\#(port)/[0-9]+,[0-9a-f]{10}","size":11\}$"#)
-            #expect(answer.body.contains(shape), "\(answer.body)")
+            #expect(response.body.contains(shape), "\(response.body)")
             let sent = upload()
             #expect(sent.method == "POST")
             let target = try Regex(#"^/[0-9]+,[0-9a-f]{10}\?ts=1400000000&ttl=3m$"#)
@@ -89,12 +89,12 @@ import ReplicaControl
         try await withCluster(reply: {
             SubmitTests.created($0, #"{"name":"hello.txt","eTag":"00000000"}"#)
         }) { master, _, upload in
-            let answer = try await http(
+            let response = try await http(
                 master.port, "POST", "/submit",
                 headers: [("Content-Type", "multipart/form-data; boundary=b")], body: form)
-            #expect(answer.status == 201)
-            #expect(answer.body.contains(#""fileName":"hello.txt""#))
-            #expect(answer.body.hasSuffix(#""size":0}"#))
+            #expect(response.status == 201)
+            #expect(response.body.contains(#""fileName":"hello.txt""#))
+            #expect(response.body.hasSuffix(#""size":0}"#))
             let sent = upload()
             #expect(sent.body == form)
             #expect(sent.headers["content-disposition"] == nil)
@@ -105,11 +105,11 @@ import ReplicaControl
         let size = 9 << 20
         try await withCluster(reply: { SubmitTests.created($0, #"{"size":9437184}"#) }) {
             master, _, upload in
-            let answer = try await http(
+            let response = try await http(
                 master.port, "POST", "/submit",
                 headers: [("Content-Type", "application/octet-stream")],
                 body: String(repeating: "x", count: size))
-            #expect(answer.status == 201)
+            #expect(response.status == 201)
             #expect(upload().count == size)
         }
     }
@@ -120,22 +120,22 @@ import ReplicaControl
             $0.fileSizeLimit = 256 << 20
         } _: { master in
             let size: UInt64 = 258 << 20
-            let answer = try await http(
+            let response = try await http(
                 master.port, "POST", "/submit", headers: [("Content-Length", "\(size)")],
                 pieces: Int(size >> 20))
-            #expect(answer.status == 400)
-            #expect(answer.body == #"{"error":"file over the limited 268435456 bytes"}"#)
+            #expect(response.status == 400)
+            #expect(response.body == #"{"error":"file over the limited 268435456 bytes"}"#)
         }
     }
 
     @Test func chunkedBodiesStayChunked() async throws {
         try await withCluster(reply: { SubmitTests.created($0, #"{"size":5}"#) }) {
             master, _, upload in
-            let answer = try await http(
+            let response = try await http(
                 master.port, "POST", "/submit",
                 headers: [("Content-Type", "text/plain"), ("Transfer-Encoding", "chunked")],
                 chunks: "2\r\nhe\r\n3\r\nllo\r\n0\r\n\r\n")
-            #expect(answer.status == 201)
+            #expect(response.status == 201)
             #expect(upload().body == "hello")
             #expect(upload().headers["transfer-encoding"] == "chunked")
         }
@@ -144,16 +144,16 @@ import ReplicaControl
     @Test func refusalsOfTheVolumeServer() async throws {
         let refusal = ByteBuffer(string: #"{"error":"bad form"}"#)
         try await withCluster(reply: { $0.respond(400, body: .bytes(refusal)) }) { master, _, _ in
-            let answer = try await http(
+            let response = try await http(
                 master.port, "POST", "/submit", headers: [("Content-Type", "a/b")], body: "x")
-            #expect(answer.status == 400)
-            #expect(answer.body == #"{"error":"bad form"}"#)
+            #expect(response.status == 400)
+            #expect(response.body == #"{"error":"bad form"}"#)
         }
         try await withCluster(reply: { $0.respond(503, body: .empty) }) { master, _, _ in
-            let answer = try await http(
+            let response = try await http(
                 master.port, "POST", "/submit", headers: [("Content-Type", "a/b")], body: "x")
-            #expect(answer.status == 500)
-            #expect(answer.body == #"{"error":"the volume server returned status 503"}"#)
+            #expect(response.status == 500)
+            #expect(response.body == #"{"error":"the volume server returned status 503"}"#)
         }
     }
 
@@ -181,11 +181,11 @@ import ReplicaControl
             exchange.respond(202, body: .bytes(ByteBuffer(string: #"{"size":42}"#)))
         }) { master, _, upload in
             _ = try await http(master.port, "GET", "/vol/grow?count=1")
-            let answer = try await http(
+            let response = try await http(
                 master.port, "POST", "/delete?fid=1,01637037d6&fid=99,01637037d6&fid=x")
-            #expect(answer.status == 202)
+            #expect(response.status == 202)
             #expect(
-                answer.body == #"{"Errors":null,"Results":[{"fid":"1,01637037d6","size":42},"#
+                response.body == #"{"Errors":null,"Results":[{"fid":"1,01637037d6","size":42},"#
                     + #"{"fid":"99,01637037d6","size":0,"error":"volume id 99 not found"},"#
                     + #"{"fid":"x","size":0,"error":"Invalid fid: x"}]}"#)
             #expect(upload().method == "DELETE")
@@ -208,20 +208,20 @@ import ReplicaControl
     ])
     func answersThatCannotBeUsed(_ text: String, _ fault: String) async throws {
         let listener = try await Listener.start(host: "127.0.0.1", port: 0, on: .shared) {
-            $0.events = OneAnswer($0, text)
+            $0.events = OneResponse($0, text)
         }
         try await withMaster { master in
             let address = "127.0.0.1:\(listener.port)"
             try await master.core.report(FakeServer(address).report, from: FakeServer(address))
-            let answer = try await http(master.port, "POST", "/submit", body: "a")
-            #expect(answer.status == 500)
-            #expect(answer.body.contains("volume server \(address) \(fault)"), "\(answer.body)")
+            let response = try await http(master.port, "POST", "/submit", body: "a")
+            #expect(response.status == 500)
+            #expect(response.body.contains("volume server \(address) \(fault)"), "\(response.body)")
         }
         await listener.close()
     }
 
     /// Answers the first bytes with a text, then closes.
-    private final class OneAnswer: ConnectionEvents {
+    private final class OneResponse: ConnectionEvents {
         private let connection: Connection
         private let text: String
 

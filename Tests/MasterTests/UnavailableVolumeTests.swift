@@ -18,8 +18,8 @@ import Testing
             }
             try await withMaster(in: directory, change: { $0.warmUpSeconds = 0 }) { master in
                 for (id, status) in [1: 404, 2: 503, 3: 404, 4: 503, 7: 503, 8: 404] {
-                    let answer = try await http(master.port, "GET", "/dir/lookup?volumeId=\(id)")
-                    #expect(answer.status == status, "volume \(id)")
+                    let response = try await http(master.port, "GET", "/dir/lookup?volumeId=\(id)")
+                    #expect(response.status == status, "volume \(id)")
                 }
             }
         }
@@ -33,9 +33,9 @@ import Testing
             await settled { master.core.topology.catalog[4] != nil }
             master.core.disconnected(server.id)
             for path in ["/dir/lookup?volumeId=4", "/4,01637037d6"] {
-                let answer = try await http(master.port, "GET", path)
-                #expect(answer.status == 503)
-                #expect(answer.body.contains("volume id 4 is temporarily unavailable"))
+                let response = try await http(master.port, "GET", path)
+                #expect(response.status == 503)
+                #expect(response.body.contains("volume id 4 is temporarily unavailable"))
             }
             #expect(throws: PeerError.self) { try master.core.locations(of: 4) }
             #expect(try await http(master.port, "GET", "/dir/lookup?volumeId=5").status == 404)

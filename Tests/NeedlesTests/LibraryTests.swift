@@ -55,16 +55,16 @@ import Testing
         try await withThrowingTaskGroup(of: Void.self) { [volume] group in
             for key: UInt64 in 1...5 { group.addTask { try await volume.put(value, at: key) } }
             while volume.committer.queuedCount < 3 { await Task.yield() }
-            let answer = Completion<NeedleError?>()
+            let response = Completion<NeedleError?>()
             volume.write(9, cookie: 0, NeedleContent(body: .bytes(ByteBuffer(bytes: value)))) {
                 if case .failure(let error) = $0 {
-                    answer.complete(error)
+                    response.complete(error)
                 } else {
-                    answer.complete(nil)
+                    response.complete(nil)
                 }
             }
             gate.complete(true)
-            #expect(answer.wait() == .overloaded(1))
+            #expect(response.wait() == .overloaded(1))
             try await group.waitForAll()
         }
         #expect(try await all(volume.keys()) == [1, 2, 3, 4, 5])

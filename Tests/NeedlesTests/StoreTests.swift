@@ -164,7 +164,7 @@ import Testing
         let bench = Bench()
         let volume = try bench.create()
         let gate = Completion<Bool>()
-        let answered = Counter()
+        let responded = Counter()
         let refused = Counter()
         let isBusy = Completion<Bool>()
         volume.enqueue(
@@ -181,7 +181,7 @@ import Testing
                 NeedleContent(body: .bytes(ByteBuffer(integer: UInt8(1))))
             ) { result in
                 if case .failure(.overloaded) = result { _ = refused.next() }
-                if answered.next() == total { all.complete(true) }
+                if responded.next() == total { all.complete(true) }
             }
         }
         gate.complete(true)

@@ -72,9 +72,9 @@ struct CommandLineProcessTests {
         let master = try #require(first.address("master"))
         let volume = try #require(first.address("volume server"))
         let content = "hello, \(UInt64.random(in: 0 ... .max))"
-        let answer = try Child.curl(["-F", "file=\(content);filename=a.txt", "\(master)/submit"])
+        let response = try Child.curl(["-F", "file=\(content);filename=a.txt", "\(master)/submit"])
         let fid = try #require(
-            answer.split(separator: "\"").first { $0.contains(",") && $0 != "," })
+            response.split(separator: "\"").first { $0.contains(",") && $0 != "," })
         #expect(try Child.curl(["\(volume)/\(fid)"]) == content)
         first.signal(SIGTERM)
         #expect(first.wait() == 0)

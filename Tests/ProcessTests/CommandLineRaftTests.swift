@@ -47,13 +47,13 @@ struct CommandLineRaftTests {
         try withDirectory { base in
             let (process, address) = try master(base + "/old")
             // known once the master has a leader
-            var answered: String?
-            for _ in 0..<2000 where answered == nil {
+            var responded: String?
+            for _ in 0..<2000 where responded == nil {
                 let status = try Child.curl(["http://\(address)/cluster/status"])
                 let parts = status.components(separatedBy: "\"")
-                answered = parts.firstIndex(of: "TopologyId").map { parts[$0 + 2] }
+                responded = parts.firstIndex(of: "TopologyId").map { parts[$0 + 2] }
             }
-            let id = try #require(answered)
+            let id = try #require(responded)
             let memory = #"{"topologyID":"\#(id)","masters":["\#(address)"],"epoch":1}"#
             try Data(memory.utf8).write(to: URL(filePath: base + "/cluster.json"))
             func adopt(_ name: String) throws -> Ended {

@@ -12,32 +12,32 @@ import Testing
 struct DrainTests {
     /// A master that gives prepared answers, the last one of a request again and again.
     private final class Master: RequestHandler {
-        private let answers: Mutex<[String: [(status: Int, body: String)]]>
+        private let responses: Mutex<[String: [(status: Int, body: String)]]>
         private let log = Mutex<[String]>([])
 
-        init(_ answers: [String: [(status: Int, body: String)]]) { self.answers = Mutex(answers) }
+        init(_ responses: [String: [(status: Int, body: String)]]) { self.responses = Mutex(responses) }
 
         var asked: [String] { log.withLock { $0 } }
 
         func handle(_ request: HTTPRequest, _ exchange: Exchange) {
             let line = "\(request.method) \(request.path)"
             log.withLock { $0.append("\(line)?\(request.rawQuery)") }
-            let answer = answers.withLock { answers in
-                guard let list = answers[line], let first = list.first else {
+            let response = responses.withLock { responses in
+                guard let list = responses[line], let first = list.first else {
                     return (status: 404, body: "no such path")
                 }
-                if list.count > 1 { answers[line]?.removeFirst() }
+                if list.count > 1 { responses[line]?.removeFirst() }
                 return first
             }
             exchange.respond(
-                HTTPStatus(answer.status), body: .bytes(ByteBuffer(string: answer.body)))
+                HTTPStatus(response.status), body: .bytes(ByteBuffer(string: response.body)))
         }
     }
 
     private func run(
-        _ line: String, _ answers: [String: [(status: Int, body: String)]]
+        _ line: String, _ responses: [String: [(status: Int, body: String)]]
     ) async throws -> (code: Int32, output: String, errors: String, asked: [String]) {
-        let master = Master(answers)
+        let master = Master(responses)
         let server = try await HTTPServer.start(
             host: "127.0.0.1", port: 0, loops: .shared, logger: .silent, handler: master)
         let child = try Child(
@@ -74,11 +74,11 @@ struct DrainTests {
     @Test("what cannot go anywhere is a failure, with the reasons")
     func stuck() async throws {
         let more = #","stuck":[{"volume":7,"error":"no server has room"}],"error":"nothing fits""#
-        let answers = [
+        let responses = [
             "POST /vol/drain": [(202, #"{"drain":\#(drain("stuck", left: 1, more))}"#)],
             "GET /vol/drains": [(200, #"{"drains":[\#(drain("stuck", left: 1, more))]}"#)],
         ]
-        let result = try await run("drain -patience=0 127.0.0.1:8080", answers)
+        let result = try await run("drain -patience=0 127.0.0.1:8080", responses)
         #expect(result.code == 1)
         #expect(
             result.errors == """
@@ -87,7 +87,7 @@ struct DrainTests {
                 The drain resumes automatically once the cause is fixed; rerun this command to watch progress
 
                 """)
-        let listed = try await run("drain", answers)
+        let listed = try await run("drain", responses)
         #expect(listed.code == 0)
         #expect(
             listed.output == """
@@ -95,7 +95,7 @@ struct DrainTests {
                 127.0.0.1:8080:/data 2  stuck  2 of 3 volumes moved, 1.0 kB remaining
 
                 """)
-        let json = try await run("drain -o json -patience=0 127.0.0.1:8080", answers)
+        let json = try await run("drain -o json -patience=0 127.0.0.1:8080", responses)
         #expect(json.code == 1)
         #expect(json.output.contains("\"safeToRemove\": false"))
         #expect(json.output.contains("\"volume\": 7"))
@@ -170,10 +170,10 @@ struct DrainTests {
 
     @Test("how evenly servers are filled")
     func balance() async throws {
-        let answer =
+        let response =
             #"{"balance":{"state":"idle","spread":0.314,"servers":[{"node":"a:1","diskType":"","#
             + #""bytes":2000,"wanted":1500}]}}"#
-        let shown = try await run("volume balance", ["GET /vol/balance": [(200, answer)]])
+        let shown = try await run("volume balance", ["GET /vol/balance": [(200, response)]])
         #expect(
             shown.output == """
                 VOLUME SERVER  DISK TYPE    USED  TARGET
@@ -183,7 +183,7 @@ struct DrainTests {
 
                 """, "\(shown)")
         let begun = try await run(
-            "volume balance -now -o json", ["POST /vol/balance": [(202, answer)]])
+            "volume balance -now -o json", ["POST /vol/balance": [(202, response)]])
         #expect(begun.code == 0)
         #expect(begun.output.contains("\"spread\": 0.314"))
     }

@@ -38,17 +38,17 @@ struct RoundTrip {
         var uploads = RoundTripUploads(server, seed: seed)
         try uploads.run()
         faults += uploads.faults
-        var here = try answers(uploads.fids, server)
+        var here = try responses(uploads.fids, server)
         stop(server, "after the uploads")
         try serveElsewhere(here, withIndex: true, "as written")
         try serveElsewhere(here, withIndex: false, "without an index")
 
         server = try start(.ours, ours.path)
-        compare(here, try answers(uploads.fids, server), "ours after a restart")
+        compare(here, try responses(uploads.fids, server), "ours after a restart")
         let vacuum = try HTTPClient(port: server.masterPort, timeoutSeconds: 120)
             .get("/vol/vacuum?garbageThreshold=0.0001")
         if vacuum.status != 200 { faults.append("vacuum answers \(vacuum.status)") }
-        let compacted = try answers(uploads.fids, server)
+        let compacted = try responses(uploads.fids, server)
         compare(here, compacted, "ours after compaction")
         here = compacted
         stop(server, "after compaction")
@@ -70,7 +70,7 @@ struct RoundTrip {
         if status != .code(0) { faults.append("stop \(moment): \(status as Any)") }
     }
 
-    private func answers(_ fids: [String], _ server: ServerProcess) throws -> [ServedFile] {
+    private func responses(_ fids: [String], _ server: ServerProcess) throws -> [ServedFile] {
         let client = HTTPClient(port: server.volumePort)
         return try fids.map {
             try ServedFile($0, pairs: RoundTripUploads.pairs, from: client)
@@ -99,7 +99,7 @@ struct RoundTrip {
         }
         if withIndex { try exportIndexes(to: target) }
         let server = try start(.goOriginal(weed), target.path)
-        compare(here, try answers(here.map(\.fid), server), "the original, \(moment)")
+        compare(here, try responses(here.map(\.fid), server), "the original, \(moment)")
         let log = server.log
         for line in log.split(separator: "\n") where line.contains("marking readonly") {
             faults.append("the original, \(moment): \(line)")
@@ -143,14 +143,14 @@ struct RoundTrip {
                 _ = try client.delete("/\(fid)")
             }
         }
-        let there = try answers(fids, server)
+        let there = try responses(fids, server)
         server.kill()
         for name in Files.names(in: theirs.path) {
             let wanted = [".dat", ".vif", ".idx"].contains { name.hasSuffix($0) }
             if wanted { try Files.copy(theirs.file(name), to: ours.file(name)) }
         }
         server = try start(.ours, ours.path)
-        compare(there, try answers(fids, server), "back here, changed by the original")
+        compare(there, try responses(fids, server), "back here, changed by the original")
 
         // changed here again, then the original on the very directory: a stop leaves it all it needs
         let own = HTTPClient(port: server.volumePort)
@@ -161,10 +161,10 @@ struct RoundTrip {
                 _ = try own.delete("/\(fid)")
             }
         }
-        let here = try answers(fids, server)
+        let here = try responses(fids, server)
         stop(server, "at the end")
         server = try start(.goOriginal(weed), ours.path)
-        compare(here, try answers(fids, server), "the original, on our directory")
+        compare(here, try responses(fids, server), "the original, on our directory")
         server.kill()
     }
 }

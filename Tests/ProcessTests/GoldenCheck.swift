@@ -31,7 +31,7 @@ struct GoldenSetup: Sendable {
     let files: [(name: String, source: String)]
     let entries: [GoldenManifest.Entry]
     let volumes: Set<Int>
-    let writeAfterLoad: GoldenManifest.Answer?
+    let writeAfterLoad: GoldenManifest.Response?
 
     /// - Parameter compactionOf: The volume that the `tool-` directories are the copy of.
     init(_ golden: GoldenCase, compactionOf: GoldenCase?) {
@@ -81,11 +81,11 @@ struct GoldenCheck {
     mutating func check(_ setup: GoldenSetup, _ client: HTTPClient, _ moment: String) throws {
         for entry in setup.entries {
             for kind in entry.http.keys.sorted() {
-                guard let answer = entry.http[kind] else { continue }
+                guard let reply = entry.http[kind] else { continue }
                 let response = try GoldenRequest(entry, kind).send(on: client)
                 compared += 1
                 let place = "\(setup.name) \(entry.fid) \(kind) \(moment)"
-                let fault = judge(setup, entry, kind, answer, response)
+                let fault = judge(setup, entry, kind, reply, response)
                 if let fault { faults.append("\(place): \(fault)") }
             }
         }
@@ -93,29 +93,29 @@ struct GoldenCheck {
 
     private mutating func judge(
         _ setup: GoldenSetup, _ entry: GoldenManifest.Entry, _ kind: String,
-        _ answer: GoldenManifest.Answer, _ response: HTTPResponse
+        _ reply: GoldenManifest.Response, _ response: HTTPResponse
     ) -> String? {
         let key = String(entry.needleID.drop { $0 == "0" })
         if let end = entry.expiresAtUnix, end < time(nil) {
             return response.status == 404 ? nil : "status \(response.status), but it has expired"
         }
-        guard withDifferences else { return Self.compare(response, answer, kind) }
+        guard withDifferences else { return Self.compare(response, reply, kind) }
         let (expectation, reason) = GoldenDifferences.of(setup.name, key: key)
         if kind == "get_wrong_cookie" {
             if GoldenDifferences.cookieIsLost(setup.name, key: key) { return nil }
             // Also where the original answers 200: it does not look at the cookie of an empty file.
-            let strict = expectation == .recorded && answer.status != 500
+            let strict = expectation == .recorded && reply.status != 500
             let allowed: Set<Int> = strict ? [404] : [404, 500, 503]
             return allowed.contains(response.status)
                 ? nil : "status \(response.status) for a wrong cookie"
         }
-        if expectation != .recorded, Self.compare(response, answer, kind) != nil, kind == "get" {
+        if expectation != .recorded, Self.compare(response, reply, kind) != nil, kind == "get" {
             differences.append(
-                "\(setup.name) \(entry.fid): \(answer.status) there, \(response.status) here: "
+                "\(setup.name) \(entry.fid): \(reply.status) there, \(response.status) here: "
                     + (reason ?? ""))
         }
         switch expectation {
-        case .recorded: return Self.compare(response, answer, kind)
+        case .recorded: return Self.compare(response, reply, kind)
         case .intact: return intactFault(entry, kind, response, statuses: [200])
         case .missing: return response.status == 404 ? nil : "status \(response.status), not 404"
         case .anyOf(let statuses): return intactFault(entry, kind, response, statuses: statuses)
@@ -145,17 +145,17 @@ struct GoldenCheck {
 
     /// The first difference between an answer and the record.
     static func compare(
-        _ response: HTTPResponse, _ answer: GoldenManifest.Answer, _ kind: String
+        _ response: HTTPResponse, _ reply: GoldenManifest.Response, _ kind: String
     ) -> String? {
-        guard response.status == answer.status else {
-            return "status \(response.status), recorded \(answer.status)"
+        guard response.status == reply.status else {
+            return "status \(response.status), recorded \(reply.status)"
         }
         guard response.status == 200 else { return nil }
-        if kind != "head", let expected = answer.sha256 {
+        if kind != "head", let expected = reply.sha256 {
             let found = Digest.sha256(response.body)
             if found != expected { return "WRONG BYTES: sha256 \(found), recorded \(expected)" }
         }
-        guard let recorded = answer.headers else { return nil }
+        guard let recorded = reply.headers else { return nil }
         for (name, value) in recorded.sorted(by: { $0.key < $1.key }) {
             var found = response[name]
             // We give each form of a packed file a tag of its own.

@@ -81,15 +81,15 @@ struct GoldenRun {
             guard let recorded = setup.writeAfterLoad, let volume = setup.volumes.first else {
                 continue
             }
-            let answer = try client.upload(
+            let response = try client.upload(
                 "/\(volume),\(Self.probe)", MultipartFile(Self.probeBytes, name: "probe.bin"))
-            if answer.status == 201 { written.append(setup) }
+            if response.status == 201 { written.append(setup) }
             let allowed: Set<Int> =
                 GoldenDifferences.writeMayDiffer(setup.name) ? [201, 500] : [recorded.status]
-            if !allowed.contains(answer.status) {
+            if !allowed.contains(response.status) {
                 report.faults.append(
-                    "\(setup.name): upload answers \(answer.status), expected \(allowed): "
-                        + answer.text)
+                    "\(setup.name): upload answers \(response.status), expected \(allowed): "
+                        + response.text)
             }
         }
         stop(server, "after uploads")
@@ -102,10 +102,10 @@ struct GoldenRun {
         for setup in group.cases { try check.check(setup, client, "after an upload") }
         for setup in written {
             guard let volume = setup.volumes.first else { continue }
-            let answer = try client.get("/\(volume),\(Self.probe)")
-            if answer.status != 200 || answer.body != Self.probeBytes {
+            let response = try client.get("/\(volume),\(Self.probe)")
+            if response.status != 200 || response.body != Self.probeBytes {
                 report.faults.append(
-                    "\(setup.name): the acknowledged upload answers \(answer.status)")
+                    "\(setup.name): the acknowledged upload answers \(response.status)")
             }
         }
         stop(server, "at the end")

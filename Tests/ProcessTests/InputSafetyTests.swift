@@ -13,8 +13,8 @@ struct InputSafetyTests {
             let master = HTTPClient(port: server.masterPort)
             let volume = HTTPClient(port: server.volumePort)
             let fids = try ["%C3%85", "A%CC%8A", "x%EF%BF%BD"].map { name in
-                let answer = try master.get("/dir/assign?collection=\(name)")
-                let fid = try JSONDecoder().decode(Assigned.self, from: Data(answer.body)).fid
+                let response = try master.get("/dir/assign?collection=\(name)")
+                let fid = try JSONDecoder().decode(Assigned.self, from: Data(response.body)).fid
                 #expect(try volume.upload("/\(fid)", MultipartFile([1], name: "a")).status == 201)
                 return fid
             }

@@ -29,9 +29,9 @@ struct ReleaseClusterTests {
             #expect(files.count == 26)
             for client in clients {
                 for (fid, digest) in files {
-                    let answer = try client.get("/\(fid)")
-                    let found = answer.status == 404 ? "deleted" : Digest.sha256(answer.body)
-                    #expect(found == digest, "\(fid): \(answer.status)")
+                    let response = try client.get("/\(fid)")
+                    let found = response.status == 404 ? "deleted" : Digest.sha256(response.body)
+                    #expect(found == digest, "\(fid): \(response.status)")
                 }
             }
             let drained = try cluster.server(1)

@@ -75,9 +75,9 @@ private struct Store {
         let client = HTTPClient(port: server.volumePort)
         var compared = 0
         for entry in manifest.entries ?? [] {
-            for (kind, answer) in entry.http {
+            for (kind, response) in entry.http {
                 let found = try GoldenRequest(entry, kind).send(on: client)
-                let fault = GoldenCheck.compare(found, answer, kind)
+                let fault = GoldenCheck.compare(found, response, kind)
                 #expect(fault == nil, "\(entry.fid) \(kind)")
                 compared += 1
             }
@@ -93,8 +93,8 @@ private struct Store {
         var written: [String: [UInt8]] = [:]
         for number in 0..<30 {
             let query = ["", "?collection=photos", "?ttl=200y"][number % 3]
-            let answer = try master.get("/dir/assign" + query)
-            let assigned = try JSONDecoder().decode(Assigned.self, from: Data(answer.body))
+            let response = try master.get("/dir/assign" + query)
+            let assigned = try JSONDecoder().decode(Assigned.self, from: Data(response.body))
             let bytes = Array("file \(number)".utf8)
             let stored = try volume.upload("/\(assigned.fid)", MultipartFile(bytes, name: "new"))
             #expect(stored.status == 201, "\(stored.text)")

@@ -22,10 +22,10 @@ struct RoundTripUploads {
 
     /// Reserves one file id, or several under one.
     mutating func assign(_ query: String = "") throws -> String {
-        let answer = try master.get("/dir/assign\(query)")
-        let text = answer.text
-        guard answer.status == 200, let start = text.firstRange(of: "\"fid\":\"") else {
-            throw RoundTripError(what: "assign answers \(answer.status) \(text)")
+        let response = try master.get("/dir/assign\(query)")
+        let text = response.text
+        guard response.status == 200, let start = text.firstRange(of: "\"fid\":\"") else {
+            throw RoundTripError(what: "assign answers \(response.status) \(text)")
         }
         return String(text[start.upperBound...].prefix { $0 != "\"" })
     }
@@ -33,16 +33,16 @@ struct RoundTripUploads {
     private mutating func put(
         _ fid: String, _ file: MultipartFile, query: String = "", headers: [(String, String)] = []
     ) throws {
-        let answer = try volume.upload("/\(fid)\(query)", file, headers: headers)
-        if answer.status != 201 && answer.status != 204 {
-            faults.append("upload of \(fid) answers \(answer.status) \(answer.text)")
+        let response = try volume.upload("/\(fid)\(query)", file, headers: headers)
+        if response.status != 201 && response.status != 204 {
+            faults.append("upload of \(fid) answers \(response.status) \(response.text)")
         }
         if !fids.contains(fid) { fids.append(fid) }
     }
 
     private mutating func remove(_ fid: String) throws {
-        let answer = try volume.delete("/\(fid)")
-        if answer.status != 202 { faults.append("delete of \(fid) answers \(answer.status)") }
+        let response = try volume.delete("/\(fid)")
+        if response.status != 202 { faults.append("delete of \(fid) answers \(response.status)") }
     }
 
     mutating func run() throws {
@@ -73,10 +73,10 @@ struct RoundTripUploads {
             try put(try assign(), typed)
         }
         let raw = try assign()
-        let answer = try volume.request(
+        let response = try volume.request(
             "PUT", "/\(raw)", headers: [("Content-Type", "application/octet-stream")],
             body: seed.bytes(1234))
-        if answer.status != 201 { faults.append("raw upload answers \(answer.status)") }
+        if response.status != 201 { faults.append("raw upload answers \(response.status)") }
         fids.append(raw)
     }
 

@@ -4,14 +4,14 @@ import TestSupport
 /// Everything a server answers about one file id that another server must answer too.
 struct ServedFile: Sendable, Equatable {
     /// One answer.
-    struct Answer: Sendable, Equatable {
+    struct Response: Sendable, Equatable {
         let status: Int
         let digest: String
         let headers: [String: String]
     }
 
     let fid: String
-    var answers: [String: Answer] = [:]
+    var responses: [String: Response] = [:]
 
     /// Headers that are part of the content, not of the server.
     static let compared: Set<String> = [
@@ -44,10 +44,10 @@ struct ServedFile: Sendable, Equatable {
             // The original guesses a part's type from that part, and none for HEAD.
             if ["head", "range", "tail"].contains(name) { kept["content-type"] = nil }
             // Servers rightly differ about the last bytes of nothing, and about packing it.
-            if ["tail", "gzip"].contains(name) && answers["get"]?.headers["content-length"] == "0" {
+            if ["tail", "gzip"].contains(name) && responses["get"]?.headers["content-length"] == "0" {
                 continue
             }
-            answers[name] = Answer(
+            responses[name] = Response(
                 status: response.status, digest: Digest.sha256(response.body),
                 headers: response.status < 300 ? kept : [:])
         }
@@ -55,8 +55,8 @@ struct ServedFile: Sendable, Equatable {
 
     /// The differences to another server's answers.
     func differences(to other: ServedFile) -> [String] {
-        answers.keys.sorted().compactMap { name in
-            guard let mine = answers[name], let theirs = other.answers[name] else { return nil }
+        responses.keys.sorted().compactMap { name in
+            guard let mine = responses[name], let theirs = other.responses[name] else { return nil }
             if mine == theirs { return nil }
             if mine.status != theirs.status {
                 return "\(fid) \(name): \(mine.status), elsewhere \(theirs.status)"

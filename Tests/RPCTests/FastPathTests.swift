@@ -33,15 +33,15 @@ import WireMessages
                     }
                 }
                 if request.count == 102 { try await Task.sleep(for: .seconds(1)) }
-                return try Pair.answer(request)
+                return try Pair.respond(request)
             })
             var path = FastPath()
             path.add(MasterPb_Seaweed.assign, requestBytes: 1000) { request, _ in
-                guard request.count <= 100, let answer = try? Pair.answer(request) else {
+                guard request.count <= 100, let response = try? Pair.respond(request) else {
                     return nil
                 }
                 quick.add()
-                return answer
+                return response
             }
             var servers: [RPCServer] = []
             for fast in [FastPath(), path] {
@@ -54,7 +54,7 @@ import WireMessages
             (plain, fast) = (servers[0], servers[1])
         }
 
-        private static func answer(
+        private static func respond(
             _ request: MasterPb_AssignRequest
         ) throws -> MasterPb_AssignResponse {
             switch request.collection {
@@ -129,21 +129,21 @@ import WireMessages
         let plain = try await RawCaller(port: pair.plain.port)
         let fast = try await RawCaller(port: pair.fast.port)
         for one in cases() {
-            let wanted = try await plain.answer(one.path, headers: one.headers, parts: one.parts)
+            let wanted = try await plain.respond(one.path, headers: one.headers, parts: one.parts)
             let before = pair.quick.current
-            let found = try await fast.answer(one.path, headers: one.headers, parts: one.parts)
+            let found = try await fast.respond(one.path, headers: one.headers, parts: one.parts)
             #expect(found == wanted, "\(one.name)")
             if let isQuick = one.isQuick {
                 // on a busy machine a message may come too late after its head: once must do
                 for _ in 0..<50 where isQuick && pair.quick.current == before {
-                    _ = try await fast.answer(one.path, headers: one.headers, parts: one.parts)
+                    _ = try await fast.respond(one.path, headers: one.headers, parts: one.parts)
                 }
                 #expect((pair.quick.current > before) == isQuick, "\(one.name)")
             }
             if let status = one.status { #expect(found.status == status, "\(one.name): \(found)") }
             #expect(found.status != nil, "\(one.name): \(found)")
         }
-        #expect(try await fast.answer(parts: [RawCaller.framed(request("c"))]).status == 0)
+        #expect(try await fast.respond(parts: [RawCaller.framed(request("c"))]).status == 0)
         #expect(fast.isOpen && plain.isOpen)
         await pair.end()
     }
@@ -158,7 +158,7 @@ import WireMessages
         let dropped = try await caller.call()
         await dropped.send(Array(message.prefix(3)))
         dropped.reset()
-        try await withThrowingTaskGroup(of: (Int, RawAnswer).self) { group in
+        try await withThrowingTaskGroup(of: (Int, RawResponse).self) { group in
             for number in 0..<200 {
                 // every tenth is one for the service
                 let bytes = RawCaller.framed(
@@ -166,12 +166,12 @@ import WireMessages
                         String(repeating: "y", count: number % 10 == 0 ? 2000 : 5),
                         UInt64(number % 100))
                 )
-                group.addTask { (number, try await caller.answer(parts: [bytes])) }
+                group.addTask { (number, try await caller.respond(parts: [bytes])) }
             }
-            for try await (number, answer) in group {
-                #expect(answer.status == 0)
+            for try await (number, response) in group {
+                #expect(response.status == 0)
                 let message = try MasterPb_AssignResponse(
-                    serializedBytes: answer.body[0])
+                    serializedBytes: response.body[0])
                 #expect(message.count == UInt64(number % 100))
                 #expect(message.fid.utf8.count == (number % 10 == 0 ? 2000 : 5))
             }
@@ -179,7 +179,7 @@ import WireMessages
         #expect(pair.quick.current + pair.served.current == 200)
         #expect(pair.served.current >= 20)
         await stalled.send(Array(message.dropFirst(7)), isLast: true)
-        #expect(try await stalled.answer().status == 0)
+        #expect(try await stalled.respond().status == 0)
         #expect(pair.quick.current + pair.served.current == 201)
         await pair.end()
     }
@@ -199,10 +199,10 @@ import WireMessages
             await call.send(Array(whole.dropFirst(6)), isLast: true)
             if whole == none {
                 caller.listen()
-                #expect(try await call.answer().status == 8)
+                #expect(try await call.respond().status == 8)
             }
         }
-        #expect(try await waiting.answer().status == 0)
+        #expect(try await waiting.respond().status == 0)
         #expect(caller.isOpen)
         await pair.end()
     }
@@ -216,7 +216,7 @@ import WireMessages
         await until { pair.served.current == 1 }
         call.reset()
         await until { pair.cancelled.current == 1 }
-        #expect(try await caller.answer(parts: [RawCaller.framed(request("c"))]).status == 0)
+        #expect(try await caller.respond(parts: [RawCaller.framed(request("c"))]).status == 0)
         let other = try await caller.call()
         await other.send(RawCaller.framed(request("c", 101)), isLast: true)
         await until { pair.served.current == 2 }
@@ -229,9 +229,9 @@ import WireMessages
     func notAdmitted() async throws {
         let pair = try await Pair(isAdmitted: false)
         let caller = try await RawCaller(port: pair.fast.port)
-        let answer = try await caller.answer(parts: [RawCaller.framed(request("c"))])
-        #expect(answer.status == 7 && answer.message.contains("-whiteList"))
-        #expect(answer.body.isEmpty && pair.quick.current == 0 && pair.served.current == 0)
+        let response = try await caller.respond(parts: [RawCaller.framed(request("c"))])
+        #expect(response.status == 7 && response.message.contains("-whiteList"))
+        #expect(response.body.isEmpty && pair.quick.current == 0 && pair.served.current == 0)
         await pair.end()
     }
 
@@ -250,12 +250,12 @@ import WireMessages
         // the listener goes first
         while let other = try? await RawCaller(port: server.port) { other.close() }
         await half.send(Array(message.dropFirst(7)), isLast: true)
-        let answer = try await half.answer()
-        #expect(answer.status == 0)
+        let response = try await half.respond()
+        #expect(response.status == 0)
         #expect(
-            try MasterPb_AssignResponse(serializedBytes: answer.body[0]).count == 7
+            try MasterPb_AssignResponse(serializedBytes: response.body[0]).count == 7
         )
-        #expect(try await slow.answer().status == 0)
+        #expect(try await slow.respond().status == 0)
         await stop.value
         await until { !caller.isOpen }
         await pair.end()

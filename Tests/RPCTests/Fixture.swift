@@ -44,8 +44,8 @@ struct SmallMaster: RPCService {
 
     func register(in routes: inout RPCRoutes) {
         routes.unary(MasterPb_Seaweed.assign) { request, _ in try await assigned(request) }
-        routes.bidirectional(MasterPb_Seaweed.streamAssign) { requests, answers, _ in
-            for try await one in requests { try await answers.write(try await assigned(one)) }
+        routes.bidirectional(MasterPb_Seaweed.streamAssign) { requests, responses, _ in
+            for try await one in requests { try await responses.write(try await assigned(one)) }
         }
         routes.serverStreaming(MasterPb_Seaweed.volumeListStream) { _, _, _ in
             throw RPCError(code: .notFound, message: "nothing to list")

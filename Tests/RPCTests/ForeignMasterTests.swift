@@ -9,7 +9,7 @@ import WireMessages
     @Test("A leader is not believed to be of the cluster of whoever named it")
     func wrongLeader() async throws {
         let pair = try await HeartbeatPair(topologyID: "mine")
-        pair.master.react(.answer(.with { $0.topologyID = "theirs" }))
+        pair.master.react(.respond(.with { $0.topologyID = "theirs" }))
         pair.client.update(report([]))
         await until { pair.client.problem.contains("named it as its leader") }
         #expect(pair.client.membership == nil && pair.client.memory.topologyID.isEmpty)
@@ -41,7 +41,7 @@ import WireMessages
             $0.leader = pair.address.long
             $0.masters = [pair.address.long]
         }
-        pair.master.react(.answer(.with { $0.topologyID = "theirs" }), .member(welcome))
+        pair.master.react(.respond(.with { $0.topologyID = "theirs" }), .member(welcome))
         var hearing = Hearing(pair.master)
         pair.client.update(report([VolumeInfo(id: 1)]))
         #expect(await pair.client.joined(within: .seconds(60))?.master == pair.address)
@@ -83,7 +83,7 @@ import WireMessages
         await asked.end()
 
         let later = try await HeartbeatPair(memory: memory)
-        later.master.react(.answer(.with { $0.topologyID = "theirs" }))
+        later.master.react(.respond(.with { $0.topologyID = "theirs" }))
         later.client.update(report([]))
         await until { later.client.problem.contains("theirs") }
         #expect(later.client.membership == nil)

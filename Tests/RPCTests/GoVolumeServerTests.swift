@@ -46,12 +46,12 @@ import WireMessages
         try await peer.deleteCollection("ours")
         try await peer.deleteCollection("unknown")
 
-        try await answers(channels, PeerAddress(host: "127.0.0.1", port: go.masterPort))
+        try await responses(channels, PeerAddress(host: "127.0.0.1", port: go.masterPort))
         await channels.close()
     }
 
     /// Its answers hold no field that we do not know.
-    private func answers(_ channels: PeerChannels, _ master: PeerAddress) async throws {
+    private func responses(_ channels: PeerChannels, _ master: PeerAddress) async throws {
         let (configuration, list) = try await channels.call(master, timeout: .seconds(20)) {
             let assigned = try await $0.unary(MasterPb_Seaweed.assign, .with { $0.count = 3 })
             #expect(assigned.count == 3 && assigned.error.isEmpty && assigned.hasLocation)

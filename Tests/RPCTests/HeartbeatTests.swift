@@ -156,7 +156,7 @@ import WireMessages
         let otherServer = try await Quiet.serve(other)
         let otherAddress = Quiet.address(otherServer.port, port: 9334)
         other.lead(otherAddress.long)
-        pair.master.react(.answer(.with { $0.leader = otherAddress.long }))
+        pair.master.react(.respond(.with { $0.leader = otherAddress.long }))
         pair.client.update(report([VolumeInfo(id: 4)]))
         var hearing = Hearing(other)
         let beat = await hearing.beat()
@@ -172,8 +172,8 @@ import WireMessages
         let other = ScriptedMaster()
         let otherServer = try await Quiet.serve(other)
         let otherAddress = Quiet.address(otherServer.port, port: 9334)
-        other.react(.answer(.with { $0.leader = pair.address.long }))
-        pair.master.react(.answer(.with { $0.leader = otherAddress.long }))
+        other.react(.respond(.with { $0.leader = pair.address.long }))
+        pair.master.react(.respond(.with { $0.leader = otherAddress.long }))
         pair.client.update(report([]))
         let streams = { pair.master.streams.current + other.streams.current }
         await until { streams() > 2 }

@@ -40,16 +40,16 @@ import Testing
     }
 
     /// A ping that answers, or asks.
-    private func ping(isAnswer: Bool) -> [UInt8] {
-        [0, 0, 8, 6, isAnswer ? 1 : 0, 0, 0, 0, 0] + [UInt8](repeating: 0, count: 8)
+    private func ping(isResponse: Bool) -> [UInt8] {
+        [0, 0, 8, 6, isResponse ? 1 : 0, 0, 0, 0, 0] + [UInt8](repeating: 0, count: 8)
     }
 
     @Test("An idle connection whose pings are answered is never closed")
-    func answered() {
+    func responded() {
         for _ in 0..<30 {
             pass(60)
             #expect(pings() == 1)
-            hear(ping(isAnswer: true))
+            hear(ping(isResponse: true))
         }
         #expect(!socket.isClosed)
     }
@@ -64,7 +64,7 @@ import Testing
     func talking() {
         for _ in 0..<30 {
             pass(39)
-            hear(ping(isAnswer: false))
+            hear(ping(isResponse: false))
         }
         #expect(pings() == 0 && !socket.isClosed)
     }

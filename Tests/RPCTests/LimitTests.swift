@@ -35,10 +35,10 @@ import WireMessages
                     socket.arrivals.append(.bytes(Array(bytes.readableBytesView)))
                 }
                 loop.settle()
-                let answer = socket.takeSent()
-                guard !answer.isEmpty else { return }
-                heard = answer
-                _ = client.receive(ByteBuffer(bytes: answer))
+                let response = socket.takeSent()
+                guard !response.isEmpty else { return }
+                heard = response
+                _ = client.receive(ByteBuffer(bytes: response))
             }
         }
 
@@ -94,8 +94,8 @@ import WireMessages
             if let client { call.begin(on: client) }
             while true {
                 loop.settle()
-                let (asked, answered) = (near.takeSent(), far.takeSent())
-                guard !asked.isEmpty || !answered.isEmpty else { break }
+                let (asked, responded) = (near.takeSent(), far.takeSent())
+                guard !asked.isEmpty || !responded.isEmpty else { break }
                 var rest = asked[...]
                 if rest.starts(with: Array("PRI".utf8)) { rest = rest.dropFirst(24) }
                 while rest.count >= 9 {
@@ -105,7 +105,7 @@ import WireMessages
                         9 + Int(head[0]) << 16 + Int(head[1]) << 8 + Int(head[2]))
                 }
                 if !asked.isEmpty { far.arrivals.append(.bytes(asked)) }
-                if !answered.isEmpty { near.arrivals.append(.bytes(answered)) }
+                if !responded.isEmpty { near.arrivals.append(.bytes(responded)) }
             }
             #expect(call.inbox == nil, "it is over")
         }
@@ -120,11 +120,11 @@ import WireMessages
         let message = RawCaller.framed([1, 2, 3], length: 10)
         let calls = [try pair.call([], message), try pair.call([], [])]
         pair.pass(59)
-        #expect(calls.allSatisfy { $0.answer.status == nil })
+        #expect(calls.allSatisfy { $0.response.status == nil })
         pair.pass(1)
-        #expect(calls.map(\.answer.status) == [4, 4])
+        #expect(calls.map(\.response.status) == [4, 4])
         #expect(
-            calls.map(\.answer.message) == [
+            calls.map(\.response.message) == [
                 "timed out: received 3 of 10 bytes of a message in 60 seconds",
                 "timed out: no message received in 60 seconds",
             ])
@@ -138,14 +138,14 @@ import WireMessages
         let first = try pair.call([], message)
         pair.pass(60)
         #expect(
-            first.answer.message
+            first.response.message
                 == "the request did not end within 60 seconds: close the stream after its message")
         // other connections hold the rest, each less than this one
         let others = (0..<MessageRoom.limit / 4096).map { _ in Flag() }
         for other in others.map(ObjectIdentifier.init) {
             #expect(pair.rules.room.hold(4096, of: other, on: other) {})
         }
-        #expect(try pair.call([], message).answer.message == MessageRoom.refusal.message)
+        #expect(try pair.call([], message).response.message == MessageRoom.refusal.message)
         withExtendedLifetime(others) {}
     }
 
@@ -154,7 +154,7 @@ import WireMessages
         let pair = Pair(isAdmitted: false)
         let call = try pair.call([], RawCaller.framed([1, 2, 3], length: 10))
         pair.pass(1)
-        #expect(call.answer.status == 7)
+        #expect(call.response.status == 7)
     }
 
     @Test("The lists of a request take limited memory, at any depth")
@@ -173,9 +173,9 @@ import WireMessages
     func tooLong() throws {
         let pair = Pair()
         let call = try pair.call([], RawCaller.framed([], length: 1 << 20 + 1))
-        #expect(call.answer.status == 8)
+        #expect(call.response.status == 8)
         #expect(
-            call.answer.message
+            call.response.message
                 == "a message of 1048577 bytes to \(RawCaller.assign) exceeds the limit of 1048576 "
                 + "bytes: send a smaller message")
     }
@@ -188,21 +188,21 @@ import WireMessages
             try pair.call([("grpc-timeout", $0)], [])
         }
         pair.pass(1)
-        #expect(call.answer.status == nil)
+        #expect(call.response.status == nil)
         pair.pass(1)
-        #expect(call.answer.status == 4)
-        #expect(odd.allSatisfy { $0.answer.status == nil })
+        #expect(call.response.status == 4)
+        #expect(odd.allSatisfy { $0.response.status == nil })
     }
 
     @Test("Too large a head is refused, one without end costs the connection")
     func heads() throws {
         let pair = Pair()
         let call = try pair.call([("x-a", String(repeating: "y", count: 17 << 10))], [])
-        #expect(call.answer.status == 8)
+        #expect(call.response.status == 8)
         #expect(
-            call.answer.message
+            call.response.message
                 == "request headers exceed 16384 bytes: send less metadata")
-        #expect(try pair.call([], []).answer.status == nil && !pair.isClosed)
+        #expect(try pair.call([], []).response.status == nil && !pair.isClosed)
         _ = try pair.call(Array(repeating: ("a", ""), count: 4500), [])
         #expect(pair.isClosed)
     }
@@ -213,7 +213,7 @@ import WireMessages
         let calls = [try pair.call([], []), try pair.call([], [])]
         // :method: POST
         pair.say([0, 0, 1, 1, 4, 0, 0, 0, UInt8(calls[0].id), 0x83])
-        #expect(calls.map(\.answer.wasReset) == [true, false] && !pair.isClosed)
+        #expect(calls.map(\.response.wasReset) == [true, false] && !pair.isClosed)
     }
 
     @Test("Who speaks HTTP/1.1 hears of the other port")
@@ -223,8 +223,8 @@ import WireMessages
         loop.open(socket) { $0.events = HTTP2Connection($0, isServer: true, silence: Silence()) }
         socket.arrivals.append(.bytes(Array("GET / HTTP/1.1\r\nHost: a\r\n\r\n".utf8)))
         loop.settle()
-        let answer = String(decoding: socket.takeSent(), as: UTF8.self)
-        #expect(answer.hasPrefix("HTTP/1.1 400 ") && answer.contains("this port serves only gRPC"))
+        let response = String(decoding: socket.takeSent(), as: UTF8.self)
+        #expect(response.hasPrefix("HTTP/1.1 400 ") && response.contains("this port serves only gRPC"))
         #expect(socket.isClosed)
     }
 
@@ -237,8 +237,8 @@ import WireMessages
             ("a.B/C", "invalid method name \"a.B/C\": expected /package.Service/Method"),
             ("", "invalid method name \"\": expected /package.Service/Method"),
         ] {
-            let answer = try pair.call([(":path", path)], []).answer
-            #expect(answer.status == 12 && answer.message == message)
+            let response = try pair.call([(":path", path)], []).response
+            #expect(response.status == 12 && response.message == message)
         }
     }
 
@@ -309,7 +309,7 @@ import WireMessages
             defer { pair.rules.room.release(other, on: other) }
             return pair.rules.room.hold(MessageRoom.limit - 200 << 10, of: other, on: other) {}
         }
-        #expect(call.answer.status == nil && !hasRoom())
+        #expect(call.response.status == nil && !hasRoom())
         pair.client.reset(call.id)
         pair.exchange()
         #expect(hasRoom())

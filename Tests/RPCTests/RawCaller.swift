@@ -5,7 +5,7 @@ import Synchronization
 @testable import RPC
 
 /// What came back of a call.
-struct RawAnswer: Sendable, Equatable {
+struct RawResponse: Sendable, Equatable {
     var head: [String] = []
     var body: [[UInt8]] = []
     /// What followed the body; empty when the head was all there is.
@@ -59,7 +59,7 @@ struct RawCaller: Sendable {
     func call(
         _ path: String = RawCaller.assign, headers: [(String, String)] = []
     ) async throws -> RawCall {
-        let (answers, answer) = AsyncThrowingStream.makeStream(of: RawAnswer.self)
+        let (responses, response) = AsyncThrowingStream.makeStream(of: RawResponse.self)
         return try await withCheckedThrowingContinuation { continuation in
             connection.run { connection in
                 var head: HeaderList = [
@@ -71,25 +71,25 @@ struct RawCaller: Sendable {
                     let refusal = RPCError(code: .unavailable, message: "no more calls")
                     return continuation.resume(throwing: refusal)
                 }
-                let stream = RawStream(id: id, session: connection, answer)
+                let stream = RawStream(id: id, session: connection, response)
                 connection.begin(stream)
                 connection.flush()
                 continuation.resume(
                     returning: RawCall(
-                        stream: OnLoop(stream, on: connection.loop), answers: answers))
+                        stream: OnLoop(stream, on: connection.loop), responses: responses))
             }
         }
     }
 
     /// The answer to a call whose body comes in these parts.
-    func answer(
+    func respond(
         _ path: String = RawCaller.assign, headers: [(String, String)] = [], parts: [[UInt8]]
-    ) async throws -> RawAnswer {
+    ) async throws -> RawResponse {
         let call = try await call(path, headers: headers)
         for (index, part) in parts.enumerated() {
             await call.send(part, isLast: index == parts.count - 1)
         }
-        return try await call.answer()
+        return try await call.respond()
     }
 
     /// Whether the connection is still there.
@@ -107,7 +107,7 @@ struct RawCaller: Sendable {
 /// A call under way.
 struct RawCall: Sendable {
     fileprivate let stream: OnLoop<RawStream>
-    fileprivate let answers: AsyncThrowingStream<RawAnswer, any Error>
+    fileprivate let responses: AsyncThrowingStream<RawResponse, any Error>
 
     /// Sends bytes; returns when the socket has them, or the call is over.
     func send(_ bytes: [UInt8], isLast: Bool = false) async {
@@ -125,8 +125,8 @@ struct RawCall: Sendable {
         }
     }
 
-    func answer() async throws -> RawAnswer {
-        for try await answer in answers { return answer }
+    func respond() async throws -> RawResponse {
+        for try await response in responses { return response }
         throw CancellationError()
     }
 
@@ -159,17 +159,17 @@ private final class RawConnection: HTTP2Connection {
 
 /// Puts an answer together.
 final class RawStream: HTTP2Stream {
-    private let done: AsyncThrowingStream<RawAnswer, any Error>.Continuation?
+    private let done: AsyncThrowingStream<RawResponse, any Error>.Continuation?
     /// What has come.
-    private(set) var answer = RawAnswer()
+    private(set) var response = RawResponse()
     private var lines: [String] = []
 
     init(
         id: Int32, session: HTTP2Session,
-        _ done: AsyncThrowingStream<RawAnswer, any Error>.Continuation? = nil
+        _ done: AsyncThrowingStream<RawResponse, any Error>.Continuation? = nil
     ) {
         self.done = done
-        super.init(id: id, session: session, isAnswer: false)
+        super.init(id: id, session: session, isResponse: false)
     }
 
     override func field(_ name: UnsafeBufferPointer<UInt8>, _ value: UnsafeBufferPointer<UInt8>) {
@@ -178,20 +178,20 @@ final class RawStream: HTTP2Stream {
     }
 
     override func headEnded(isLast: Bool) {
-        if answer.head.isEmpty { answer.head = lines } else { answer.trailers = lines }
+        if response.head.isEmpty { response.head = lines } else { response.trailers = lines }
         lines = []
     }
 
-    override func received(_ message: [UInt8]) { answer.body.append(message) }
+    override func received(_ message: [UInt8]) { response.body.append(message) }
 
-    override func inputEnded() { done?.yield(answer) }
+    override func inputEnded() { done?.yield(response) }
 
     override func closed(_ code: nghttp2_error_code) {
-        answer.wasReset = code != NGHTTP2_NO_ERROR
+        response.wasReset = code != NGHTTP2_NO_ERROR
         if code == NGHTTP2_CONNECT_ERROR {
             done?.finish(throwing: RPCError(code: .unavailable, message: "the connection is gone"))
         } else {
-            done?.yield(answer)
+            done?.yield(response)
             done?.finish()
         }
     }

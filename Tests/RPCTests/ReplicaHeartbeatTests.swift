@@ -92,17 +92,17 @@ import WireMessages
     @Test("The authority of each response is passed on, but not that of a redirect")
     func authority() async throws {
         let pair = try await HeartbeatPair(topologyID: "cluster")
-        let answers = [5, 0, 6].map { authority in
+        let responses = [5, 0, 6].map { authority in
             MasterPb_HeartbeatResponse.with {
                 $0.topologyID = "cluster"
                 $0.catalogAuthority = UInt64(authority)
             }
         }
         let other = try await HeartbeatPair(topologyID: "cluster")
-        other.master.react(.news(answers))
+        other.master.react(.news(responses))
         let leader = Quiet.address(other.server.port, port: 9334).long
         other.master.lead(leader, topologyID: "cluster")
-        pair.master.react(.answer(.with { $0.leader = leader }))
+        pair.master.react(.respond(.with { $0.leader = leader }))
         let heard = Mutex<[UInt64]>([])
         pair.client.observeCatalogAuthority { authority in heard.withLock { $0.append(authority) } }
         for count in 1...3 {

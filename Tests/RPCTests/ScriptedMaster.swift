@@ -12,7 +12,7 @@ final class ScriptedMaster: RPCService {
         /// Takes the reports, and answers each with the next of these.
         case news([MasterPb_HeartbeatResponse])
         /// Answers once and goes on reading.
-        case answer(MasterPb_HeartbeatResponse)
+        case respond(MasterPb_HeartbeatResponse)
         /// Answers and ends the stream with an error.
         case refuse(MasterPb_HeartbeatResponse?, String)
         /// Never answers.
@@ -66,8 +66,8 @@ final class ScriptedMaster: RPCService {
     func register(in routes: inout RPCRoutes) {
         routes.unary(MasterPb_Seaweed.getMasterConfiguration) { _, _ in self.configuration() }
         routes.unary(MasterPb_Seaweed.lookupVolume) { request, _ in self.lookUp(request) }
-        routes.bidirectional(MasterPb_Seaweed.sendHeartbeat) { requests, answers, _ in
-            try await self.take(requests, answers)
+        routes.bidirectional(MasterPb_Seaweed.sendHeartbeat) { requests, responses, _ in
+            try await self.take(requests, responses)
         }
     }
 
@@ -110,15 +110,15 @@ final class ScriptedMaster: RPCService {
         for try await beat in reports {
             heard.yield(.beat(beat))
             count += 1
-            if case .news(let answers) = reaction, count <= answers.count {
-                try await response.write(answers[count - 1])
+            if case .news(let responses) = reaction, count <= responses.count {
+                try await response.write(responses[count - 1])
             }
             guard count == 1 else { continue }
             switch reaction {
             case .news: break
-            case .member(let answer), .answer(let answer): try await response.write(answer)
-            case .refuse(let answer, let text):
-                if let answer { try await response.write(answer) }
+            case .member(let reply), .respond(let reply): try await response.write(reply)
+            case .refuse(let reply, let text):
+                if let reply { try await response.write(reply) }
                 throw RPCError(code: .unknown, message: text)
             case .silent: break
             }

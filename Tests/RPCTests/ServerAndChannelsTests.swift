@@ -59,12 +59,12 @@ import WireMessages
                         try await writer.write(.with { $0.count = number })
                     }
                 },
-                answers: { answers in
+                responses: { responses in
                     var counts: [UInt64] = []
-                    for try await answer in answers {
-                        counts.append(answer.count)
+                    for try await response in responses {
+                        counts.append(response.count)
                         #expect(channels.counts.streams == 1)
-                        if answer.count < 5 { next.yield(answer.count + 1) } else { next.finish() }
+                        if response.count < 5 { next.yield(response.count + 1) } else { next.finish() }
                     }
                     return counts
                 })
@@ -100,7 +100,7 @@ import WireMessages
                         }
                         try await Task.sleep(for: .seconds(90))
                     },
-                    answers: { for try await _ in $0 {} })
+                    responses: { for try await _ in $0 {} })
             }
         }
         #expect(error?.kind == .unreachable)
@@ -192,7 +192,7 @@ import WireMessages
         let server = try await Quiet.serve(Blobs())
         let channels = PeerChannels(loops: .shared)
         let size = 6 << 20
-        let answer = try await channels.call(Quiet.address(server.port), timeout: .seconds(20)) {
+        let response = try await channels.call(Quiet.address(server.port), timeout: .seconds(20)) {
             _ = try await $0.unary(
                 VolumeServerPb_VolumeServer.writeNeedleBlob,
                 .with {
@@ -202,7 +202,7 @@ import WireMessages
             return try await $0.unary(
                 VolumeServerPb_VolumeServer.readNeedleBlob, .with { $0.size = Int32(size) })
         }
-        #expect(answer.needleBlob == [UInt8](repeating: 9, count: size))
+        #expect(response.needleBlob == [UInt8](repeating: 9, count: size))
         await channels.close()
         await server.shutdown(grace: .seconds(2))
     }

@@ -128,10 +128,10 @@ import Testing
     @Test(arguments: [false, true])
     func aMasterOfTheOriginalIsNamedOnce(_ waitsForLine: Bool) async throws {
         try await withCluster(ports: 1) { cluster in
-            let answers = Atomic(0)
+            let responses = Atomic(0)
             let original = try await Listener.start(host: "127.0.0.1", port: 0, on: .shared) {
                 $0.events = WebServer($0, waitsForLine: waitsForLine) {
-                    answers.wrappingAdd(1, ordering: .relaxed)
+                    responses.wrappingAdd(1, ordering: .relaxed)
                 }
             }
             let lines = Mutex<[String]>([])
@@ -142,7 +142,7 @@ import Testing
                 logger: Logger { line in lines.withLock { $0.append(line) } })
             cluster.masters = [master]
             let enough = waitsForLine ? 1 : 6
-            try await within(.seconds(60), "answers") { answers.load(ordering: .relaxed) >= enough }
+            try await within(.seconds(60), "answers") { responses.load(ordering: .relaxed) >= enough }
             let name = "it speaks only HTTP: a SeaweedFS master"
             try await within(.seconds(60), "its name") {
                 master.node.leadership.waiting.first?.contains("\(address) (\(name)") == true
@@ -182,12 +182,12 @@ import Testing
 private final class WebServer: ConnectionEvents {
     private let connection: Connection
     private let waitsForLine: Bool
-    private let answered: () -> Void
+    private let responded: () -> Void
 
-    init(_ connection: Connection, waitsForLine: Bool, answered: @escaping () -> Void) {
+    init(_ connection: Connection, waitsForLine: Bool, responded: @escaping () -> Void) {
         self.connection = connection
         self.waitsForLine = waitsForLine
-        self.answered = answered
+        self.responded = responded
     }
 
     func received(_ bytes: ByteBuffer) {
@@ -196,7 +196,7 @@ private final class WebServer: ConnectionEvents {
         }
         connection.write(ByteBuffer(bytes: Array("HTTP/1.1 400 Bad Request\r\n\r\n".utf8)))
         connection.closeWhenWritten()
-        answered()
+        responded()
     }
 
     func inputClosed() { connection.close() }

@@ -176,8 +176,8 @@ extension MeetingPlace {
     public func send(_ request: JoinRequest, to address: String, from node: Node) {
         ask(address, node) { [connection] desk, id, now in
             desk.join(request, id: id, connection: connection, now: now)
-        } reply: { [self] answer in
-            node.bootstrap?.joinAnswered(answer, from: address, now: time(of: node))
+        } reply: { [self] response in
+            node.bootstrap?.handleJoinResponse(response, from: address, now: time(of: node))
         }
     }
 
@@ -185,15 +185,15 @@ extension MeetingPlace {
     public func send(_ request: ReaddressRequest, to address: String, from node: Node) {
         ask(address, node) { [connection] desk, id, now in
             desk.readdress(request, id: id, connection: connection, now: now)
-        } reply: { [self] answer in
-            node.bootstrap?.readdressAnswered(answer, from: address, now: time(of: node))
+        } reply: { [self] response in
+            node.bootstrap?.handleReaddressResponse(response, from: address, now: time(of: node))
         }
     }
 
     private func ask(
         _ address: String, _ node: Node,
         _ body: @escaping (inout JoinDesk, UInt64, Milliseconds) -> Void,
-        reply: @escaping (JoinAnswer) -> Void
+        reply: @escaping (JoinResponse) -> Void
     ) {
         let boot = node.boot
         after(random(1...10)) { [self] in
@@ -201,9 +201,9 @@ extension MeetingPlace {
             else { return }
             let id = random(1...UInt64.max)
             callers.append(
-                Caller(id: id) { [self] answer in
+                Caller(id: id) { [self] response in
                     guard node.boot == boot, node.isUp else { return }
-                    reply(answer)
+                    reply(response)
                     drain(node)
                 })
             body(&desk, id, time(of: other))
@@ -213,10 +213,10 @@ extension MeetingPlace {
     }
 
     /// The desk of a node has decided about a request.
-    public func answer(_ id: UInt64, _ answer: JoinAnswer) {
+    public func respond(_ id: UInt64, _ response: JoinResponse) {
         callers.removeAll { caller in
             guard caller.id == id else { return false }
-            after(random(1...5)) { caller.reply(answer) }
+            after(random(1...5)) { caller.reply(response) }
             return true
         }
     }
@@ -229,7 +229,7 @@ extension MeetingPlace {
             let other = resolve(address).flatMap { isReachable(node, $0) ? $0 : nil }
             let hello = other?.bootstrap?.hello(to: node.id, dialedAs: "")
             node.desk?.probed(
-                address, hello.map { .answered($0) } ?? .failed(reason: "refused"),
+                address, hello.map { .responded($0) } ?? .failed(reason: "refused"),
                 now: time(of: node))
             drain(node)
         }

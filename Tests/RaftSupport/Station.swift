@@ -61,5 +61,5 @@ public final class Link<Node: Station> {
 /// Whoever waits for an answer of a desk.
 public struct Caller {
     let id: UInt64
-    let reply: (JoinAnswer) -> Void
+    let reply: (JoinResponse) -> Void
 }

@@ -9,7 +9,7 @@ struct BootstrapAddressTests {
         return hello
     }
 
-    @Test func anAnswerOfItselfIsItself() {
+    @Test func aResponseOfItselfIsItself() {
         let guess = Advertise(address: "10.0.0.1:1", source: .guessed)
         var subject = Subject(.list(["localhost:1", "b:2"]), advertise: guess, own: [])
         #expect(subject.bootstrap.dialTargets == ["localhost:1", "b:2"])
@@ -179,7 +179,7 @@ struct BootstrapAddressTests {
             node: 1, boot: 100, address: "n:11", version: 1, identity: Sample.identity)
         #expect(subject.has(.readdress(at: "b:2", request)))
         let now = subject.now
-        subject.bootstrap.readdressAnswered(.refused(reason: "no"), from: "b:2", now: now)
+        subject.bootstrap.handleReaddressResponse(.refused(reason: "no"), from: "b:2", now: now)
         #expect(subject.waiting.contains { $0.contains("b:2 rejected the request: no") })
         var membership = Sample.membership(2, 3)
         membership.set(Member(id: 1, role: .voter, address: "n:11", addressVersion: 1))
@@ -239,14 +239,14 @@ struct BootstrapAddressTests {
         for hop in 0..<5 {
             guard let last = asked.last else { return }
             let next = hop.isMultiple(of: 2) ? "c:3" : "b:2"
-            subject.bootstrap.joinAnswered(
+            subject.bootstrap.handleJoinResponse(
                 .redirect(leader: 3, address: next), from: last, now: subject.now)
             subject.drain()
             asked = subject.joins
             #expect(asked.last == next)
         }
         #expect(asked.count == 6)
-        subject.bootstrap.joinAnswered(
+        subject.bootstrap.handleJoinResponse(
             .redirect(leader: 2, address: "b:2"), from: asked.last ?? "", now: subject.now)
         subject.drain()
         #expect(subject.joins.count == 6)

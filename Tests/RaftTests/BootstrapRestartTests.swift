@@ -171,7 +171,7 @@ struct BootstrapRestartTests {
         var status = Sample.status(1, Sample.membership(1, 2, 3), leader: nil)
         status.removedAt = 7
         subject.core(status)
-        subject.bootstrap.joinAnswered(.accepted, from: "b:2", now: subject.now)
+        subject.bootstrap.handleJoinResponse(.accepted, from: "b:2", now: subject.now)
         subject.run(1000)
         #expect(subject.quiets.isEmpty)
         subject.run(3000)

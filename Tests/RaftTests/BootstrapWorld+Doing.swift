@@ -76,8 +76,8 @@ extension BootstrapWorld {
         switch action {
         case .probe(let address): probe(address, for: node)
         case .change(let change): apply(change, node)
-        case .answer(let id, let answer): self.answer(id, answer)
-        case .answerAdmin, .say, .transfer: break
+        case .respond(let id, let response): self.respond(id, response)
+        case .respondToAdmin, .say, .transfer: break
         }
     }
 

@@ -75,7 +75,7 @@ struct Office {
     }
 
     mutating func probe(_ address: String, _ node: NodeID, _ phase: Phase = .joining) {
-        desk.probed(address, .answered(Sample.hello(node, phase)), now: now)
+        desk.probed(address, .responded(Sample.hello(node, phase)), now: now)
         take()
     }
 
@@ -89,12 +89,12 @@ struct Office {
         }
     }
 
-    var answers: [JoinAnswer] {
-        actions.compactMap { if case .answer(_, let answer) = $0 { answer } else { nil } }
+    var responses: [JoinResponse] {
+        actions.compactMap { if case .respond(_, let response) = $0 { response } else { nil } }
     }
 
-    var adminAnswers: [AdminAnswer] {
-        actions.compactMap { if case .answerAdmin(_, let answer) = $0 { answer } else { nil } }
+    var adminResponses: [AdminResponse] {
+        actions.compactMap { if case .respondToAdmin(_, let response) = $0 { response } else { nil } }
     }
 
     var changes: [MembershipChange] {
@@ -102,7 +102,7 @@ struct Office {
     }
 
     var refusal: String? {
-        for case .refused(let reason) in answers { return reason }
+        for case .refused(let reason) in responses { return reason }
         return nil
     }
 }

@@ -30,7 +30,7 @@ struct JoinDeskTests {
         office.take()
         #expect(
             office.actions.contains(
-                .answer(
+                .respond(
                     7,
                     .refused(
                         reason: "address version \(UInt64.max) cannot follow version 0"))))
@@ -43,10 +43,10 @@ struct JoinDeskTests {
         office.probe("d:4", 4)
         office.run(200)
         #expect(office.changes == [.addLearner(id: 4, address: "d:4"), .promote(4)])
-        #expect(office.answers == [.accepted])
+        #expect(office.responses == [.accepted])
         // again: granted at once, nothing changes
         office.join(4, at: "d:4", id: 2)
-        #expect(office.answers == [.accepted, .accepted])
+        #expect(office.responses == [.accepted, .accepted])
         #expect(office.changes.count == 2)
     }
 
@@ -59,10 +59,10 @@ struct JoinDeskTests {
             var hello = Sample.hello(4, .joining)
             hello.boot = boot
             office.desk.admin(.add(address: "d:4"), id: 1, now: office.now)
-            office.desk.probed("d:4", .answered(hello), now: office.now)
+            office.desk.probed("d:4", .responded(hello), now: office.now)
             office.run(200)
             #expect(office.changes.isEmpty == isRefused)
-            #expect("\(office.adminAnswers)".contains("runs an earlier release") == isRefused)
+            #expect("\(office.adminResponses)".contains("runs an earlier release") == isRefused)
         }
     }
 
@@ -71,7 +71,7 @@ struct JoinDeskTests {
         office.leader = 3
         office.report()
         office.join(4, at: "d:4")
-        #expect(office.answers == [.redirect(leader: 3, address: "c:3")])
+        #expect(office.responses == [.redirect(leader: 3, address: "c:3")])
         office.leader = nil
         office.report()
         office.join(4, at: "d:4")
@@ -79,7 +79,7 @@ struct JoinDeskTests {
         let reason =
             "no leader is known: more than half of the masters must run and reach each other; "
             + "weed raft list names the missing ones"
-        #expect(office.answers.last == .retry(reason: reason))
+        #expect(office.responses.last == .retry(reason: reason))
     }
 
     @Test func loopbackFromAfarIsRefused() {
@@ -105,7 +105,7 @@ struct JoinDeskTests {
         let reason =
             "member 0000000000000001 is recorded as 127.0.0.1:1, a loopback or wildcard address; "
             + "restart that master with -ip=<its address>"
-        #expect(office.answers == [.retry(reason: reason)])
+        #expect(office.responses == [.retry(reason: reason)])
         var near = Office(membership)
         near.join(4, at: "d:4")
         #expect(near.actions == [.probe("d:4")])
@@ -135,7 +135,7 @@ struct JoinDeskTests {
         office.run(300)
         #expect(
             office.changes == [.replace(3, with: 4, address: "c:3"), .promote(4)])
-        #expect(office.answers == [.accepted])
+        #expect(office.responses == [.accepted])
     }
 
     @Test func aMemberThatIsSilentForAMomentIsNotReplaced() {
@@ -146,11 +146,11 @@ struct JoinDeskTests {
         office.join(4, at: "c:3")
         office.probe("c:3", 4)
         office.run(300)
-        #expect(office.answers.isEmpty)
+        #expect(office.responses.isEmpty)
         office.run(5000)
         #expect(office.changes.isEmpty)
         #expect(
-            office.answers == [.retry(reason: "member 0000000000000003 at c:3 may still be alive")])
+            office.responses == [.retry(reason: "member 0000000000000003 at c:3 may still be alive")])
     }
 
     @Test func ofTwoAtOneAddressTheOneThatCameLastIsReplaced() {
@@ -164,7 +164,7 @@ struct JoinDeskTests {
         office.probe("c:3", 4)
         office.run(300)
         #expect(office.changes == [.replace(2, with: 4, address: "c:3"), .promote(4)])
-        #expect(office.answers == [.accepted])
+        #expect(office.responses == [.accepted])
     }
 
     @Test func aReplacementNeverCostsTheQuorum() {
@@ -175,8 +175,8 @@ struct JoinDeskTests {
         office.probe("c:3", 6)
         office.run(300)
         #expect(office.changes.isEmpty)
-        #expect(office.answers.count == 1)
-        if case .retry = office.answers[0] {} else { Issue.record("\(office.answers)") }
+        #expect(office.responses.count == 1)
+        if case .retry = office.responses[0] {} else { Issue.record("\(office.responses)") }
     }
 
     @Test func whoAnswersMustBeTheOneWhoAsks() {
@@ -193,9 +193,9 @@ struct JoinDeskTests {
         copy.join(4, at: "d:4")
         var hello = Sample.hello(4, .joining)
         hello.boot = 1
-        copy.desk.probed("d:4", .answered(hello), now: copy.now)
+        copy.desk.probed("d:4", .responded(hello), now: copy.now)
         copy.take()
-        #expect(copy.answers == [.duplicate(address: "d:4")])
+        #expect(copy.responses == [.duplicate(address: "d:4")])
     }
 
     @Test func whoeverWasRemovedSinceItAskedIsNotAddedAgain() {
@@ -236,7 +236,7 @@ struct JoinDeskTests {
         let request = JoinRequest(
             node: 4, boot: 400, address: "d:4", addressVersion: 0, identity: Sample.identity)
         desk.join(request, id: 1, connection: Sample.local, now: 0)
-        desk.probed("d:4", .answered(Sample.hello(4, .joining)), now: 10)
+        desk.probed("d:4", .responded(Sample.hello(4, .joining)), now: 10)
         let change = MembershipChange.addLearner(id: 4, address: "d:4")
         #expect(desk.takeActions().contains(.change(change)))
         desk.changeRefused(change, .changeUnderWay, now: 20)
@@ -262,14 +262,14 @@ struct JoinDeskTests {
         office.take()
         office.run(100)
         #expect(office.changes == [.readdress(id: 2, address: "n:22", version: 1)])
-        #expect(office.answers == [.accepted])
+        #expect(office.responses == [.accepted])
         // the old process lives on: one of the two is a copy
         var copied = moving()
         var hello = Sample.hello(2, .member)
         hello.boot = 1
-        copied.desk.probed("b:2", .answered(hello), now: copied.now)
+        copied.desk.probed("b:2", .responded(hello), now: copied.now)
         copied.take()
-        #expect(copied.answers == [.duplicate(address: "b:2")])
+        #expect(copied.responses == [.duplicate(address: "b:2")])
         #expect(copied.changes.isEmpty)
     }
 
@@ -283,21 +283,21 @@ struct JoinDeskTests {
         office.desk.admin(.remove(4), id: 2, now: office.now)
         office.run(100)
         #expect(office.changes.last == .remove(4))
-        #expect(office.adminAnswers == [.ok, .ok])
+        #expect(office.adminResponses == [.ok, .ok])
         office.desk.admin(.transfer(2), id: 3, now: office.now)
         office.take()
         #expect(office.actions.last == .transfer(2))
         office.leader = 2
         office.report()
-        #expect(office.adminAnswers.last == .ok)
+        #expect(office.adminResponses.last == .ok)
         office.desk.admin(.list, id: 4, now: office.now)
         office.take()
-        #expect(office.adminAnswers.last == .redirect(leader: 2, address: "b:2"))
+        #expect(office.adminResponses.last == .redirect(leader: 2, address: "b:2"))
         office.leader = 1
         office.report()
         office.desk.admin(.list, id: 5, now: office.now)
         office.take()
-        guard case .members(let members) = office.adminAnswers.last else {
+        guard case .members(let members) = office.adminResponses.last else {
             Issue.record("no list")
             return
         }
@@ -324,7 +324,7 @@ struct JoinDeskTests {
         #expect(office.actions == [.transfer(nil)])
         office.leader = 2
         office.report()
-        #expect(office.adminAnswers == [.redirect(leader: 2, address: "b:2")])
+        #expect(office.adminResponses == [.redirect(leader: 2, address: "b:2")])
     }
 
     @Test func removalsThatCostTheQuorumAreRefused() {
@@ -333,28 +333,28 @@ struct JoinDeskTests {
         office.report()
         office.desk.admin(.remove(3), id: 1, now: office.now)
         office.take()
-        if case .refused = office.adminAnswers.last {} else { Issue.record("not refused") }
+        if case .refused = office.adminResponses.last {} else { Issue.record("not refused") }
         office.desk.admin(.remove(2), id: 2, now: office.now)
         office.run(100)
         #expect(office.changes == [.remove(2)])
     }
 
     @Test func everythingComesBackFromItsBytes() throws {
-        let answers: [JoinAnswer] = [
+        let responses: [JoinResponse] = [
             .accepted, .redirect(leader: 3, address: "c:3"), .retry(reason: "r"),
             .refused(reason: "no"), .duplicate(address: "d:4"),
         ]
-        for answer in answers { #expect(try JoinAnswer(decoding: answer.encoded) == answer) }
+        for response in responses { #expect(try JoinResponse(decoding: response.encoded) == response) }
         let requests: [AdminRequest] = [
             .add(address: "d:4"), .remove(4), .transfer(nil), .transfer(2), .list,
         ]
         for request in requests { #expect(try AdminRequest(decoding: request.encoded) == request) }
         let member = Member(id: 2, role: .voter, address: "b:2", addressVersion: 3)
         let seen = AdminMember(member: member, isLeader: true, match: 7, silentFor: nil)
-        let admin: [AdminAnswer] = [
+        let admin: [AdminResponse] = [
             .ok, .redirect(leader: 2, address: "b:2"), .refused(reason: "x"), .members([seen]),
         ]
-        for answer in admin { #expect(try AdminAnswer(decoding: answer.encoded) == answer) }
+        for response in admin { #expect(try AdminResponse(decoding: response.encoded) == response) }
         var hello = Sample.member(2, of: [1, 2, 3], leader: 1)
         hello.peers = ["a:1", "b:2"]
         hello.met = [1, 2]

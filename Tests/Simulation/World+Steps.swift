@@ -181,17 +181,17 @@ extension World {
             disk.state.withLock { $0.failNextSync = nil }
             return
         }
-        let answers = try during(.batch) { try submit([step], to: volume) }
+        let responses = try during(.batch) { try submit([step], to: volume) }
         let failed = disk.state.withLock { $0.failNextSync == nil }
         disk.state.withLock { $0.failNextSync = nil }
-        try settle([step], answers, isFull: true)
+        try settle([step], responses, isFull: true)
         if disk.isCut { throw DiskError(call: "batch", path: "", code: ENXIO) }
-        guard failed, case .failure? = answers[0] else { return }
+        guard failed, case .failure? = responses[0] else { return }
         coverage.failedSyncs += 1
         for key in NeedleKey(1)...3 {
             let later = [Step.write(key, version(), spooled: false, forced: true), .delete(key)]
-            for answer in try submit(later, to: volume) {
-                guard case .failure = answer else {
+            for response in try submit(later, to: volume) {
+                guard case .failure = response else {
                     throw Violation("a change was taken after a failed sync")
                 }
             }
@@ -238,9 +238,9 @@ extension World {
             disk.state.withLock { $0.failNextWrite = ENOSPC }
             coverage.fullDisks += 1
         }
-        let answers = try during(onlyDeletes ? .deletes : .batch) { try submit(steps, to: volume) }
+        let responses = try during(onlyDeletes ? .deletes : .batch) { try submit(steps, to: volume) }
         disk.state.withLock { $0.failNextWrite = nil }
-        try settle(steps, answers, isFull: isFull)
+        try settle(steps, responses, isFull: isFull)
         if disk.isCut { throw DiskError(call: "batch", path: "", code: ENXIO) }
     }
 
@@ -265,7 +265,7 @@ extension World {
             content.pairs = version.pairs
             bodies.append(content)
         }
-        let answers = Shared([Result<Void, NeedleError>?](repeating: nil, count: steps.count))
+        let responses = Shared([Result<Void, NeedleError>?](repeating: nil, count: steps.count))
         let contents = bodies
         // what is queued during one piece of exclusive work is the next batch, as a whole
         volume.enqueue(
@@ -276,28 +276,28 @@ extension World {
                         guard let content = contents[index] else { continue }
                         volume.write(
                             key, cookie: World.cookie(key), content, forceSync: forced
-                        ) { result in answers.change { $0[index] = result.map { _ in } } }
+                        ) { result in responses.change { $0[index] = result.map { _ in } } }
                     case .delete(let key):
                         volume.delete(key, cookie: World.cookie(key)) { result in
-                            answers.change { $0[index] = result.map { _ in } }
+                            responses.change { $0[index] = result.map { _ in } }
                         }
                     }
                 }
             })
-        return answers.value
+        return responses.value
     }
 
     private func settle(
-        _ steps: [Step], _ answers: [Result<Void, NeedleError>?], isFull: Bool
+        _ steps: [Step], _ responses: [Result<Void, NeedleError>?], isFull: Bool
     ) throws {
         var settles = mode == .always
-        for (step, answer) in zip(steps, answers) {
-            if case .write(_, _, _, forced: true) = step, case .success? = answer { settles = true }
+        for (step, response) in zip(steps, responses) {
+            if case .write(_, _, _, forced: true) = step, case .success? = response { settles = true }
         }
-        for (step, answer) in zip(steps, answers) {
+        for (step, response) in zip(steps, responses) {
             count(step)
-            tell("\(step.key): \(step.text) -> \(answer.map { "\($0)" } ?? "no answer")")
-            switch answer {
+            tell("\(step.key): \(step.text) -> \(response.map { "\($0)" } ?? "no answer")")
+            switch response {
             case .success?:
                 coverage.acknowledged += 1
                 if case .delete = step, oracle.visible(step.key) == nil {
@@ -318,7 +318,7 @@ extension World {
                 throw Violation("an operation on needle \(step.key) was not answered")
             }
         }
-        if settles, answers.contains(where: { if case .success? = $0 { true } else { false } }) {
+        if settles, responses.contains(where: { if case .success? = $0 { true } else { false } }) {
             oracle.settleAll()
         }
     }

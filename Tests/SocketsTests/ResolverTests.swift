@@ -60,17 +60,17 @@ import Testing
     }
 
     @Test func onlyASuccessfulLookupReplacesAddresses() async {
-        let answer = Mutex<Resolver.Answer>(.failure(.lookupFailed))
-        let resolver = Resolver(reuse: .zero) { _ in answer.withLock { $0 } }
+        let response = Mutex<Resolver.LookupResult>(.failure(.lookupFailed))
+        let resolver = Resolver(reuse: .zero) { _ in response.withLock { $0 } }
         let failure = await resolver.addresses(of: "m")
         #expect(failure == .failure(.lookupFailed))
         #expect(SocketError.lookupFailed.description == "Temporary failure in name resolution")
-        let steps: [(Resolver.Answer, String)] = [
+        let steps: [(Resolver.LookupResult, String)] = [
             (.success(["10.0.0.1"]), "10.0.0.1"), (.failure(.lookupFailed), "10.0.0.1"),
             (.failure(.noSuchHost), "10.0.0.1"), (.success(["10.0.0.2"]), "10.0.0.2"),
         ]
         for (next, expected) in steps {
-            answer.withLock { $0 = next }
+            response.withLock { $0 = next }
             #expect(await resolver.addresses(of: "m") == .success([expected]))
         }
     }

@@ -3,7 +3,7 @@ import FoundationEssentials
 /// What the manifest of a golden directory says; see `Tests/Fixtures/golden/README.md`.
 public struct GoldenManifest: Decodable, Sendable {
     /// One answer of the server.
-    public struct Answer: Decodable, Sendable {
+    public struct Response: Decodable, Sendable {
         /// The status code.
         public var status: Int
         /// SHA-256 of the body.
@@ -27,7 +27,7 @@ public struct GoldenManifest: Decodable, Sendable {
         /// When its time to live is over.
         public var expiresAtUnix: Int?
         /// The answers by kind of request.
-        public var http: [String: Answer]
+        public var http: [String: Response]
 
         enum CodingKeys: String, CodingKey {
             case fid, cookie, state, sha256, http
@@ -75,7 +75,7 @@ public struct GoldenManifest: Decodable, Sendable {
     /// File ids of interest; `nil` when the server did not serve the directory.
     public var entries: [Entry]?
     /// The answer to an upload tried on the damaged volume.
-    public var writeAfterLoad: Answer?
+    public var writeAfterLoad: Response?
 
     enum CodingKeys: String, CodingKey {
         case about, volumes, entries

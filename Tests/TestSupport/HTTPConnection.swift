@@ -27,7 +27,7 @@ public enum HTTPClientError: Error, Equatable, CustomStringConvertible {
 /// Blocking; one thread.
 public final class HTTPConnection {
     /// An answer larger than this is refused.
-    public static let largestAnswerBytes = 1 << 31
+    public static let largestResponseBytes = 1 << 31
 
     private var descriptor: Int32
     private var buffered: [UInt8] = []
@@ -118,7 +118,7 @@ public final class HTTPConnection {
 
     /// Exactly this many bytes.
     func readBytes(_ count: Int) throws(HTTPClientError) -> [UInt8] {
-        guard count <= Self.largestAnswerBytes else { throw .malformed("\(count) bytes of body") }
+        guard count <= Self.largestResponseBytes else { throw .malformed("\(count) bytes of body") }
         while buffered.count - position < count {
             if try !fill() { throw .closed(afterBytes: buffered.count - position) }
         }

@@ -48,9 +48,9 @@ extension VolumeConfiguration {
             }
             for path in FixedRoute.allCases.map(\.rawValue) + ["/3,01637037d6", "/3/01/a", "/x"] {
                 for method in ["POST", "PUT", "DELETE"] {
-                    let answer = try await server.send(method, path, body: [])
-                    #expect(answer.status == (open.contains(path) ? 200 : 401), "\(path)")
-                    #expect(open.contains(path) || answer.body.isEmpty)
+                    let response = try await server.send(method, path, body: [])
+                    #expect(response.status == (open.contains(path) ? 200 : 401), "\(path)")
+                    #expect(open.contains(path) || response.body.isEmpty)
                 }
             }
             #expect(try await server.send("GET", "/3,01637037d6").status == 404)

@@ -19,7 +19,7 @@ struct Clause: Sendable, CustomStringConvertible {
     /// The status owed.
     let status: Int
     /// Header lines owed; `-Name` for one that must be missing.
-    let answer: [String]
+    let response: [String]
 
     /// Reads a row of ``ClauseTests/table``.
     init(_ row: String) throws {
@@ -34,7 +34,7 @@ struct Clause: Sendable, CustomStringConvertible {
         (section, rule, file) = (cells[0], cells[1], cells[2])
         request = lines(3)
         status = try #require(Int(cells[4]), "\(row)")
-        answer = lines(5)
+        response = lines(5)
     }
 
     /// All rows; a line that begins with blanks belongs to the one before.
@@ -115,7 +115,7 @@ struct ClauseTests {
                 }
                 let got = try await server.send("GET", file.path, headers)
                 #expect(got.status == clause.status, "\(clause)")
-                for line in clause.answer { Self.check(got, file.line(line), clause) }
+                for line in clause.response { Self.check(got, file.line(line), clause) }
                 try Self.checkAlways(got, file, clause)
                 let head = try await server.send("HEAD", file.path, headers)
                 Self.compare(head, got, clause)
@@ -123,49 +123,49 @@ struct ClauseTests {
         }
     }
 
-    private static func check(_ answer: TestAnswer, _ line: String, _ clause: Clause) {
+    private static func check(_ response: TestResponse, _ line: String, _ clause: Clause) {
         if line.hasPrefix("-") {
-            #expect(answer[line.dropFirst().lowercased()] == nil, "\(clause)")
+            #expect(response[line.dropFirst().lowercased()] == nil, "\(clause)")
             return
         }
         let parts = line.split(separator: ":", maxSplits: 1)
-        let found = answer[parts[0].lowercased()]
+        let found = response[parts[0].lowercased()]
         #expect(found == String(parts[1].dropFirst()), "\(clause): \(parts[0])")
     }
 
     /// What holds for each answer, whatever was asked.
     private static func checkAlways(
-        _ answer: TestAnswer, _ file: ClauseFile, _ clause: Clause
+        _ response: TestResponse, _ file: ClauseFile, _ clause: Clause
     ) throws {
         // 6.6.1
-        let date = try #require(answer["date"].flatMap { HTTPDate.parse($0) }, "\(clause)")
+        let date = try #require(response["date"].flatMap { HTTPDate.parse($0) }, "\(clause)")
         // 8.8.2.1
-        if let time = answer["last-modified"].flatMap({ HTTPDate.parse($0) }) {
+        if let time = response["last-modified"].flatMap({ HTTPDate.parse($0) }) {
             #expect(time <= date, "\(clause)")
         }
         // 8.6
-        if answer.status != 304 {
-            #expect(answer["content-length"] == "\(answer.body.count)", "\(clause)")
+        if response.status != 304 {
+            #expect(response["content-length"] == "\(response.body.count)", "\(clause)")
         }
         // 9111 4.1
         let isPacked = file.packed != file.plain
-        #expect((answer["vary"] == "Accept-Encoding") == isPacked, "\(clause)")
-        guard [200, 206, 304].contains(answer.status) else {
+        #expect((response["vary"] == "Accept-Encoding") == isPacked, "\(clause)")
+        guard [200, 206, 304].contains(response.status) else {
             // An error is no form of the file, and no cache may keep it for as long.
             for name in ["etag", "last-modified", "cache-control", "expires", "content-encoding"] {
-                #expect(answer[name] == nil, "\(clause): \(name)")
+                #expect(response[name] == nil, "\(clause): \(name)")
             }
             return
         }
         // 8.8.3, 15.3.7, 15.4.5
-        let tag = answer["etag"]
-        guard answer.status != 304, file.path != "/3,09637037d6" else { return }
+        let tag = response["etag"]
+        guard response.status != 304, file.path != "/3,09637037d6" else { return }
         #expect(tag == file.plain || tag == file.packed, "\(clause)")
         // 8.8.3.3: one tag, one sequence of bytes
-        let isGzip = answer["content-encoding"] == "gzip"
+        let isGzip = response["content-encoding"] == "gzip"
         #expect(isGzip == (isPacked && tag == file.packed), "\(clause)")
-        guard answer.status == 200 else { return }
-        let whole = isGzip ? try unpacked(answer.body) : answer.body
+        guard response.status == 200 else { return }
+        let whole = isGzip ? try unpacked(response.body) : response.body
         #expect(whole == file.data, "\(clause): \(whole.count) bytes")
     }
 
@@ -175,16 +175,16 @@ struct ClauseTests {
     }
 
     /// 9.3.2: HEAD tells all that GET tells, but of a part, which only GET can ask for (14.2).
-    private static func compare(_ head: TestAnswer, _ got: TestAnswer, _ clause: Clause) {
+    private static func compare(_ head: TestResponse, _ got: TestResponse, _ clause: Clause) {
         #expect(head.body.isEmpty, "\(clause)")
         guard ![206, 416].contains(got.status) else {
             #expect(head.status == 200, "\(clause)")
             return
         }
         #expect(head.status == got.status, "\(clause)")
-        func lines(_ answer: TestAnswer) -> [String] {
-            answer.headers.filter {
-                ![answer["date"], answer["x-amz-request-id"]].contains($0.value)
+        func lines(_ response: TestResponse) -> [String] {
+            response.headers.filter {
+                ![response["date"], response["x-amz-request-id"]].contains($0.value)
             }
             .map { "\($0.name): \($0.value)" }
         }

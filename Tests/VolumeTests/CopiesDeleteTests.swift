@@ -133,13 +133,13 @@ struct CopiesDeleteTests {
             for id in ["3,01637037d6", "4,02637037d6"] {
                 #expect(try await cluster[1].post("/\(id)", [1], filename: "a").status == 201)
             }
-            let answer = try await cluster[0].send(
+            let response = try await cluster[0].send(
                 "POST", "/delete?fid=3,01637037d6&fid=4,02637037d6&fid=4,03637037d6", body: [])
-            #expect(answer.status == 202)
+            #expect(response.status == 202)
             #expect(
-                answer.text.hasPrefix(
+                response.text.hasPrefix(
                     #"[{"fid":"3,01637037d6","size":14},{"fid":"4,02637037d6","size":14},"#))
-            #expect(answer.text.contains(#""fid":"4,03637037d6","size":0,"error""#))
+            #expect(response.text.contains(#""fid":"4,03637037d6","size":0,"error""#))
             #expect(try cluster.stored(1, "3,01637037d6") == nil)
             #expect(try cluster.stored(1, "4,02637037d6") == nil)
         }

@@ -35,12 +35,12 @@ final class ScriptedMaster: FakeMaster {
 
     func addresses(of volume: VolumeID) async throws(PeerError) -> [String] {
         if delay > 0 { try? await Task.sleep(nanoseconds: delay) }
-        let answer = state.withLock { state in
+        let response = state.withLock { state in
             state.questions += 1
             return state.isDown ? nil : state.locations[volume] ?? []
         }
-        guard let answer else { throw PeerError(.unreachable, "down") }
-        return answer
+        guard let response else { throw PeerError(.unreachable, "down") }
+        return response
     }
 }
 
@@ -171,25 +171,25 @@ final class CopiesFixture {
 
 /// A server that answers as a test says.
 final class FakeReplica: RequestHandler, Sendable {
-    let answer: @Sendable (HTTPRequest, Exchange) -> Void
+    let respond: @Sendable (HTTPRequest, Exchange) -> Void
     private let seen = Mutex<[String]>([])
 
-    init(_ answer: @escaping @Sendable (HTTPRequest, Exchange) -> Void) { self.answer = answer }
+    init(_ respond: @escaping @Sendable (HTTPRequest, Exchange) -> Void) { self.respond = respond }
 
     /// Methods and paths of the requests that came.
     var requests: [String] { seen.withLock { $0 } }
 
     func handle(_ request: HTTPRequest, _ exchange: Exchange) {
         seen.withLock { $0.append("\(request.method) \(request.path)?\(request.rawQuery)") }
-        answer(request, exchange)
+        respond(request, exchange)
     }
 
     /// Runs `body` with the address of such a server.
     static func run(
-        _ answer: @escaping @Sendable (HTTPRequest, Exchange) -> Void,
+        _ respond: @escaping @Sendable (HTTPRequest, Exchange) -> Void,
         _ body: (String, FakeReplica) async throws -> Void
     ) async throws {
-        let replica = FakeReplica(answer)
+        let replica = FakeReplica(respond)
         let server = try await HTTPServer.start(
             host: "127.0.0.1", port: 0, loops: .shared,
             logger: .silent, handler: replica)

@@ -38,8 +38,8 @@ struct CopiesHintTests {
         } _: { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
             let id = FileID(volume: 3, key: 1, cookie: 1)
-            let answer = try await cluster[0].post("/\(id)?type=replicate&ttl=1h", [1])
-            #expect(answer.status == 201)
+            let response = try await cluster[0].post("/\(id)?type=replicate&ttl=1h", [1])
+            #expect(response.status == 201)
             cluster[1].service.replicas.follow(.catalog(authority: 1))
             cluster[0].service.compatibility.hintLog.recordHint(for: id) {}
             await cluster[0].service.compatibility.replayer.replayBeforeDelete(3)

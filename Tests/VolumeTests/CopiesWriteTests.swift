@@ -14,7 +14,7 @@ struct CopiesWriteTests {
     /// One upload of a kind, through a server.
     private static func upload(
         _ kind: Int, _ path: String, to server: ServiceFixture
-    ) async throws -> TestAnswer {
+    ) async throws -> TestResponse {
         switch kind {
         case 0: try await server.post(path, Array("hello".utf8), filename: "a.bin")
         case 1: try await server.post(path, text, filename: "a.txt", type: "text/plain")
@@ -62,14 +62,14 @@ struct CopiesWriteTests {
             for kind in 0...12 {
                 for receiver in 0...1 {
                     let id = String(format: "3,%02x637037d6", 1 + kind * 2 + receiver)
-                    let answer = try await Self.upload(kind, "/\(id)", to: cluster[receiver])
-                    #expect(answer.status == 201, "kind \(kind): \(answer.text)")
+                    let response = try await Self.upload(kind, "/\(id)", to: cluster[receiver])
+                    #expect(response.status == 201, "kind \(kind): \(response.text)")
                     let first = try #require(try cluster.stored(0, id), "kind \(kind)")
                     for other in 1...others {
                         #expect(try cluster.stored(other, id) == first, "kind \(kind)")
                     }
                     let tag = PreparedUpload.eTag(first.checksum)
-                    #expect(answer["etag"] == "\"\(tag)\"")
+                    #expect(response["etag"] == "\"\(tag)\"")
                 }
             }
             for server in cluster.servers {
@@ -242,9 +242,9 @@ struct CopiesWriteTests {
                 for round in 0..<60 {
                     group.addTask {
                         let server = servers[round % 2]
-                        let answer = try await server.post(
+                        let response = try await server.post(
                             "/3,01637037d6", Array("round \(round)".utf8))
-                        #expect([201, 500].contains(answer.status), "\(answer.text)")
+                        #expect([201, 500].contains(response.status), "\(response.text)")
                     }
                 }
                 try await group.waitForAll()

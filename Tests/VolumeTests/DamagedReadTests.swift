@@ -22,7 +22,7 @@ import ReplicaControl
     }
 
     @Test(arguments: ["", "bytes=1199990-1200010", "bytes=0-9,1100000-"])
-    func theAnswerIs500UntilTheFileIsStoredAgain(_ range: String) async throws {
+    func theResponseIs500UntilTheFileIsStoredAgain(_ range: String) async throws {
         try await ServiceFixture.run { server async throws in
             #expect(try await server.post(Self.path, Self.data, filename: "a.png").status == 201)
             #expect(try await server.send("GET", Self.path).body == Self.data)
@@ -39,7 +39,7 @@ import ReplicaControl
         }
     }
 
-    @Test func anotherReplicaAnswers() async throws {
+    @Test func anotherReplicaResponds() async throws {
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
             #expect(

@@ -94,9 +94,9 @@ import Testing
             _ = try await server.post("/3,01637037d6", [65])
             let manifest = #"{"size":1,"chunks":[{"fid":"3,01637037d6","offset":0,"size":1}]}"#
             _ = try await server.post("/3,02637037d6?cm=true", Array(manifest.utf8))
-            let answer = try await server.send("POST", "/delete?fid=3,02637037d6", body: [])
+            let response = try await server.send("POST", "/delete?fid=3,02637037d6", body: [])
             #expect(
-                answer.text
+                response.text
                     == #"[{"fid":"3,02637037d6","size":0,"#
                     + #""error":"ChunkManifest: not allowed in batch delete mode."}]"#)
             #expect(try await server.send("GET", "/3,02637037d6").text == "A")
@@ -107,12 +107,12 @@ import Testing
         try await ServiceFixture.run { server async throws in
             _ = try await server.post("/3,01637037d6", [1], filename: "a")
             _ = try await server.post("/3,02637037d6", [1], filename: "b")
-            let answer = try await server.send(
+            let response = try await server.send(
                 "POST", "/delete?fid=3,01637037d6&fid=3,02deadbeef&fid=x&fid=9,01637037d6", body: []
             )
-            #expect(answer.status == 202)
+            #expect(response.status == 202)
             #expect(
-                answer.text
+                response.text
                     == #"[{"fid":"3,01637037d6","size":14},"#
                     + #"{"fid":"3,02deadbeef","size":0,"error":"File Random Cookie does not match."},"#
                     + #"{"fid":"x","size":0,"error":"Invalid fid: x"},"#

@@ -14,8 +14,8 @@ import Testing
 @Suite("Replicas that fail, and what is pending for them")
 struct FailingReplicaTests {
     @Test("a replica that answers wrongly is a failure that is not forgotten")
-    func badAnswers() async throws {
-        let answers: [@Sendable (HTTPRequest, Exchange) -> Void] = [
+    func badResponses() async throws {
+        let responses: [@Sendable (HTTPRequest, Exchange) -> Void] = [
             { _, exchange in exchange.respond(500, body: .empty) },
             // Other bytes were stored.
             { _, exchange in
@@ -24,8 +24,8 @@ struct FailingReplicaTests {
             { _, exchange in exchange.respond(201, body: .empty) },
             { _, exchange in exchange.respond(302, body: .empty) { $0.add("Location", "/x") } },
         ]
-        for answer in answers {
-            try await FakeReplica.run(answer) { address, _ in
+        for response in responses {
+            try await FakeReplica.run(response) { address, _ in
                 try await CopiesFixture.run(1) { cluster in
                     try await cluster.makeVolume(3, on: [0])
                     cluster.master.set(3, [cluster[0].service.url, address])

@@ -77,9 +77,9 @@ import Testing
         try await ServiceFixture.run { server async throws in
             let text = [UInt8](repeating: 0x61, count: size)
             #expect(try await server.post("/3,01637037d6", text, filename: "a.txt").status == 201)
-            let answer = try await server.send(
+            let response = try await server.send(
                 "GET", "/3,01637037d6", [("Accept-Encoding", "gzip")])
-            #expect((answer["content-encoding"] == "gzip") == isPacked)
+            #expect((response["content-encoding"] == "gzip") == isPacked)
             #expect(try await server.send("GET", "/3,01637037d6").body == text)
         }
     }
@@ -94,11 +94,11 @@ import Testing
                 Array("\r\n--b\r\nContent-Disposition: form-data; filename=f.bin\r\n\r\n".utf8)
                 + second
             body += Array("\r\n--b--\r\n".utf8)
-            let answer = try await server.send(
+            let response = try await server.send(
                 "POST", "/3,01637037d6", [("Content-Type", "multipart/form-data; boundary=b")],
                 body: body)
-            #expect(answer.status == 201)
-            #expect(answer.text.hasPrefix("{\"name\":\"f.bin\",\"size\":\(second.count),"))
+            #expect(response.status == 201)
+            #expect(response.text.hasPrefix("{\"name\":\"f.bin\",\"size\":\(second.count),"))
             #expect(try await server.send("GET", "/3,01637037d6").body == second)
         }
     }
@@ -119,7 +119,7 @@ import Testing
                 sent += Array("0\r\n\r\n".utf8)
                 let connection = try await server.connect()
                 try await connection.send(sent)
-                #expect(try await connection.answer().status == 201)
+                #expect(try await connection.respond().status == 201)
                 #expect(try await server.send("GET", id).body == body)
             }
         }

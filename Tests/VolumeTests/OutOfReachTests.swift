@@ -45,10 +45,10 @@ struct OutOfReachTests {
 
     @Test("Other servers are asked first, and believed")
     func elsewhere() async throws {
-        let answer: @Sendable (HTTPRequest, Exchange) -> Void = { request, exchange in
+        let respond: @Sendable (HTTPRequest, Exchange) -> Void = { request, exchange in
             exchange.respond(request.path.hasPrefix("/9,01") ? 200 : 404, body: .empty)
         }
-        try await FakeReplica.run(answer) { address, _ in
+        try await FakeReplica.run(respond) { address, _ in
             let master = ScriptedMaster()
             master.set(9, [address])
             try await run(master: master) { (server) async throws in

@@ -42,8 +42,8 @@ struct PageTests {
     @Test("A browser is led to the page")
     func root() async throws {
         try await ServiceFixture.run { server async throws in
-            let answer = try await server.send("GET", "/", [("Accept", "text/html,*/*")])
-            #expect(answer.status == 302 && answer["location"] == "ui/index.html")
+            let response = try await server.send("GET", "/", [("Accept", "text/html,*/*")])
+            #expect(response.status == 302 && response["location"] == "ui/index.html")
             #expect(try await server.send("GET", "/").status == 400)
         }
     }

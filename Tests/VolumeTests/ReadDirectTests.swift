@@ -46,7 +46,7 @@ struct ReadDirectTests {
     ]
 
     /// What a server answers, without the line that tells the time.
-    private static func answer(_ address: String, _ request: String) async throws -> [UInt8] {
+    private static func respond(_ address: String, _ request: String) async throws -> [UInt8] {
         let port = Int(address.split(separator: ":").last ?? "") ?? 0
         let connection = try await TestConnection(port: port)
         try await connection.send(Array(request.utf8))
@@ -56,8 +56,8 @@ struct ReadDirectTests {
         return Array(bytes[..<date] + bytes[(end + 1)...])
     }
 
-    private static func status(_ answer: [UInt8]) -> String {
-        String(decoding: answer.dropFirst(9).prefix(3), as: UTF8.self)
+    private static func status(_ response: [UInt8]) -> String {
+        String(decoding: response.dropFirst(9).prefix(3), as: UTF8.self)
     }
 
     @Test("answers are those of the long way to the byte", arguments: [700, 5000, 60_000])
@@ -90,12 +90,12 @@ struct ReadDirectTests {
     private static func compare(_ kind: Kind, _ long: String, _ short: String) async throws {
         for start in ["GET / HTTP/1.1\r\nHost: x", "HEAD / HTTP/1.1\r\nHost: x", "GET / HTTP/1.0"] {
             let request = "\(start)\r\nConnection: close\r\n\r\n"
-            let direct = try await answer(short, request)
+            let direct = try await respond(short, request)
             guard kind.isUsual else {
                 #expect(status(direct) == "599", "\(kind)")
                 continue
             }
-            #expect(try await answer(long, request) == direct, "\(kind), \(start)")
+            #expect(try await respond(long, request) == direct, "\(kind), \(start)")
             #expect(status(direct) == "200")
         }
     }
@@ -119,12 +119,12 @@ struct ReadDirectTests {
                 ] {
                     let request =
                         "GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\(line)\r\n\r\n"
-                    let answer = try await Self.answer(address, request)
-                    #expect(Self.status(answer) == "599")
+                    let response = try await Self.respond(address, request)
+                    #expect(Self.status(response) == "599")
                 }
                 let query = "GET /?dl=1 HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
-                let answer = try await Self.answer(address, query)
-                #expect(Self.status(answer) == "599")
+                let response = try await Self.respond(address, query)
+                #expect(Self.status(response) == "599")
             }
         }
     }

@@ -29,14 +29,14 @@ enum ReadFixture {
         }
     }
 
-    static func tag(_ answer: ReadAnswer) -> String? {
-        answer.tag?.withSpan { span in
+    static func tag(_ response: ReadResponse) -> String? {
+        response.tag?.withSpan { span in
             String(decoding: (0..<span.count).map { span[$0] }, as: UTF8.self)
         }
     }
 
-    static func body(_ answer: ReadAnswer) -> String? {
-        guard case .bytes(let bytes) = answer.body else { return nil }
+    static func body(_ response: ReadResponse) -> String? {
+        guard case .bytes(let bytes) = response.body else { return nil }
         return String(decoding: bytes.readableBytesView, as: UTF8.self)
     }
 

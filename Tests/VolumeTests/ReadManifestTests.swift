@@ -64,11 +64,11 @@ struct ReadManifestTests {
             #expect(parts.status == 500)
             #expect(parts["content-range"] == nil)
             _ = try await server.send("DELETE", "/3,0200000002")
-            let answer = try await server.send("GET", Self.path)
-            #expect(answer.status == 500)
-            #expect(answer.text == "Read chunk needle error: [404] 3,0200000002\n")
-            #expect(answer["x-file-store"] == "chunked")
-            #expect(answer["x-content-type-options"] == "nosniff")
+            let response = try await server.send("GET", Self.path)
+            #expect(response.status == 500)
+            #expect(response.text == "Read chunk needle error: [404] 3,0200000002\n")
+            #expect(response["x-file-store"] == "chunked")
+            #expect(response["x-content-type-options"] == "nosniff")
         }
     }
 

@@ -11,26 +11,26 @@ struct ReadPlanTests {
 
     private func plan(
         _ needle: StoredNeedle, _ change: (inout ReadRequest) -> Void = { _ in }
-    ) throws -> ReadAnswer {
+    ) throws -> ReadResponse {
         var ask = ReadRequest()
         change(&ask)
         return try #require(
-            try ReadPlan.answer(for: needle, id: ReadFixture.id, ask, mayBlock: true))
+            try ReadPlan.respond(for: needle, id: ReadFixture.id, ask, mayBlock: true))
     }
 
     @Test("a plain read")
     func plain() throws {
         let needle = ReadFixture.needle(
             Self.hello, name: "hello.txt", mime: "text/plain", lastModified: 1_400_000_000)
-        let answer = try plan(needle)
-        #expect(answer.status == 200)
-        #expect(ReadFixture.text(answer.contentType) == "text/plain")
-        #expect(ReadFixture.tag(answer) == "\"c99465aa\"")
-        #expect(answer.lastModified == 1_400_000_000)
-        #expect(answer.acceptsRanges)
-        #expect(ReadFixture.body(answer) == "hello world")
-        guard case .named(let name, isAttachment: false) = answer.naming else {
-            Issue.record("the name is not told: \(answer.naming)")
+        let response = try plan(needle)
+        #expect(response.status == 200)
+        #expect(ReadFixture.text(response.contentType) == "text/plain")
+        #expect(ReadFixture.tag(response) == "\"c99465aa\"")
+        #expect(response.lastModified == 1_400_000_000)
+        #expect(response.acceptsRanges)
+        #expect(ReadFixture.body(response) == "hello world")
+        guard case .named(let name, isAttachment: false) = response.naming else {
+            Issue.record("the name is not told: \(response.naming)")
             return
         }
         #expect(ReadFixture.text(name) == "hello.txt")
@@ -55,22 +55,22 @@ struct ReadPlanTests {
 
     @Test("HEAD ignores parts and tells all that GET tells")
     func head() throws {
-        let answer = try plan(ReadFixture.needle(Self.hello, name: "c.dat")) {
+        let response = try plan(ReadFixture.needle(Self.hello, name: "c.dat")) {
             $0.isHead = true
             $0.range = "bytes=0-4"
         }
-        #expect(answer.status == 200)
-        #expect(ReadFixture.text(answer.contentType) == "text/plain; charset=utf-8")
-        #expect(ReadFixture.body(answer) == "hello world")
+        #expect(response.status == 200)
+        #expect(ReadFixture.text(response.contentType) == "text/plain; charset=utf-8")
+        #expect(ReadFixture.body(response) == "hello world")
     }
 
     @Test("an empty file has a tag of zeros and no type")
     func empty() throws {
-        let answer = try plan(ReadFixture.needle([], checksum: 0x9a71_bb4c))
-        #expect(answer.status == 200)
-        #expect(ReadFixture.tag(answer) == "\"00000000\"")
-        #expect(answer.contentType.isNone)
-        #expect(ReadFixture.body(answer) == "")
+        let response = try plan(ReadFixture.needle([], checksum: 0x9a71_bb4c))
+        #expect(response.status == 200)
+        #expect(ReadFixture.tag(response) == "\"00000000\"")
+        #expect(response.contentType.isNone)
+        #expect(ReadFixture.body(response) == "")
         #expect(
             try plan(ReadFixture.needle([])) { $0.conditions.ifNoneMatch = "\"00000000\"" }.status
                 == 304)
@@ -80,8 +80,8 @@ struct ReadPlanTests {
     func ranges() throws {
         let needle = ReadFixture.needle(Self.hello, mime: "text/plain")
         func part(_ range: String) throws -> (HTTPStatus, String?, String?) {
-            let answer = try plan(needle) { $0.range = range }
-            return (answer.status, answer.contentRange, ReadFixture.body(answer))
+            let response = try plan(needle) { $0.range = range }
+            return (response.status, response.contentRange, ReadFixture.body(response))
         }
         #expect(try part("bytes=0-4") == (206, "bytes 0-4/11", "hello"))
         #expect(try part("bytes=-5") == (206, "bytes 6-10/11", "world"))
@@ -98,23 +98,23 @@ struct ReadPlanTests {
     func sniffedPart() throws {
         let needle = ReadFixture.needle(Array("xx<html>".utf8))
         for range in ["bytes=2-", "bytes=0-"] {
-            let answer = try plan(needle) { $0.range = range }
-            #expect(ReadFixture.text(answer.contentType) == "text/plain; charset=utf-8")
+            let response = try plan(needle) { $0.range = range }
+            #expect(ReadFixture.text(response.contentType) == "text/plain; charset=utf-8")
         }
     }
 
     @Test("several parts in one body")
     func severalParts() throws {
         let needle = ReadFixture.needle(Self.hello, mime: "text/plain")
-        let answer = try plan(needle) { $0.range = "bytes=0-3,6-8" }
-        #expect(answer.status == 206)
-        #expect(answer.contentRange == nil)
-        let type = try #require(ReadFixture.text(answer.contentType))
+        let response = try plan(needle) { $0.range = "bytes=0-3,6-8" }
+        #expect(response.status == 206)
+        #expect(response.contentRange == nil)
+        let type = try #require(ReadFixture.text(response.contentType))
         let mark = "multipart/byteranges; boundary="
         #expect(type.hasPrefix(mark))
         let boundary = type.dropFirst(mark.count)
         #expect(
-            ReadFixture.body(answer)
+            ReadFixture.body(response)
                 == "--\(boundary)\r\nContent-Range: bytes 0-3/11\r\nContent-Type: text/plain\r\n"
                 + "\r\nhell\r\n--\(boundary)\r\nContent-Range: bytes 6-8/11\r\n"
                 + "Content-Type: text/plain\r\n\r\nwor\r\n--\(boundary)--\r\n")
@@ -123,15 +123,15 @@ struct ReadPlanTests {
     @Test("a copy that is still good")
     func notModified() throws {
         let needle = ReadFixture.needle(Self.hello, lastModified: 1_400_000_000)
-        let answer = try plan(needle) {
+        let response = try plan(needle) {
             $0.conditions.ifModifiedSince = "Tue, 13 May 2014 16:53:20 GMT"
             $0.range = "bytes=0-4"
         }
-        #expect(answer.status == 304)
-        #expect(answer.lastModified == 1_400_000_000)
-        #expect(ReadFixture.tag(answer) == "\"c99465aa\"")
-        guard case .none = answer.body else {
-            Issue.record("304 with a body: \(answer.body)")
+        #expect(response.status == 304)
+        #expect(response.lastModified == 1_400_000_000)
+        #expect(ReadFixture.tag(response) == "\"c99465aa\"")
+        guard case .none = response.body else {
+            Issue.record("304 with a body: \(response.body)")
             return
         }
     }
@@ -144,10 +144,10 @@ struct ReadPlanTests {
                 {"Owner":"alice","Album":"2024 \\u0026 \\u003cb\\u003e","Content-Length":"1",
                 "Etag":"x","Content-Type":"x/y","bad name":"v","Cache-Control":"no-store","":"e"}
                 """)
-        let answer = try plan(needle)
-        #expect(answer.pairs.map(\.name) == ["Album", "Cache-Control", "Owner"])
-        #expect(answer.pairs.map(\.value) == ["2024 & <b>", "no-store", "alice"])
-        #expect(ReadFixture.text(answer.contentType) == "application/octet-stream")
+        let response = try plan(needle)
+        #expect(response.pairs.map(\.name) == ["Album", "Cache-Control", "Owner"])
+        #expect(response.pairs.map(\.value) == ["2024 & <b>", "no-store", "alice"])
+        #expect(ReadFixture.text(response.contentType) == "application/octet-stream")
         let nameless = ReadFixture.needle(
             Self.hello, pairs: #"{"Content-Type":"x/y","Content-Disposition":"inline"}"#)
         let second = try plan(nameless)
@@ -168,18 +168,18 @@ struct ReadPlanTests {
     func overrides() throws {
         let needle = ReadFixture.needle(
             Self.hello, name: "a.txt", pairs: #"{"Cache-Control":"no-store"}"#)
-        let answer = try plan(needle) {
+        let response = try plan(needle) {
             $0.query = ReadQuery([
                 ("response-content-type", "a/b"), ("response-content-disposition", "inline"),
                 ("response-cache-control", "private"), ("response-expires", "never"),
                 ("response-content-language", ""),
             ])
         }
-        #expect(ReadFixture.text(answer.contentType) == "a/b")
+        #expect(ReadFixture.text(response.contentType) == "a/b")
         #expect(
-            answer.extras.map { "\($0.header): \($0.value)" }
+            response.extras.map { "\($0.header): \($0.value)" }
                 == ["Cache-Control: private", "Expires: never"])
-        #expect(answer.pairs.isEmpty)
+        #expect(response.pairs.isEmpty)
     }
 
     @Test(
@@ -213,9 +213,9 @@ struct ReadPlanTests {
     @Test("data that only claims to be gzip comes back as it was sent")
     func liar() throws {
         let needle = ReadFixture.needle(Self.hello, isCompressed: true)
-        let answer = try plan(needle) { $0.codings.takesGzip = true }
-        #expect(answer.encoding.isNone)
-        #expect(ReadFixture.body(answer) == "hello world")
+        let response = try plan(needle) { $0.codings.takesGzip = true }
+        #expect(response.encoding.isNone)
+        #expect(ReadFixture.body(response) == "hello world")
     }
 
     @Test("broken gzip is an error for clients that need it unpacked, and only for them")
@@ -232,9 +232,9 @@ struct ReadPlanTests {
         let packed = ReadFixture.needle(ReadFixture.gzip(large), isCompressed: true)
         let manifest = ReadFixture.needle(Array("{}".utf8), isChunkManifest: true)
         for needle in [packed, manifest] {
-            let answer = try ReadPlan.answer(
+            let response = try ReadPlan.respond(
                 for: needle, id: ReadFixture.id, ReadRequest(), mayBlock: false)
-            #expect(answer.map(\.status) == nil)
+            #expect(response.map(\.status) == nil)
         }
     }
 
@@ -247,11 +247,11 @@ struct ReadPlanTests {
         let needle = ReadFixture.needle(
             ReadFixture.gzip(Array(json.utf8)), name: "other.txt", isCompressed: true,
             isChunkManifest: true)
-        let answer = try plan(needle) { $0.isHead = true }
-        #expect(answer.isChunked)
-        #expect(ReadFixture.text(answer.contentType) == "application/x-big")
-        guard case .content(_, ByteRange(start: 0, length: 20)) = answer.body else {
-            Issue.record("not 20 bytes long: \(answer.body)")
+        let response = try plan(needle) { $0.isHead = true }
+        #expect(response.isChunked)
+        #expect(ReadFixture.text(response.contentType) == "application/x-big")
+        guard case .content(_, ByteRange(start: 0, length: 20)) = response.body else {
+            Issue.record("not 20 bytes long: \(response.body)")
             return
         }
         let raw = try plan(needle) { $0.query = ReadQuery([("cm", "false")]) }
@@ -262,8 +262,8 @@ struct ReadPlanTests {
 
     @Test("a manifest that is no JSON is served as it is")
     func noManifest() throws {
-        let answer = try plan(ReadFixture.needle(Self.hello, isChunkManifest: true))
-        #expect(!answer.isChunked)
-        #expect(ReadFixture.body(answer) == "hello world")
+        let response = try plan(ReadFixture.needle(Self.hello, isChunkManifest: true))
+        #expect(!response.isChunked)
+        #expect(ReadFixture.body(response) == "hello world")
     }
 }

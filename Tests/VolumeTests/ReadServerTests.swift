@@ -42,10 +42,10 @@ struct ReadServerTests {
             _ = try await server.post(Self.path, Self.hello)
             for path in ["/3,01637037d7", "/3,02637037d6", "/4,01637037d6"] {
                 for method in ["GET", "HEAD"] {
-                    let answer = try await server.send(method, path, [("Origin", "http://a")])
-                    #expect(answer.status == 404)
-                    #expect(answer.body.isEmpty)
-                    #expect(answer["access-control-allow-origin"] == "*")
+                    let response = try await server.send(method, path, [("Origin", "http://a")])
+                    #expect(response.status == 404)
+                    #expect(response.body.isEmpty)
+                    #expect(response["access-control-allow-origin"] == "*")
                 }
             }
         }
@@ -80,7 +80,7 @@ struct ReadServerTests {
     func conditions() async throws {
         try await ServiceFixture.run { server in
             _ = try await server.post(Self.path + "?ts=1400000000", Self.hello, filename: "a.txt")
-            func get(_ headers: (String, String)...) async throws -> TestAnswer {
+            func get(_ headers: (String, String)...) async throws -> TestResponse {
                 try await server.send("GET", Self.path, headers)
             }
             let same = try await get(("If-None-Match", "\"c99465aa\""))
@@ -202,9 +202,9 @@ struct ReadServerTests {
             try? Data([9, 0, 0, 0, 0, 0, 0, 0]).write(to: URL(fileURLWithPath: base + ".dat"))
             try? Data("{}".utf8).write(to: URL(fileURLWithPath: base + ".vif"))
         }) { server in
-            let answer = try await server.send("GET", "/7,01637037d6")
-            #expect(answer.status == 500)
-            #expect(answer.body.isEmpty)
+            let response = try await server.send("GET", "/7,01637037d6")
+            #expect(response.status == 500)
+            #expect(response.body.isEmpty)
         }
     }
 
@@ -212,12 +212,12 @@ struct ReadServerTests {
     func redirect() async throws {
         let master = KnowingMaster(locations: ["10.0.0.7:8080"])
         try await ServiceFixture.run({ $0.readMode = .redirect }, master: master) { server in
-            let answer = try await server.send("GET", "/9,01637037d6?collection=a%20b&width=1")
-            #expect(answer.status == 301)
+            let response = try await server.send("GET", "/9,01637037d6?collection=a%20b&width=1")
+            #expect(response.status == 301)
             #expect(
-                answer["location"]
+                response["location"]
                     == "http://10.0.0.7:8080/9,01637037d6?collection=a%20b&width=1&proxied=true")
-            #expect(answer["cache-control"] == "no-store")
+            #expect(response["cache-control"] == "no-store")
             let named = try await server.send("GET", "/9/01637037d6/a\\b.txt")
             #expect(
                 named["location"] == "http://10.0.0.7:8080/9/01637037d6/a%5Cb.txt?proxied=true")

@@ -62,20 +62,20 @@ struct ServiceFixture {
     /// `body` `nil`: none, and no length told.
     func send(
         _ method: String, _ path: String, _ headers: [(String, String)] = [], body: [UInt8]? = nil
-    ) async throws -> TestAnswer {
+    ) async throws -> TestResponse {
         var head = "\(method) \(path) HTTP/1.1\r\nHost: test\r\nConnection: close\r\n"
         for (name, value) in headers { head += "\(name): \(value)\r\n" }
         if let body { head += "Content-Length: \(body.count)\r\n" }
         let connection = try await connect()
         try await connection.send(Array("\(head)\r\n".utf8) + (body ?? []))
-        return try await connection.answer()
+        return try await connection.respond()
     }
 
     /// Posts a file as a form does.
     func post(
         _ path: String, _ data: [UInt8], filename: String? = nil, type: String? = nil,
         headers: [(String, String)] = []
-    ) async throws -> TestAnswer {
+    ) async throws -> TestResponse {
         var form = "--b0undary\r\nContent-Disposition: form-data; name=\"file\""
         if let filename { form += "; filename=\"\(filename)\"" }
         if let type { form += "\r\nContent-Type: \(type)" }

@@ -18,9 +18,9 @@ import ReplicaControl
             #expect(page["content-type"] == "text/html; charset=utf-8")
             #expect(page.text.contains(#"scope="row">3</th>"#))
             for path in ["/", "/38", "/nothing", "/3,12", "/3/01637037d6/a/b"] {
-                let answer = try await server.send("GET", path)
-                #expect(answer.status == 400, "\(path)")
-                #expect(answer.body.isEmpty, "\(path)")
+                let response = try await server.send("GET", path)
+                #expect(response.status == 400, "\(path)")
+                #expect(response.body.isEmpty, "\(path)")
             }
             let moved = try await server.send("GET", "/3//01637037d6?dl=1")
             #expect(moved.status == 307)
@@ -31,8 +31,8 @@ import ReplicaControl
     @Test func status() async throws {
         try await ServiceFixture.run(ttl: TimeToLive(minutes: 180)) { server async throws in
             _ = try await server.post("/3,01637037d6", [1, 2, 3])
-            let answer = try await server.send("GET", "/status")
-            let json = try JSONSerialization.jsonObject(with: Data(answer.body)) as? [String: Any]
+            let response = try await server.send("GET", "/status")
+            let json = try JSONSerialization.jsonObject(with: Data(response.body)) as? [String: Any]
             #expect(json?.keys.sorted() == ["DiskStatuses", "Scrub", "Version", "Volumes"])
             let volume = try #require((json?["Volumes"] as? [[String: Any]])?.first)
             #expect(volume["Id"] as? Int == 3)
@@ -70,7 +70,7 @@ import ReplicaControl
                 let connection = try await TestConnection(port: port)
                 let head = "\(method) /3,01637037d6 HTTP/1.1\r\nHost: x\r\nConnection: close\r\n"
                 try await connection.send(Array("\(head)Content-Length: 0\r\n\r\n".utf8))
-                #expect(try await connection.answer().status == status, "\(method)")
+                #expect(try await connection.respond().status == status, "\(method)")
             }
             #expect(try await server.send("GET", "/3,01637037d6").status == 200)
         }

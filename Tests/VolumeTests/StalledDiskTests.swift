@@ -72,8 +72,8 @@ import ReplicaControl
             #expect(report?.directoryProblems[stalled]?.contains("has not responded") == true)
             #expect(report?.volumes.first { $0.id == 4 }?.isReadOnly == true)
             for method in ["GET", "DELETE", "PUT"] {
-                let answer = try await server.send(method, "/4,01637037d6", body: [])
-                #expect(answer.status == 503 && answer.text.contains(stalled), "\(method)")
+                let response = try await server.send(method, "/4,01637037d6", body: [])
+                #expect(response.status == 503 && response.text.contains(stalled), "\(method)")
             }
             try await VolumePeer(service: server.service).deleteVolume(3)
             disk.stall(nil)

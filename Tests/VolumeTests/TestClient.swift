@@ -3,7 +3,7 @@ import Synchronization
 import TestSupport
 
 /// An answer as it came over the wire.
-struct TestAnswer: Sendable {
+struct TestResponse: Sendable {
     var status = 0
     var headers: [(name: String, value: String)] = []
     var body: [UInt8] = []
@@ -20,7 +20,7 @@ struct TestAnswer: Sendable {
     init(_ bytes: [UInt8]) throws {
         let end = Array("\r\n\r\n".utf8)
         guard let split = bytes.indices.first(where: { bytes[$0...].starts(with: end) }) else {
-            throw TestClientError.noAnswer(String(decoding: bytes.prefix(200), as: UTF8.self))
+            throw TestClientError.noResponse(String(decoding: bytes.prefix(200), as: UTF8.self))
         }
         let lines = String(decoding: bytes[..<split], as: UTF8.self).split(separator: "\r\n")
         let words = lines.first?.split(separator: " ") ?? []
@@ -31,12 +31,12 @@ struct TestAnswer: Sendable {
         }
         body = Array(bytes[(split + end.count)...])
         // An interim answer comes before the real one.
-        if status == 100 { self = try TestAnswer(body) }
+        if status == 100 { self = try TestResponse(body) }
     }
 }
 
 enum TestClientError: Error {
-    case noAnswer(String)
+    case noResponse(String)
 }
 
 extension Substring {
@@ -62,7 +62,7 @@ final class TestConnection: Sendable {
     func close() { connection.withLock { $0?.close() } }
 
     /// What came until the server closed the connection.
-    func answer() async throws -> TestAnswer { try TestAnswer(try await received()) }
+    func respond() async throws -> TestResponse { try TestResponse(try await received()) }
 
     /// The same as it came.
     func received() async throws -> [UInt8] {

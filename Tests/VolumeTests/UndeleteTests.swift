@@ -6,7 +6,7 @@ import Testing
 @testable import Volume
 
 extension ServiceFixture {
-    fileprivate func undelete(_ id: String, _ more: String = "") async throws -> TestAnswer {
+    fileprivate func undelete(_ id: String, _ more: String = "") async throws -> TestResponse {
         try await send("POST", "/undelete?fid=\(id)\(more)", body: [])
     }
 
@@ -16,8 +16,8 @@ extension ServiceFixture {
             struct File: Decodable { var fid: String }
             var files: [File]
         }
-        let answer = try await send("GET", "/deleted?volume=3\(more)")
-        return try JSONDecoder().decode(Page.self, from: Data(answer.text.utf8)).files.map(\.fid)
+        let response = try await send("GET", "/deleted?volume=3\(more)")
+        return try JSONDecoder().decode(Page.self, from: Data(response.text.utf8)).files.map(\.fid)
     }
 
     fileprivate func vacuum(_ id: VolumeID) throws {
@@ -134,12 +134,12 @@ extension ServiceFixture {
                     == 201)
             #expect(try await cluster[0].send("DELETE", Self.path).status == 202)
             if losesChunk { try cluster[1].vacuum(4) }
-            let answer = try await cluster[1].undelete(Self.id)
+            let response = try await cluster[1].undelete(Self.id)
             if losesChunk {
-                #expect(answer.status == 404 && answer.text.contains("chunk 4,0300000003"))
+                #expect(response.status == 404 && response.text.contains("chunk 4,0300000003"))
                 #expect(try await cluster[0].deleted() == [Self.id, "3,0200000002"])
             } else {
-                #expect(answer.text.contains(#""chunks":2"#))
+                #expect(response.text.contains(#""chunks":2"#))
                 #expect(try await cluster[0].send("GET", Self.path).text == "abcd")
             }
         }

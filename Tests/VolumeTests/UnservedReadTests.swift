@@ -47,10 +47,10 @@ struct UnservedReadTests {
 
     @Test("Servers of the original that have enough shards are asked")
     func elsewhere() async throws {
-        let answer: @Sendable (HTTPRequest, Exchange) -> Void = { request, exchange in
+        let respond: @Sendable (HTTPRequest, Exchange) -> Void = { request, exchange in
             exchange.respond(request.path.hasPrefix("/40,01") ? 200 : 404, body: .empty)
         }
-        try await FakeReplica.run(answer) { address, _ in
+        try await FakeReplica.run(respond) { address, _ in
             let master = ScriptedMaster()
             master.set(40, [address])
             try await run(master: master) { (server) async throws in

@@ -27,13 +27,13 @@ struct UploadDirectTests {
     private func send(
         _ method: String, _ path: String, _ headers: [(String, String)], _ body: [UInt8],
         to port: Int
-    ) async throws -> TestAnswer {
+    ) async throws -> TestResponse {
         var head = "\(method) \(path) HTTP/1.1\r\nHost: test\r\nConnection: close\r\n"
         for (name, value) in headers { head += "\(name): \(value)\r\n" }
         let connection = try await TestConnection(port: port)
         try await connection.send(
             Array("\(head)Content-Length: \(body.count)\r\n\r\n".utf8) + body)
-        return try await connection.answer()
+        return try await connection.respond()
     }
 
     @Test("files and answers are those of the long way", arguments: [1, 1000, 60_000])
@@ -48,14 +48,14 @@ struct UploadDirectTests {
                 let headers = [("Content-Type", type)]
                 let direct = try await send(method, path, headers, data, to: port)
                 #expect(direct.status == 201, "\(type)")
-                func stored() async throws -> TestAnswer { try await server.send("GET", path) }
+                func stored() async throws -> TestResponse { try await server.send("GET", path) }
                 let first = try await stored()
                 // a parameter, whatever it says, takes the long way; the time to live has it written anew
                 let long = try await send(
                     method, path + "?ttl=1d", headers, data, to: server.service.port)
                 let second = try await stored()
-                func lines(_ answer: TestAnswer) -> [String] {
-                    answer.headers.filter {
+                func lines(_ response: TestResponse) -> [String] {
+                    response.headers.filter {
                         !["Date", "Last-Modified", "X-Amz-Request-Id"].contains($0.name)
                     }
                     .map { "\($0.name): \($0.value)" }
@@ -85,8 +85,8 @@ struct UploadDirectTests {
                 ("/3,01637037d6", [png, ("Origin", "http://a")]), ("/9,01637037d6", [png]),
                 ("/3,0000000000", [png]),
             ] {
-                let answer = try await send("POST", path, headers, [1], to: port)
-                #expect(answer.status == 599, "\(path) \(headers)")
+                let response = try await send("POST", path, headers, [1], to: port)
+                #expect(response.status == 599, "\(path) \(headers)")
             }
             #expect(try await send("POST", "/3,01637037d6", [png], [], to: port).status == 599)
         }

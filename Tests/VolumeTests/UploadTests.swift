@@ -6,15 +6,15 @@ import Testing
 @Suite struct UploadTests {
     @Test func multipartAndBack() async throws {
         try await ServiceFixture.run { server async throws in
-            let answer = try await server.post(
+            let response = try await server.post(
                 "/3,01637037d6", Array("123456789".utf8), filename: "hello.bin")
-            #expect(answer.status == 201)
-            #expect(answer.text == #"{"name":"hello.bin","size":9,"eTag":"e3069283"}"#)
-            #expect(answer["etag"] == "\"e3069283\"")
-            #expect(answer["content-md5"] == "")
-            #expect(answer["content-type"] == "application/json")
-            #expect(answer["x-content-type-options"] == "nosniff")
-            #expect(answer["server"] == "SeaweedFS Volume 0.1")
+            #expect(response.status == 201)
+            #expect(response.text == #"{"name":"hello.bin","size":9,"eTag":"e3069283"}"#)
+            #expect(response["etag"] == "\"e3069283\"")
+            #expect(response["content-md5"] == "")
+            #expect(response["content-type"] == "application/json")
+            #expect(response["x-content-type-options"] == "nosniff")
+            #expect(response["server"] == "SeaweedFS Volume 0.1")
             let read = try await server.send("GET", "/3,01637037d6")
             #expect(read.status == 200)
             #expect(read.text == "123456789")
@@ -23,7 +23,7 @@ import Testing
             let again = try await server.post(
                 "/3,01637037d6", Array("123456789".utf8), filename: "hello.bin")
             #expect(again.status == 201)
-            #expect(again.text == answer.text)
+            #expect(again.text == response.text)
         }
     }
 
@@ -69,10 +69,10 @@ import Testing
 
     @Test func emptyFilesHaveNoSize() async throws {
         try await ServiceFixture.run { server async throws in
-            let answer = try await server.post("/3,01637037d6", [], filename: "empty.txt")
-            #expect(answer.status == 201)
+            let response = try await server.post("/3,01637037d6", [], filename: "empty.txt")
+            #expect(response.status == 201)
             #expect(
-                answer.text
+                response.text
                     == #"{"name":"empty.txt","eTag":"00000000","mime":"text/plain; charset=utf-8"}"#
             )
         }
@@ -81,8 +81,8 @@ import Testing
     @Test func compressesTextButNotReplicas() async throws {
         try await ServiceFixture.run { server async throws in
             let text = Array(String(repeating: "line of text\n", count: 500).utf8)
-            let answer = try await server.post("/3,01637037d6", text, filename: "a.txt")
-            #expect(answer.text.contains("\"size\":6500,"))
+            let response = try await server.post("/3,01637037d6", text, filename: "a.txt")
+            #expect(response.text.contains("\"size\":6500,"))
             let packed = try await server.send(
                 "GET", "/3,01637037d6", [("Accept-Encoding", "gzip")])
             #expect(packed["content-encoding"] == "gzip")
@@ -131,9 +131,9 @@ import Testing
     ])
     func refusals(_ method: String, _ path: String, _ status: Int, _ text: String) async throws {
         try await ServiceFixture.run { server async throws in
-            let answer = try await server.send(method, path, body: [1])
-            #expect(answer.status == status)
-            #expect(answer.text == text)
+            let response = try await server.send(method, path, body: [1])
+            #expect(response.status == status)
+            #expect(response.text == text)
         }
     }
 
@@ -159,10 +159,10 @@ import Testing
     @Test func replicatedVolumesNeedTheirReplicas() async throws {
         try await ServiceFixture.run(replication: ReplicaPlacement(stored: 1)) {
             server async throws in
-            let answer = try await server.post("/3,01637037d6", [1])
-            #expect(answer.status == 500)
+            let response = try await server.post("/3,01637037d6", [1])
+            #expect(response.status == 500)
             #expect(
-                answer.text
+                response.text
                     == #"{"error":"writable replication locations [1] is less than "#
                     + #"volume 3 replication copy count [2]"}"#
             )
@@ -192,9 +192,9 @@ import Testing
         ) async throws
     {
         try await ServiceFixture.run { server async throws in
-            let answer = try await server.send(
+            let response = try await server.send(
                 method, "/3,01637037d6" + query, [("Content-Type", type)], body: Self.form)
-            #expect(answer.status == 201)
+            #expect(response.status == 201)
             let read = try await server.send("GET", "/3,01637037d6")
             #expect(read.body == stored.map { Array($0.utf8) } ?? Self.form)
         }
@@ -226,11 +226,11 @@ import Testing
     ]) func partsOfFiles(_ range: String, _ status: Int) async throws {
         try await ServiceFixture.run { server async throws in
             for headers: [(String, String)] in [[], [("Content-Type", "image/png")]] {
-                let answer = try await server.send(
+                let response = try await server.send(
                     "PUT", "/3,01637037d6", headers + [("Content-Range", range)],
                     body: Array("hello".utf8))
-                #expect(answer.status == status)
-                #expect(status == 201 || answer.text.contains("can only be stored whole"))
+                #expect(response.status == status)
+                #expect(status == 201 || response.text.contains("can only be stored whole"))
             }
         }
     }
@@ -242,9 +242,9 @@ import Testing
             for (method, body) in [
                 ("PUT", fits + [1]), ("PUT", [UInt8](repeating: 1, count: 2 << 20)),
             ] {
-                let answer = try await server.send(method, "/3,02637037d6", body: body)
-                #expect(answer.status == 400)
-                #expect(answer.text == #"{"error":"file over the limited 1000 bytes"}"#)
+                let response = try await server.send(method, "/3,02637037d6", body: body)
+                #expect(response.status == 400)
+                #expect(response.text == #"{"error":"file over the limited 1000 bytes"}"#)
             }
             let form = try await server.post("/3,02637037d6", fits + [1])
             #expect(form.status == 400)

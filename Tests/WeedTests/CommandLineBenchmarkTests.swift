@@ -50,13 +50,13 @@ struct CommandLineBenchmarkTests {
     func fields() {
         let body = ByteBuffer(
             string: #"{"fid":"3,01","url": "127.0.0.1:8080","count":1,"locations":[{"x":""}]}"#)
-        #expect(Answers.field("fid", body) == "3,01")
-        #expect(Answers.field("url", body) == "127.0.0.1:8080")
-        #expect(Answers.field("x", body) == "")
-        #expect(Answers.field("count", body) == nil)
-        #expect(Answers.field("none", body) == nil)
-        #expect(Answers.field("fid", ByteBuffer(string: #"{"fid":"3,0"#)) == nil)
-        #expect(Answers.field("fid", ByteBuffer()) == nil)
+        #expect(Responses.field("fid", body) == "3,01")
+        #expect(Responses.field("url", body) == "127.0.0.1:8080")
+        #expect(Responses.field("x", body) == "")
+        #expect(Responses.field("count", body) == nil)
+        #expect(Responses.field("none", body) == nil)
+        #expect(Responses.field("fid", ByteBuffer(string: #"{"fid":"3,0"#)) == nil)
+        #expect(Responses.field("fid", ByteBuffer()) == nil)
     }
 
     @Test("an upload says its length truthfully")

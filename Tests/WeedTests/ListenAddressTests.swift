@@ -8,11 +8,11 @@ import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct ListenAddressTests {
     @Test func aStartWaitsForItsNameAndItsAddress() async throws {
-        let answers = Mutex<[Resolver.Answer]>([
+        let responses = Mutex<[Resolver.Response]>([
             .failure(.lookupFailed), .failure(.noSuchHost), .success(["192.0.2.1"]),
             .success(["127.0.0.1"]),
         ])
-        let resolver = Resolver(reuse: .zero) { _ in answers.withLock { $0.removeFirst() } }
+        let resolver = Resolver(reuse: .zero) { _ in responses.withLock { $0.removeFirst() } }
         let lines = Mutex<[String]>([])
         let logger = Logger { line in lines.withLock { $0.append(line) } }
         let found = try await ListenAddress.wait(
@@ -22,11 +22,11 @@ import Testing
         #expect(said.count == 3 && said[0].contains("Temporary failure in name resolution"))
     }
 
-    @Test(arguments: [Resolver.Answer.failure(.lookupFailed), .success(["192.0.2.1"])])
-    func aFailureThatLastsEndsWithAStatusThatIsRestarted(answer: Resolver.Answer) async {
+    @Test(arguments: [Resolver.Response.failure(.lookupFailed), .success(["192.0.2.1"])])
+    func aFailureThatLastsEndsWithAStatusThatIsRestarted(response: Resolver.Response) async {
         let failure = await #expect(throws: CommandFailure.self) {
             try await ListenAddress.wait(
-                for: "store", within: .zero, resolver: Resolver { _ in answer }, logger: .silent)
+                for: "store", within: .zero, resolver: Resolver { _ in response }, logger: .silent)
         }
         #expect(failure?.exitCode == 1)
         #expect(failure?.description.hasPrefix("cannot listen on store: ") == true)

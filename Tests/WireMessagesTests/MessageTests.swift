@@ -42,12 +42,12 @@ import WireMessages
 
     @Test("The three parts of a KeepConnected answer are fields of their own")
     func parts() throws {
-        var answer = MasterPb_KeepConnectedResponse()
-        answer.volumeLocation.leader = "m"
-        answer.lockRingUpdate.version = 1
-        let read = try MasterPb_KeepConnectedResponse(serializedBytes: answer.serializedBytes())
+        var response = MasterPb_KeepConnectedResponse()
+        response.volumeLocation.leader = "m"
+        response.lockRingUpdate.version = 1
+        let read = try MasterPb_KeepConnectedResponse(serializedBytes: response.serializedBytes())
         #expect(read.hasVolumeLocation && read.hasLockRingUpdate && !read.hasClusterNodeUpdate)
-        #expect(read == answer && read != .init())
+        #expect(read == response && read != .init())
     }
 
     @Test("Entries of maps are in the order of their keys")

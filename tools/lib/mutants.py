@@ -121,8 +121,8 @@ MUTANTS = {
         "hardState.vote != handedHardState.vote && hardState.vote != 0"),
     "an answer of an older term is believed": (
         CORE + "RaftCore+Messages.swift",
-        "        } else if message.term < term {\n            answerOlderTerm(message)\n            return\n",
-        "        } else if message.term + 1 < term {\n            answerOlderTerm(message)\n            return\n"),
+        "        } else if message.term < term {\n            rejectOlderTerm(message)\n            return\n",
+        "        } else if message.term + 1 < term {\n            rejectOlderTerm(message)\n            return\n"),
     "a follower that was started again is not shown what is committed": (
         CORE + "RaftCore+Leading.swift",
         "if leadership.sequence % Leadership.roundsPerAppend == 0 {",
@@ -133,12 +133,12 @@ MUTANTS = {
         "            phase = .blank\n            identity = genesis.identity"),
     "a cluster is made without asking everybody": (
         BOOTSTRAP + "Bootstrap+Deciding.swift",
-        "missingPeers.isEmpty && answeringListed.isEmpty && !isUnsureAlone",
-        "answeringListed.isEmpty && !isUnsureAlone"),
+        "missingPeers.isEmpty && respondingListed.isEmpty && !isUnsureAlone",
+        "respondingListed.isEmpty && !isUnsureAlone"),
     "a master that reaches itself behind a shared name takes itself to be alone": (
         BOOTSTRAP + "Bootstrap+Deciding.swift",
-        "answeringListed.isEmpty && !isUnsureAlone",
-        "answeringListed.isEmpty",
+        "respondingListed.isEmpty && !isUnsureAlone",
+        "respondingListed.isEmpty",
         "BootstrapNameTests"),
     "requests of other clusters are granted": (
         BOOTSTRAP + "JoinDesk.swift",

@@ -9,16 +9,16 @@ import WireMessages
 /// What other servers and masters send.
 enum PeerTargets {
     static let all = [
-        FuzzTarget(name: "answer", run: answer), FuzzTarget(name: "message", run: message),
+        FuzzTarget(name: "answer", run: response), FuzzTarget(name: "message", run: message),
         FuzzTarget(name: "frame", run: frame), FuzzTarget(name: "raft", run: raft),
     ]
 
     /// The head of an answer, whose lines are read.
-    static func answer(_ input: ByteInput) {
+    static func respond(_ input: ByteInput) {
         var input = input
         let hasBody = input.byte() % 2 == 0
         var buffer = ByteBuffer(bytes: input.all)
-        while let head = try? AnswerHead.take(from: &buffer, hasBody: hasBody) {
+        while let head = try? ResponseHead.take(from: &buffer, hasBody: hasBody) {
             precondition((100...599).contains(head.status), "status \(head.status)")
             _ = head.headers
             _ = head.header("location")

@@ -52,7 +52,7 @@ package struct RemoteTarget: RestoreTarget {
                 info.size, DiskTypeName.inner(info.diskType), true
             )
         }
-        let answer = try await cluster.channels.stream(node, timeout: VolumeTransfer.timeout) {
+        let response = try await cluster.channels.stream(node, timeout: VolumeTransfer.timeout) {
             try await $0.clientStreaming(Pb.receiveFile) { requests in
                 try await requests.write(.with { $0.info = head })
                 try await content { bytes in
@@ -60,9 +60,9 @@ package struct RemoteTarget: RestoreTarget {
                 }
             }
         }
-        guard answer.error.isEmpty else { throw ClientFailure("\(node.http): \(answer.error)") }
-        guard answer.bytesWritten == info.size else {
-            throw ClientFailure("\(node.http) wrote \(answer.bytesWritten) of \(info.size) bytes")
+        guard response.error.isEmpty else { throw ClientFailure("\(node.http): \(response.error)") }
+        guard response.bytesWritten == info.size else {
+            throw ClientFailure("\(node.http) wrote \(response.bytesWritten) of \(info.size) bytes")
         }
         // Servers of release 0.2 ignore `mounts`, so mount the volume explicitly.
         _ = try await cluster.ask(

@@ -76,8 +76,8 @@ struct Reconfiguration: Sendable {
         }
         let epoch = try await beginEpoch(invited)
         let fenced = try await fence(invited, outsiders, in: epoch)
-        let answered = fenced.filter { set.row[$0.directory] == .member }
-        let verdict = await compareWitnesses(answered, in: epoch)
+        let responded = fenced.filter { set.row[$0.directory] == .member }
+        let verdict = await compareWitnesses(responded, in: epoch)
         if verdict == .unreplicated || verdict == .diverged {
             try await enterCompatibility(
                 applying: MemberChange(), hasDiverged: verdict == .diverged)
@@ -86,24 +86,24 @@ struct Reconfiguration: Sendable {
                 .refused, "the replicas of volume \(id) may differ: see weed cluster status")
         }
         if set.row.mode == .compatibility, !change.merges {
-            guard try await areAdoptable(answered, in: epoch) else { return }
+            guard try await areAdoptable(responded, in: epoch) else { return }
         }
-        let (source, isMerged) = try await chooseContent(answered, fenced, in: epoch)
-        if case .unknown(let reason) = verdict { warnOfOverwrite(of: answered, by: source, reason) }
+        let (source, isMerged) = try await chooseContent(responded, fenced, in: epoch)
+        if case .unknown(let reason) = verdict { warnOfOverwrite(of: responded, by: source, reason) }
         let reconciled = try await reconcile(fenced, to: source, isMerged: isMerged, in: epoch)
         let absorbed = await absorb(fenced, into: source, in: epoch)
         let members = reconciled.filter { !change.drop.contains($0.directory) }
         // Without a witness, unlist unreconciled members. They may hold the only copy of a version
         // that lost the merge.
         let unlisted =
-            hasWitness(answered)
+            hasWitness(responded)
             ? []
             : set.row.members.filter { member in
                 !reconciled.contains { $0.directory == member }
             }
         try await storeEpoch(on: members, excludes: !absorbed.isEmpty, in: epoch)
         let mode = try await commit(members, excluding: absorbed, unlisting: unlisted, in: epoch)
-        try await activate(members, leaving: answered + absorbed, mode, in: epoch)
+        try await activate(members, leaving: responded + absorbed, mode, in: epoch)
     }
 
     /// Returns whether these members include a witness and form a quorum after the change.
@@ -170,8 +170,8 @@ struct Reconfiguration: Sendable {
         var results = await all.inParallel { replica throws(StepError) in
             try await fence(replica, Reconfiguration.fenceTimeout)
         }
-        let answered = results.prefix(members.count).compactMap { try? $0.get().replica }
-        let isEnough = canFormEpoch(answered) && change == MemberChange()
+        let responded = results.prefix(members.count).compactMap { try? $0.get().replica }
+        let isEnough = canFormEpoch(responded) && change == MemberChange()
         let slow = results.indices.filter { index in
             guard case .failure(let error) = results[index] else { return false }
             return error.kind == .unreachable && !isEnough

@@ -18,14 +18,14 @@ package struct AdminSession: Sendable {
     package static let timeout = Duration.seconds(60)
 
     /// The maximum response size in bytes, enough for a page of volumes or all jobs.
-    private static let answerLimit = 64 << 20
+    private static let responseLimit = 64 << 20
 
     /// Finds the leader through `masters`, and runs `body` with a session.
     package static func with<Value: Sendable>(
         _ masters: MasterList,
         _ body: @escaping @Sendable (AdminSession) async throws(ClientFailure) -> Value
     ) throws(ClientFailure) -> Value {
-        try ClusterClient.with(masters: masters, answerLimit: answerLimit) {
+        try ClusterClient.with(masters: masters, responseLimit: responseLimit) {
             client async throws(ClientFailure) in
             let channels = PeerChannels(loops: Loops.shared)
             let cluster = AdminSession(
@@ -60,21 +60,21 @@ package struct AdminSession: Sendable {
     ) async throws(ClientFailure) -> PeerAddress? {
         var reasons: [String] = []
         for master in masters.masters {
-            let answer: ClusterClient.Answer
+            let response: ClusterClient.Response
             do throws(ClusterError) {
-                answer = try await client.ask(
+                response = try await client.ask(
                     "finding the leader", ClusterRequest(master.http, "/cluster/status"))
             } catch {
                 reasons.append(error.why)
                 continue
             }
-            guard let status = MasterStatus(answer) else {
+            guard let status = MasterStatus(response) else {
                 reasons.append(
-                    answer.requiresTLS
+                    response.requiresTLS
                         ? "\(master.http) requires TLS: \(ClusterClient.tlsRemedy)"
-                        : answer.isRefusalOrFault
-                            ? "\(master.http): \(answer.failure)"
-                            : "\(master.http) is not a master: it returned status \(answer.status)")
+                        : response.isRefusalOrFault
+                            ? "\(master.http): \(response.failure)"
+                            : "\(master.http) is not a master: it returned status \(response.status)")
                 continue
             }
             guard let leader = status.leader.flatMap({ PeerAddress($0) }) else { continue }

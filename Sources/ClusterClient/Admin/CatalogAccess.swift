@@ -30,8 +30,8 @@ extension ClusterClient {
     ///
     /// Such a master serves its health report, but not `/dir/status`.
     func isHTTPDisabled() async throws(ClientFailure) -> Bool {
-        guard try await send("GET", "/dir/status", []).answer.status == 404 else { return false }
-        return try await send("GET", "/cluster/report", []).answer.status == 200
+        guard try await send("GET", "/dir/status", []).response.status == 404 else { return false }
+        return try await send("GET", "/cluster/report", []).response.status == 200
     }
 }
 
@@ -59,10 +59,10 @@ extension AdminSession {
         }
         // SeaweedFS reports the id only here, to hosts on its white list. A refusal is tolerated,
         // because a cluster can also be recognized by its volumes.
-        let answer = try await client.send("GET", "/dir/status", [], retriesUnreachable: true)
-            .answer
-        guard answer.status < 500 else { throw ClientFailure("\(leader.http): \(answer.failure)") }
-        return MasterStatus(answer)?.topologyID ?? ""
+        let response = try await client.send("GET", "/dir/status", [], retriesUnreachable: true)
+            .response
+        guard response.status < 500 else { throw ClientFailure("\(leader.http): \(response.failure)") }
+        return MasterStatus(response)?.topologyID ?? ""
     }
 
     static var disabledHTTP: ClientFailure {

@@ -81,17 +81,17 @@ extension AdminSession {
 
     private func submit(_ parameters: [(String, String)]) async throws(JobFailure) -> ListedJob {
         struct Refusal: Decodable { var cause: Reported<CauseName> }
-        let answer: ClusterClient.Answer
+        let response: ClusterClient.Response
         do throws(ClientFailure) {
-            answer = try await client.send("POST", "/vol/job", parameters, retriesUnreachable: true)
-                .answer
+            response = try await client.send("POST", "/vol/job", parameters, retriesUnreachable: true)
+                .response
         } catch {
             throw JobFailure(error.description)
         }
-        guard let job = answer.decoded(ListedJob.One.self)?.job else {
+        guard let job = response.decoded(ListedJob.One.self)?.job else {
             throw JobFailure(
-                [401, 403].contains(answer.status) ? answer.failure : answer.errorMessage,
-                isRefusal: answer.decoded(Refusal.self).map { $0.cause == .refused } ?? false)
+                [401, 403].contains(response.status) ? response.failure : response.errorMessage,
+                isRefusal: response.decoded(Refusal.self).map { $0.cause == .refused } ?? false)
         }
         return job
     }

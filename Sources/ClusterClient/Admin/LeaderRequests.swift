@@ -11,15 +11,15 @@ extension ClusterClient {
     package func send(
         _ method: String, _ path: String, _ parameters: [(String, String)],
         retriesUnreachable: Bool = false
-    ) async throws(ClientFailure) -> (answer: Answer, master: String) {
+    ) async throws(ClientFailure) -> (response: Response, master: String) {
         let query = parameters.map { "\($0)=\($1.queryEscaped)" }.joined(separator: "&")
         let end = ContinuousClock.now + ClusterClient.leaderTimeout
         while true {
             let isLast = ContinuousClock.now > end
             do throws(ClusterError) {
-                let (answer, master) = try await askMaster(
+                let (response, master) = try await askMaster(
                     path, query.isEmpty ? path : "\(path)?\(query)", method: method)
-                if isLast || ![502, 503].contains(answer.status) { return (answer, master) }
+                if isLast || ![502, 503].contains(response.status) { return (response, master) }
             } catch {
                 guard retriesUnreachable, !isLast, error.isRetryable else {
                     throw ClientFailure("\(error)")
@@ -34,9 +34,9 @@ extension ClusterClient {
         _ type: Found.Type, _ method: String, _ path: String, _ parameters: [(String, String)] = [],
         retriesUnreachable: Bool = false
     ) async throws(ClientFailure) -> Found {
-        let (answer, master) = try await send(
+        let (response, master) = try await send(
             method, path, parameters, retriesUnreachable: retriesUnreachable)
-        guard answer.status == 404 else { return try answer.require(type, from: master, at: path) }
+        guard response.status == 404 else { return try response.require(type, from: master, at: path) }
         if try await isHTTPDisabled() { throw AdminSession.disabledHTTP }
         throw ClientFailure(
             "\(master) does not support moves: it runs another version, or SeaweedFS, whose "
@@ -47,15 +47,15 @@ extension ClusterClient {
     package func find<Found: Decodable & Sendable>(
         _ type: Found.Type, at path: String, _ parameters: [(String, String)] = []
     ) async throws(ClientFailure) -> Found? {
-        let (answer, master) = try await send("GET", path, parameters)
+        let (response, master) = try await send("GET", path, parameters)
         // Older releases of SeaweedFS serve their status page for every unknown path.
-        let isPage = answer.head.header("content-type")?.hasPrefix("text/html") == true
-        if answer.status == 404 || answer.status == 200 && isPage { return nil }
-        return try answer.require(type, from: master, at: path)
+        let isPage = response.head.header("content-type")?.hasPrefix("text/html") == true
+        if response.status == 404 || response.status == 200 && isPage { return nil }
+        return try response.require(type, from: master, at: path)
     }
 }
 
-extension ClusterClient.Answer {
+extension ClusterClient.Response {
     fileprivate func require<Found: Decodable>(
         _ type: Found.Type, from master: String, at path: String
     ) throws(ClientFailure) -> Found {

@@ -72,17 +72,17 @@ extension AdminSession {
     func connectedVolumes(
         collection: String?, _ ids: [VolumeID]
     ) async throws(ClientFailure) -> VolumeInventory {
-        let answer = try await ask(
+        let response = try await ask(
             MasterPb_Seaweed.volumeList,
             .with {
                 $0.collection = collection ?? ""
                 $0.defaultCollectionOnly = collection == ""
                 $0.volumeIds = ids
             })
-        let limit = answer.volumeSizeLimitMb << 20
+        let limit = response.volumeSizeLimitMb << 20
         var found: [VolumeID: ListedVolume] = [:]
         var erasureCoded: [VolumeID: String] = [:]
-        for center in answer.topologyInfo.dataCenterInfos {
+        for center in response.topologyInfo.dataCenterInfos {
             for (rack, node) in center.rackInfos.flatMap({ rack in
                 rack.dataNodeInfos.map { (rack.id, $0) }
             }) {
@@ -111,7 +111,7 @@ extension AdminSession {
         let volumes = found.values.filter { isWanted($0.id, $0.info.collection) }.map { volume in
             var volume = volume
             volume.replicas.sort { $0.node.http < $1.node.http }
-            volume.reason = answer.unwritableReasons[volume.id] ?? volume.inferredReason
+            volume.reason = response.unwritableReasons[volume.id] ?? volume.inferredReason
             return volume
         }
         let names = erasureCoded.filter { found[$0.key] == nil && isWanted($0.key, $0.value) }

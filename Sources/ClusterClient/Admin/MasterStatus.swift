@@ -43,12 +43,12 @@ package struct MasterStatus: Sendable, Decodable {
         let found = try responses(of: masters, within: timeout)
         var refusal: String?
         for address in masters.addresses {
-            guard let answer = found[address] else { continue }
-            if let status = MasterStatus(answer), isWanted(status) { return (address, status) }
-            if answer.requiresTLS {
+            guard let response = found[address] else { continue }
+            if let status = MasterStatus(response), isWanted(status) { return (address, status) }
+            if response.requiresTLS {
                 refusal = "\(address) requires TLS: \(ClusterClient.tlsRemedy)"
             }
-            if answer.isRefusalOrFault { refusal = "\(address): \(answer.failure)" }
+            if response.isRefusalOrFault { refusal = "\(address): \(response.failure)" }
         }
         guard let refusal else { return nil }
         throw .state("cannot tell whether a master of this cluster is running: \(refusal)")
@@ -63,19 +63,19 @@ package struct MasterStatus: Sendable, Decodable {
 
     private static func responses(
         of masters: MasterList, within timeout: Duration
-    ) throws(ClientFailure) -> [String: ClusterClient.Answer] {
+    ) throws(ClientFailure) -> [String: ClusterClient.Response] {
         try ClusterClient.with(masters: masters) { client async throws(ClientFailure) in
-            await withTaskGroup(of: (String, ClusterClient.Answer?).self) { group in
+            await withTaskGroup(of: (String, ClusterClient.Response?).self) { group in
                 for master in client.masters {
                     group.addTask {
                         var request = ClusterRequest(master, "/cluster/status")
                         request.timeout = timeout
-                        let answer = try? await client.ask("querying the cluster status", request)
-                        return (master, answer)
+                        let response = try? await client.ask("querying the cluster status", request)
+                        return (master, response)
                     }
                 }
-                var found: [String: ClusterClient.Answer] = [:]
-                for await (master, answer) in group { found[master] = answer }
+                var found: [String: ClusterClient.Response] = [:]
+                for await (master, response) in group { found[master] = response }
                 return found
             }
         }
@@ -83,8 +83,8 @@ package struct MasterStatus: Sendable, Decodable {
 }
 
 extension MasterStatus {
-    init?(_ answer: ClusterClient.Answer) {
-        guard answer.status == 200, let status = answer.decoded(MasterStatus.self) else {
+    init?(_ response: ClusterClient.Response) {
+        guard response.status == 200, let status = response.decoded(MasterStatus.self) else {
             return nil
         }
         self = status

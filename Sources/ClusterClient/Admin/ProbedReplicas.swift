@@ -100,9 +100,9 @@ package struct ProbedReplicas: Sendable {
 extension AdminSession {
     /// Returns the servers that the leader lists in a lookup of the volume.
     package func lookUp(_ id: VolumeID) async throws(ClientFailure) -> Set<PeerAddress> {
-        let answer = try await ask(
+        let response = try await ask(
             MasterPb_Seaweed.lookupVolume, .with { $0.volumeOrFileIds = ["\(id)"] })
-        return Set(answer.volumeIDLocations.flatMap(\.locations).compactMap { PeerAddress($0.url) })
+        return Set(response.volumeIDLocations.flatMap(\.locations).compactMap { PeerAddress($0.url) })
     }
 
     /// Returns whether a server has a volume, or throws if the server is unreachable or refuses.
@@ -121,8 +121,8 @@ extension AdminSession {
 
     /// A connected volume server with its gRPC port; `nil` when there is none at an address.
     fileprivate func server(at node: PeerAddress) async throws(ClientFailure) -> PeerAddress? {
-        let answer = try await ask(MasterPb_Seaweed.volumeList, .with { $0.topologyOnly = true })
-        return answer.topologyInfo.dataCenterInfos.flatMap(\.rackInfos).flatMap(\.dataNodeInfos)
+        let response = try await ask(MasterPb_Seaweed.volumeList, .with { $0.topologyOnly = true })
+        return response.topologyInfo.dataCenterInfos.flatMap(\.rackInfos).flatMap(\.dataNodeInfos)
             .first { PeerAddress($0.address.isEmpty ? $0.id : $0.address) == node }
             .map { PeerAddress(host: node.host, port: node.port, grpcPort: Int($0.grpcPort)) }
     }

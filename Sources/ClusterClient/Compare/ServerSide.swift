@@ -20,8 +20,8 @@ package struct ServerSide: ComparedSide {
 
     package func volumes() throws(ClientFailure) -> [VolumeName: UInt64] {
         let masters = MasterList(masters: [address])
-        let answer = try ClusterClient.with(
-            masters: masters, answerLimit: ServerSide.statusLimit
+        let response = try ClusterClient.with(
+            masters: masters, responseLimit: ServerSide.statusLimit
         ) { client async throws(ClientFailure) in
             do throws(ClusterError) {
                 return try await client.ask("volumes", ClusterRequest(address.http, "/status"))
@@ -29,10 +29,10 @@ package struct ServerSide: ComparedSide {
                 throw ClientFailure("\(error)")
             }
         }
-        guard !answer.isRefusalOrFault else { throw ClientFailure("\(name): \(answer.failure)") }
-        guard answer.status == 200, let status = answer.decoded(Status.self) else {
+        guard !response.isRefusalOrFault else { throw ClientFailure("\(name): \(response.failure)") }
+        guard response.status == 200, let status = response.decoded(Status.self) else {
             throw ClientFailure(
-                "\(name) is not a volume server: it returned status \(answer.status)")
+                "\(name) is not a volume server: it returned status \(response.status)")
         }
         guard (status.OpeningVolumes ?? []).isEmpty else {
             throw ClientFailure("\(name) is still opening its volumes: try again in a moment")

@@ -80,10 +80,10 @@ extension ClusterClient {
         let what = "assigning a file id"
         let deadline = ContinuousClock.now + .seconds(ClusterClient.timeoutSeconds)
         while true {
-            let answer: Answer
+            let response: Response
             let master: String
             do throws(ClusterError) {
-                (answer, master) = try await askMaster(
+                (response, master) = try await askMaster(
                     what, "/dir/assign?\(wish.query(count: count))")
             } catch {
                 // With several masters, the outage may end with the next election.
@@ -93,23 +93,23 @@ extension ClusterClient {
                 try? await Task.sleep(for: ClusterClient.pause)
                 continue
             }
-            guard let reply = answer.decoded(Reply.self) else {
-                throw answer.undecodable(what, from: master)
+            guard let reply = response.decoded(Reply.self) else {
+                throw response.undecodable(what, from: master)
             }
-            if (200..<300).contains(answer.status), reply.error ?? "" == "", let fid = reply.fid,
+            if (200..<300).contains(response.status), reply.error ?? "" == "", let fid = reply.fid,
                 let url = reply.url
             {
                 return Assignment(
                     fid: fid, url: url, publicURL: reply.publicUrl ?? url,
-                    token: answer.head.header("authorization"))
+                    token: response.head.header("authorization"))
             }
-            let seconds = min(answer.head.header("retry-after").flatMap(Int.init) ?? 1, 5)
+            let seconds = min(response.head.header("retry-after").flatMap(Int.init) ?? 1, 5)
             let next = ContinuousClock.now + .milliseconds(max(200, seconds * 500))
-            guard [502, 503].contains(answer.status), next < deadline else {
+            guard [502, 503].contains(response.status), next < deadline else {
                 throw .refused(
-                    what: what, address: master, status: answer.status, text: answer.errorMessage)
+                    what: what, address: master, status: response.status, text: response.errorMessage)
             }
-            reportWait(answer.errorMessage, until: deadline)
+            reportWait(response.errorMessage, until: deadline)
             try? await Task.sleep(until: next, clock: .continuous)
         }
     }
@@ -140,21 +140,21 @@ extension ClusterClient {
         let read = forReading ? "&read=yes" : ""
         let path = "/dir/lookup?fileId=\(fid.queryEscaped)\(read)"
         let deadline = ContinuousClock.now + .seconds(ClusterClient.timeoutSeconds)
-        var (answer, master) = try await askMaster(what, path)
+        var (response, master) = try await askMaster(what, path)
         // A new leader responds with 503 until it has heard from its volume servers.
-        while answer.status == 503, .now + ClusterClient.pause < deadline {
+        while response.status == 503, .now + ClusterClient.pause < deadline {
             try? await Task.sleep(for: ClusterClient.pause)
-            (answer, master) = try await askMaster(what, path)
+            (response, master) = try await askMaster(what, path)
         }
-        guard let reply = answer.decoded(Reply.self) else {
-            throw answer.undecodable(what, from: master)
+        guard let reply = response.decoded(Reply.self) else {
+            throw response.undecodable(what, from: master)
         }
         let urls = (reply.locations ?? []).compactMap(\.url)
-        guard answer.status == 200, !urls.isEmpty else {
+        guard response.status == 200, !urls.isEmpty else {
             throw .refused(
-                what: what, address: master, status: answer.status, text: answer.errorMessage)
+                what: what, address: master, status: response.status, text: response.errorMessage)
         }
-        return Locations(urls: urls, token: answer.head.header("authorization"))
+        return Locations(urls: urls, token: response.head.header("authorization"))
     }
 
     /// Deletes a file with its chunks, and returns the size that the server reports.
@@ -167,12 +167,12 @@ extension ClusterClient {
             var request = ClusterRequest(url, "/\(fid)", method: "DELETE")
             request.authorize(locations.token)
             do throws(ClusterError) {
-                let answer = try await ask(what, request)
-                guard [200, 202].contains(answer.status) else {
-                    let text = answer.status == 404 ? "no such file" : answer.errorMessage
-                    throw .refused(what: what, address: url, status: answer.status, text: text)
+                let response = try await ask(what, request)
+                guard [200, 202].contains(response.status) else {
+                    let text = response.status == 404 ? "no such file" : response.errorMessage
+                    throw .refused(what: what, address: url, status: response.status, text: text)
                 }
-                return answer.decoded(Reply.self)?.size ?? 0
+                return response.decoded(Reply.self)?.size ?? 0
             } catch {
                 guard error.isRetryable else { throw error }
                 last = error
@@ -182,7 +182,7 @@ extension ClusterClient {
     }
 }
 
-extension ClusterClient.Answer {
+extension ClusterClient.Response {
     /// The error for a response without the JSON that was expected; refusals have an empty body.
     fileprivate func undecodable(_ what: String, from master: String) -> ClusterError {
         isRefusalOrFault

@@ -46,7 +46,7 @@ package final class Downloader: Sendable {
 
     private func download(
         _ fid: String
-    ) async throws(ClusterError) -> (file: TargetFile, head: AnswerHead) {
+    ) async throws(ClusterError) -> (file: TargetFile, head: ResponseHead) {
         do { _ = try FileID(fid) } catch { throw ClusterError.badFileID(fid) }
         let locations = try await cluster.locate(fid, forReading: true)
         let what = "downloading \(fid)"
@@ -56,11 +56,11 @@ package final class Downloader: Sendable {
             request.authorize(locations.token)
             do throws(ClusterError) {
                 let file = try TargetFile(in: directory, progress: progress)
-                let answer = try await cluster.save(what, request, in: file)
-                if answer.status == 200 { return (file, answer.head) }
+                let response = try await cluster.save(what, request, in: file)
+                if response.status == 200 { return (file, response.head) }
                 failure = .refused(
-                    what: what, address: url, status: answer.status,
-                    text: answer.status == 404 ? "no such file" : answer.errorMessage)
+                    what: what, address: url, status: response.status,
+                    text: response.status == 404 ? "no such file" : response.errorMessage)
             } catch {
                 if case .local = error { throw error }
                 failure = error

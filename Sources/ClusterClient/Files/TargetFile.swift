@@ -61,13 +61,13 @@ package final class TargetFile: Sendable {
 /// Streams a response body to a file, pausing the connection while the disk is busy.
 ///
 /// Confined to its event loop.
-final class FileReceiver: AnswerReceiver {
+final class FileReceiver: ResponseReceiver {
     /// The request in progress, set once it has been sent.
     weak var call: ClientCall?
     private let file: TargetFile
     private let loop: Loop
-    private var then: ((Result<ClientAnswer, any Error>) -> Void)?
-    private var head: AnswerHead?
+    private var then: ((Result<ClientResponse, any Error>) -> Void)?
+    private var head: ResponseHead?
     /// The start of the body of an error response.
     private var text = ByteBuffer()
     private var waiting: [ByteBuffer] = []
@@ -80,14 +80,14 @@ final class FileReceiver: AnswerReceiver {
     /// Creates a receiver that calls `then` once the body has been written to `file`.
     init(
         _ file: TargetFile, on loop: Loop,
-        then: @escaping (Result<ClientAnswer, any Error>) -> Void
+        then: @escaping (Result<ClientResponse, any Error>) -> Void
     ) {
         self.file = file
         self.loop = loop
         self.then = then
     }
 
-    func begin(_ head: AnswerHead) {
+    func begin(_ head: ResponseHead) {
         self.head = head
         if head.status == 200, let length = head.contentLength { file.expect(length) }
     }
@@ -113,7 +113,7 @@ final class FileReceiver: AnswerReceiver {
         guard !isWriting, then != nil else { return }
         guard !waiting.isEmpty else {
             call?.resume()
-            if hasEnded, let head { finish(.success(ClientAnswer(head: head, body: text))) }
+            if hasEnded, let head { finish(.success(ClientResponse(head: head, body: text))) }
             return
         }
         let piece = waiting.removeFirst()
@@ -129,7 +129,7 @@ final class FileReceiver: AnswerReceiver {
         }
     }
 
-    private func finish(_ result: Result<ClientAnswer, any Error>) {
+    private func finish(_ result: Result<ClientResponse, any Error>) {
         let then = then
         self.then = nil
         then?(result)

@@ -109,10 +109,10 @@ package struct Uploader: Sendable {
         var request = ClusterRequest(server, "/\(assignment.fid)\(suffix)", method: "POST")
         request.authorize(assignment.token)
         request.body = body
-        let answer = try await cluster.ask(what, request)
-        switch answer.status {
+        let response = try await cluster.ask(what, request)
+        switch response.status {
         case 201, 200:
-            let found = answer.decoded(Reply.self)?.size ?? 0
+            let found = response.decoded(Reply.self)?.size ?? 0
             // With -images.fix.orientation, the server re-encodes a JPEG, which changes its size.
             guard found == size || found > 0 && body.isJPEG else {
                 throw .malformed(
@@ -122,7 +122,7 @@ package struct Uploader: Sendable {
         case 204: break
         default:
             throw .refused(
-                what: what, address: server, status: answer.status, text: answer.errorMessage)
+                what: what, address: server, status: response.status, text: response.errorMessage)
         }
     }
 

@@ -25,19 +25,19 @@ package struct ClusterClient: Sendable {
     /// The pause between retries while there is no leader.
     package static let pause = Duration.milliseconds(300)
     /// The default size limit of a buffered response, in bytes.
-    package static let answerLimit = 1 << 20
+    package static let responseLimit = 1 << 20
 
     /// Runs `body` with a client, and then closes its connections.
     ///
-    /// `answerLimit` limits the size of buffered responses, but not of downloads.
+    /// `responseLimit` limits the size of buffered responses, but not of downloads.
     package static func with<Value: Sendable>(
         masters: MasterList, console: (any Console)? = nil, isVerbose: Bool = false,
-        answerLimit: Int = answerLimit,
+        responseLimit: Int = responseLimit,
         _ body: @escaping @Sendable (ClusterClient) async throws(ClientFailure) -> Value
     ) throws(ClientFailure) -> Value {
         var limits = HTTPClient.Limits()
         limits.connect = .seconds(connectSeconds)
-        limits.collected = UInt64(answerLimit)
+        limits.collected = UInt64(responseLimit)
         let loops = Loops.shared
         let http = HTTPClient(loops: loops, limits: limits)
         defer { http.shutdown() }
@@ -64,9 +64,9 @@ package struct ClusterClient: Sendable {
     // MARK: One request
 
     /// A response whose body is buffered in memory.
-    package struct Answer: Sendable {
+    package struct Response: Sendable {
         /// Status and headers.
-        package let head: AnswerHead
+        package let head: ResponseHead
         package let body: ByteBuffer
 
         package var status: Int { head.status }
@@ -109,12 +109,12 @@ package struct ClusterClient: Sendable {
     }
 
     /// Sends a request and buffers the response; `what` names the operation in errors.
-    package func ask(_ what: String, _ request: ClusterRequest) async throws(ClusterError) -> Answer
+    package func ask(_ what: String, _ request: ClusterRequest) async throws(ClusterError) -> Response
     {
-        let answer = try await send(what, request) { loop, then in
+        let response = try await send(what, request) { loop, then in
             http.send(request.build(on: loop), on: loop) { then($0.mapError { $0 }) }
         }
-        return Answer(head: answer.head, body: answer.body)
+        return Response(head: response.head, body: response.body)
     }
 
     /// Sends a request and streams the response body to `file`.
@@ -122,12 +122,12 @@ package struct ClusterClient: Sendable {
     /// The body of an error response is returned instead of being written.
     package func save(
         _ what: String, _ request: ClusterRequest, in file: TargetFile
-    ) async throws(ClusterError) -> Answer {
-        let answer = try await send(what, request) { loop, then in
+    ) async throws(ClusterError) -> Response {
+        let response = try await send(what, request) { loop, then in
             let receiver = FileReceiver(file, on: loop, then: then)
             receiver.call = http.open(request.build(on: loop), on: loop, receiver: receiver)
         }
-        return Answer(head: answer.head, body: answer.body)
+        return Response(head: response.head, body: response.body)
     }
 
     /// Runs a request on an event loop, logs it if verbose, and converts its errors.
@@ -135,9 +135,9 @@ package struct ClusterClient: Sendable {
         _ what: String, _ request: ClusterRequest,
         _ start:
             @escaping @Sendable (
-                Loop, @escaping (Result<ClientAnswer, any Error>) -> Void
+                Loop, @escaping (Result<ClientResponse, any Error>) -> Void
             ) -> Void
-    ) async throws(ClusterError) -> ClientAnswer {
+    ) async throws(ClusterError) -> ClientResponse {
         let loop = loops.next()
         let result = await withCheckedContinuation { continuation in
             loop.execute { start(loop) { continuation.resume(returning: $0) } }
@@ -145,9 +145,9 @@ package struct ClusterClient: Sendable {
         let scheme = TLSEndpoint.httpClient.scheme
         let line = "\(request.method) \(scheme)://\(request.address)\(request.path)"
         switch result {
-        case .success(let answer):
-            if isVerbose { console?.notice("\(line): \(answer.status)") }
-            return answer
+        case .success(let response):
+            if isVerbose { console?.notice("\(line): \(response.status)") }
+            return response
         case .failure(let error):
             if isVerbose { console?.notice("\(line): \(error)") }
             switch error {
@@ -165,15 +165,15 @@ package struct ClusterClient: Sendable {
     /// Tries the masters in order until one has a leader, and returns its response and address.
     package func askMaster(
         _ what: String, _ path: String, method: String = "GET"
-    ) async throws(ClusterError) -> (Answer, String) {
+    ) async throws(ClusterError) -> (Response, String) {
         var reasons: [String] = []
-        var waiting: (Answer, String)?
+        var waiting: (Response, String)?
         for master in masters {
             do throws(ClusterError) {
-                let answer = try await ask(what, ClusterRequest(master, path, method: method))
+                let response = try await ask(what, ClusterRequest(master, path, method: method))
                 // A master without a leader responds with 502 or 503. Another may have a leader.
-                guard [502, 503].contains(answer.status) else { return (answer, master) }
-                waiting = (answer, master)
+                guard [502, 503].contains(response.status) else { return (response, master) }
+                waiting = (response, master)
             } catch {
                 guard case .unreachable(_, _, let why) = error else { throw error }
                 reasons.append("\(master): \(why)")

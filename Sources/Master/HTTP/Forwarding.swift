@@ -127,7 +127,7 @@ extension MasterHandler {
             case .upstream(let error):
                 fail("the leader \(leader) is not responding: \(error)", mayRepeat: isRepeatable)
             case .clientBody(let error):
-                guard error.canAnswer else { return }
+                guard error.canRespond else { return }
                 Reply.error(Int(error.status.code), error.description).send(request, exchange)
             }
         }
@@ -153,7 +153,7 @@ extension MasterHandler {
         return message
     }
 
-    private static func relay(_ head: AnswerHead, _ body: ResponseBody, _ exchange: Exchange) {
+    private static func relay(_ head: ResponseHead, _ body: ResponseBody, _ exchange: Exchange) {
         let relayed = head.headers.filter { !localHeaders.contains($0.name.lowercased()) }
         exchange.respond(HTTPStatus(head.status), body: body) { headers in
             for (name, value) in relayed { headers.add(name: name, value) }

@@ -108,7 +108,7 @@ extension MasterHandler {
     private func lookupReply(_ parameters: Parameters) -> Reply {
         let asked = parameters["fileId"].isEmpty ? parameters["volumeId"] : parameters["fileId"]
         let text = MasterHandler.volumePart(asked)
-        let (status, retryAfter, write) = lookupAnswer(text, collection: parameters["collection"])
+        let (status, retryAfter, write) = lookupResponse(text, collection: parameters["collection"])
         var reply = Reply.json(status, pretty: parameters.isPretty, write)
         reply.retryAfter = retryAfter
         if status == 200 {
@@ -126,7 +126,7 @@ extension MasterHandler {
             $0.object {
                 for text in asked {
                     $0.key(text)
-                    lookupAnswer(text, collection: parameters["collection"]).write(&$0)
+                    lookupResponse(text, collection: parameters["collection"]).write(&$0)
                 }
             }
         }
@@ -137,7 +137,7 @@ extension MasterHandler {
         String(text.prefix { $0 != "," })
     }
 
-    private func lookupAnswer(
+    private func lookupResponse(
         _ text: String, collection: String
     ) -> (status: Int, retryAfter: Int?, write: (inout JSONWriter) -> Void) {
         func named(_ json: inout JSONWriter, _ body: (inout JSONWriter) -> Void) {

@@ -4,7 +4,7 @@ import Sockets
 /// Whom a master asks over HTTP, on the event loops that it is asked on.
 struct MasterClients: Sendable {
     /// Bytes of a volume server's answer.
-    private static let answerBytes: UInt64 = 64 << 10
+    private static let responseBytes: UInt64 = 64 << 10
 
     /// For what only the leader answers.
     let leader: HTTPClient
@@ -20,7 +20,7 @@ struct MasterClients: Sendable {
         leader = HTTPClient(loops: loops, limits: limits)
         forwarded = ForwardedRequests(loops: loops)
         limits.connect = .seconds(5)
-        limits.collected = MasterClients.answerBytes
+        limits.collected = MasterClients.responseBytes
         volumes = HTTPClient(loops: loops, limits: limits)
     }
 

@@ -29,10 +29,10 @@ struct MasterHandler: RequestHandler {
             return Reply.notFound.send(request, exchange)
         }
         guard route == .assign, MasterHandler.isSmallForm(request) else {
-            return answer(route, request, exchange)
+            return respond(route, request, exchange)
         }
         // Whoever leads when it is read: it can go to the next leader as a query.
-        readForm(request, exchange) { answer(route, request.movingToQuery(form: $0), exchange) }
+        readForm(request, exchange) { respond(route, request.movingToQuery(form: $0), exchange) }
     }
 
     /// Bytes of a form that fits into the head of a request.
@@ -44,7 +44,7 @@ struct MasterHandler: RequestHandler {
         return false
     }
 
-    private func answer(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
+    private func respond(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
         if route.audience == .leader, !core.isLeading {
             return forward(route, request, exchange)
         }
@@ -149,7 +149,7 @@ struct MasterHandler: RequestHandler {
             switch result {
             case .success(let bytes): body(bytes)
             case .failure(let error):
-                guard error.canAnswer else { return }
+                guard error.canRespond else { return }
                 Reply.error(400, "the form could not be read: \(error)").send(request, exchange)
             }
         }

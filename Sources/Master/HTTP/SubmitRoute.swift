@@ -9,15 +9,15 @@ import Sockets
 import ReplicaControl
 
 /// The JSON body of a volume server's response to an upload or delete.
-private struct UploadAnswer: Decodable {
+private struct UploadResponse: Decodable {
     var name: String?
     var size: UInt64?
     var eTag: String?
     var error: String?
 
-    init(_ answer: ClientAnswer) {
-        let body = Data(answer.body.readableBytesView)
-        self = (try? JSONDecoder().decode(UploadAnswer.self, from: body)) ?? .init()
+    init(_ response: ClientResponse) {
+        let body = Data(response.body.readableBytesView)
+        self = (try? JSONDecoder().decode(UploadResponse.self, from: body)) ?? .init()
     }
 
     private init() {}
@@ -103,10 +103,10 @@ extension MasterHandler {
         message.timeout = MasterHandler.submitTimeout
         let proxy = ProxyRequest(exchange, bodyLimit: submitLimit)
         proxy.send(message, over: clients.volumes) { head in
-            proxy.collect(head) { answer in
-                if answer.status >= 400 { EventCounter.uploadErrors.add(String(answer.status)) }
+            proxy.collect(head) { response in
+                if response.status >= 400 { EventCounter.uploadErrors.add(String(response.status)) }
                 MasterHandler.submitted(
-                    answer, fid: fid, publicURL: assigned.target.publicURL, isRaw: isRaw,
+                    response, fid: fid, publicURL: assigned.target.publicURL, isRaw: isRaw,
                     pretty: pretty
                 ).send(request, exchange)
             }
@@ -118,7 +118,7 @@ extension MasterHandler {
             case .clientBody(.tooLarge):
                 self.tooLarge(pretty).send(request, exchange)
             case .clientBody(let error):
-                guard error.canAnswer else { return }
+                guard error.canRespond else { return }
                 Reply.error(400, error.description, pretty: pretty).send(request, exchange)
             }
         }
@@ -168,12 +168,12 @@ extension MasterHandler {
     }
 
     private static func submitted(
-        _ answer: ClientAnswer, fid: String, publicURL: String, isRaw: Bool, pretty: Bool
+        _ response: ClientResponse, fid: String, publicURL: String, isRaw: Bool, pretty: Bool
     ) -> Reply {
-        let upload = UploadAnswer(answer)
-        guard (200..<300).contains(answer.status) else {
-            let text = upload.error ?? "the volume server returned status \(answer.status)"
-            return .error((400..<500).contains(answer.status) ? 400 : 500, text, pretty: pretty)
+        let upload = UploadResponse(response)
+        guard (200..<300).contains(response.status) else {
+            let text = upload.error ?? "the volume server returned status \(response.status)"
+            return .error((400..<500).contains(response.status) ? 400 : 500, text, pretty: pretty)
         }
         return .json(201, pretty: pretty) {
             $0.object {
@@ -228,9 +228,9 @@ extension MasterHandler {
             throw PeerError(.notFound, "volume id \(fid.volume) not found")
         }
         let headers = authorization(fid) + [(name: "Content-Length", value: "0")]
-        let outcome: UploadAnswer
+        let outcome: UploadResponse
         do throws(ClientError) {
-            outcome = UploadAnswer(
+            outcome = UploadResponse(
                 try await clients.volumes.send {
                     ClientRequest(
                         address: address,

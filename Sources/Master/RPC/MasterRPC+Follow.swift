@@ -52,10 +52,10 @@ extension MasterRPC {
                 return nil
             }
             defer { group.cancelAll() }
-            guard let answer = try await group.next() ?? nil else {
+            guard let response = try await group.next() ?? nil else {
                 throw PeerError(.unreachable, "\(leader.http) is no longer the leader")
             }
-            return answer
+            return response
         }
     }
 

@@ -92,10 +92,10 @@ extension MasterRPC {
     ) async throws {
         defer { core.disconnected(connection: connection) }
         var reader = HeartbeatReader()
-        var (isAnswered, awaitsList) = (false, false)
+        var (hasResponded, awaitsList) = (false, false)
         func greet(_ server: String) async throws {
-            guard !isAnswered else { return }
-            isAnswered = true
+            guard !hasResponded else { return }
+            hasResponded = true
             var greeting = core.heartbeatResponse(for: server)
             greeting.leader = core.ownAddress.long
             try await response.write(greeting)
@@ -116,7 +116,7 @@ extension MasterRPC {
                 applied =
                     encoded.byteCount <= IntakeQueue.shortBytes
                     ? try await apply()
-                    : try await core.withTurn(of: isAnswered ? reader.server?.id : nil, apply)
+                    : try await core.withTurn(of: hasResponded ? reader.server?.id : nil, apply)
             } catch let refusal as HeartbeatRefusal {
                 if case .notLeader = refusal { throw refusal }
                 try await refuse(refusal, response)
@@ -125,7 +125,7 @@ extension MasterRPC {
             case .ignored: continue
             case .takenIn: return try await response.write(core.greeting(core.ownAddress))
             case .taken(let beat, let isInSync):
-                NamePrefetch.shared.add(beat.server.url, refresh: !isAnswered)
+                NamePrefetch.shared.add(beat.server.url, refresh: !hasResponded)
                 let id = beat.server.id
                 try await greet(id)
                 let asksForList = !isInSync && !awaitsList
@@ -161,9 +161,9 @@ extension MasterRPC {
     ) async throws -> Never {
         core.logger.error("volume server rejected", metadata: ["reason": "\(refusal)"])
         if case .duplicateDirectories(let ids, _, _) = refusal {
-            var answer = core.greeting(core.ownAddress)
-            answer.duplicatedUuids = ids
-            try await response.write(answer)
+            var reply = core.greeting(core.ownAddress)
+            reply.duplicatedUuids = ids
+            try await response.write(reply)
         }
         throw RPCError(code: .unknown, message: "\(refusal)")
     }

@@ -112,11 +112,11 @@ extension MasterRPC {
     /// Has a method that goes through all volumes run on other threads: it would hold up other
     /// connections of its event loop.
     private static func offLoop<Request: Sendable, Response: Sendable>(
-        _ answer: @escaping @Sendable (Request, ServerContext) async throws -> Response
+        _ respond: @escaping @Sendable (Request, ServerContext) async throws -> Response
     ) -> @Sendable (Request, ServerContext) async throws -> Response {
         { request, context in
             try await withTaskExecutorPreference(ListingExecutor.shared) {
-                try await answer(request, context)
+                try await respond(request, context)
             }
         }
     }
@@ -124,13 +124,13 @@ extension MasterRPC {
     /// The same for a method with a stream of answers.
     private static func offLoop<Request: Sendable, Response>(
         on executor: any TaskExecutor = ListingExecutor.shared,
-        _ answer:
+        _ reply:
             @escaping @Sendable (Request, RPCWriter<Response>, ServerContext) async throws ->
             Void
     ) -> @Sendable (Request, RPCWriter<Response>, ServerContext) async throws -> Void {
         { request, response, context in
             try await withTaskExecutorPreference(executor) {
-                try await answer(request, response, context)
+                try await respond(request, response, context)
             }
         }
     }

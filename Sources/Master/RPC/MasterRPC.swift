@@ -65,9 +65,9 @@ struct MasterRPC: RPCService {
 
     private func assign(_ request: MasterPb_AssignRequest) async throws -> MasterPb_AssignResponse {
         if !core.isLeading,
-            let answer = try await passOn({ try await peers.assign($0, request) })
+            let response = try await passOn({ try await peers.assign($0, request) })
         {
-            return answer
+            return response
         }
         let wish = try core.wish(request)
         if let assigned = core.assignNow(wish) { return .init(assigned) }
@@ -75,9 +75,9 @@ struct MasterRPC: RPCService {
             return .init(try await core.assign(wish))
         } catch {
             if case .notLeader = error,
-                let answer = try await passOn({ try await peers.assign($0, request) })
+                let response = try await passOn({ try await peers.assign($0, request) })
             {
-                return answer
+                return response
             }
             throw RPCError(error, for: wish, hasServers: core.hasServers)
         }
@@ -114,14 +114,14 @@ struct MasterRPC: RPCService {
         }
         guard !core.isLeading else { return core.locations(request) }
         do {
-            if let answer = try await passOn({ try await peers.lookUp($0, request) }) {
-                return answer
+            if let response = try await passOn({ try await peers.lookUp($0, request) }) {
+                return response
             }
         } catch {
             // Without a leader nobody knows better than what the last one told.
-            let answer = core.locations(request)
-            if answer.volumeIDLocations.allSatisfy(\.locations.isEmpty) { throw error }
-            return answer
+            let response = core.locations(request)
+            if response.volumeIDLocations.allSatisfy(\.locations.isEmpty) { throw error }
+            return response
         }
         return core.locations(request)
     }
@@ -245,18 +245,18 @@ extension MasterCore {
         of text: String, collection: String
     ) -> MasterPb_LookupVolumeResponse.VolumeIdLocation {
         let number = String(text.prefix { $0 != "," })
-        return .with { answer in
-            answer.volumeOrFileID = number
+        return .with { response in
+            response.volumeOrFileID = number
             guard let id = MasterHandler.volumeID(number) else {
-                answer.error = "unknown volume id \(number)"
+                response.error = "unknown volume id \(number)"
                 return
             }
             // volume servers ask so before they change a file
             switch lookUp(id, collection: collection, isForChange: true) {
-            case .found(let places): answer.locations = places.map { MasterPb_Location($0) }
-            case .missing: answer.error = "volume id \(number) not found"
-            case .unavailable(let message): answer.error = message
-            case .warmingUp: answer.error = "service warming up, please retry"
+            case .found(let places): response.locations = places.map { MasterPb_Location($0) }
+            case .missing: response.error = "volume id \(number) not found"
+            case .unavailable(let message): response.error = message
+            case .warmingUp: response.error = "service warming up, please retry"
             }
         }
     }

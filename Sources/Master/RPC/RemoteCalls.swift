@@ -90,7 +90,7 @@ struct RemoteLocations: LocationSource {
                     })
                 // The leader takes the end of the requests for that of the client.
                 for await _ in isOpen {}
-            } answers: { messages in
+            } responses: { messages in
                 defer { close.finish() }
                 var hasBegun = false
                 for try await message in messages where message.hasVolumeLocation {

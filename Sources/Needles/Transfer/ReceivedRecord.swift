@@ -172,17 +172,17 @@ extension Volume {
         _ records: [ReceivedRecord],
         completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
     ) {
-        let answers = Answers(records.count, completion)
+        let responses = Outcomes(records.count, completion)
         for record in records {
             switch record.change {
             case .write(let content):
                 write(record.key, cookie: record.cookie, content) { result in
-                    answers.add(result.map { _ in })
+                    responses.add(result.map { _ in })
                 }
             case .delete, .deleteOrEmpty:
                 delete(record.key, cookie: record.cookie) { result in
-                    if case .failure(.notFound) = result { return answers.add(.success(())) }
-                    answers.add(result.map { _ in })
+                    if case .failure(.notFound) = result { return responses.add(.success(())) }
+                    responses.add(result.map { _ in })
                 }
             }
         }
@@ -190,7 +190,7 @@ extension Volume {
 }
 
 /// Waits for a fixed number of results, then calls the completion with the first failure, if any.
-private final class Answers: Sendable {
+private final class Outcomes: Sendable {
     private let state: Mutex<(missing: Int, result: Result<Void, NeedleError>)>
     private let completion: @Sendable (Result<Void, NeedleError>) -> Void
 
@@ -200,9 +200,9 @@ private final class Answers: Sendable {
         if count == 0 { completion(.success(())) }
     }
 
-    func add(_ answer: Result<Void, NeedleError>) {
+    func add(_ response: Result<Void, NeedleError>) {
         let result = state.withLock { state -> Result<Void, NeedleError>? in
-            if case .success = state.result { state.result = answer }
+            if case .success = state.result { state.result = response }
             state.missing -= 1
             return state.missing == 0 ? state.result : nil
         }

@@ -123,7 +123,7 @@ final class ClientStream: HTTP2Stream {
     init(id: Int32, connection: ClientConnection, call: ClientCall) {
         self.call = call
         self.connection = connection
-        super.init(id: id, session: connection, isAnswer: false)
+        super.init(id: id, session: connection, isResponse: false)
         path = call.path
         messageLimit = RPCSettings.messageBytes
     }

@@ -8,8 +8,8 @@ extension RPCClient {
     ) async throws -> Response {
         try await bidirectional(
             BidirectionalMethod<Request, Response>(method.path), requests: requests
-        ) { answers in
-            for try await answer in answers { return answer }
+        ) { responses in
+            for try await response in responses { return response }
             throw RPCError(code: .unknown, message: "\(method.path) returned no response message")
         }
     }

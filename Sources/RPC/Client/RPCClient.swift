@@ -34,14 +34,14 @@ public struct RPCClient: Sendable {
     ) async throws -> Response {
         let call = OpenCall(self, path, request: request, isPassedOn: isPassedOn)
         return try await call.whileOpen {
-            var answer: Response?
+            var response: Response?
             for try await message in RPCAsyncSequence<Response>(inbox: call.inbox) {
-                answer = message
+                response = message
             }
-            guard let answer else {
+            guard let response else {
                 throw RPCError(code: .unknown, message: "\(path) returned no response message")
             }
-            return answer
+            return response
         }
     }
 
@@ -56,12 +56,12 @@ public struct RPCClient: Sendable {
 
     /// Opens a call whose both sides send any number of messages.
     ///
-    /// `requests` runs beside `answers`; our side ends when it returns, the call when `answers` does. What
+    /// `requests` runs beside `responses`; our side ends when it returns, the call when `responses` does. What
     /// `requests` throws ends the answers. `isPassedOn` is that of ``unary(_:_:isPassedOn:)``.
     public func bidirectional<Request, Response, R: Sendable>(
         _ method: BidirectionalMethod<Request, Response>, isPassedOn: Bool = false,
         requests: @escaping @Sendable (RPCWriter<Request>) async throws -> Void,
-        answers: (RPCAsyncSequence<Response>) async throws -> R
+        responses: (RPCAsyncSequence<Response>) async throws -> R
     ) async throws -> R {
         let call = OpenCall(self, method.path, request: nil, isPassedOn: isPassedOn)
         return try await call.whileOpen {
@@ -75,7 +75,7 @@ public struct RPCClient: Sendable {
                     }
                 }
                 defer { group.cancelAll() }
-                return try await answers(RPCAsyncSequence(inbox: call.inbox))
+                return try await responses(RPCAsyncSequence(inbox: call.inbox))
             }
         }
     }

@@ -97,7 +97,7 @@ class HTTP2Session {
     func goingAway() {}
 
     /// The other side has answered a ping.
-    func pingAnswered() {}
+    func pingAcknowledged() {}
 
     /// There is something to send.
     func flush() {}
@@ -284,7 +284,7 @@ extension HTTP2Session {
                 let stream = session.stream(head.stream_id)
             else { return 0 }
             // an answer before the end of the request: the caller need not send the rest
-            if stream.isAnswer, !stream.hasInputEnded {
+            if stream.isResponse, !stream.hasInputEnded {
                 unsafe nghttp2_submit_rst_stream(
                     handle, UInt8(NGHTTP2_FLAG_NONE.rawValue), head.stream_id,
                     NGHTTP2_NO_ERROR.rawValue)
@@ -357,7 +357,7 @@ extension HTTP2Session {
             if frame.length == 0, !isLast { idleFramesLeft -= 1 }
             if isLast { stream(frame.stream_id)?.endInput() }
         case NGHTTP2_GOAWAY: goingAway()
-        case NGHTTP2_PING where frame.flags & UInt8(NGHTTP2_FLAG_ACK.rawValue) != 0: pingAnswered()
+        case NGHTTP2_PING where frame.flags & UInt8(NGHTTP2_FLAG_ACK.rawValue) != 0: pingAcknowledged()
         case NGHTTP2_PING, NGHTTP2_SETTINGS, NGHTTP2_PRIORITY: idleFramesLeft -= 1
         case NGHTTP2_RST_STREAM where isServer:
             idleFramesLeft -= HTTP2Session.idleFramesPerReset

@@ -8,7 +8,7 @@ class HTTP2Stream {
     /// The connection; `nil` once the stream is over.
     private(set) var session: HTTP2Session?
     /// Whether the other side made the call.
-    let isAnswer: Bool
+    let isResponse: Bool
 
     /// The method, as it stands in `:path`.
     var path = ""
@@ -27,10 +27,10 @@ class HTTP2Stream {
     /// What is sent last.
     private(set) var trailers: HeaderList?
 
-    init(id: Int32, session: HTTP2Session, isAnswer: Bool) {
+    init(id: Int32, session: HTTP2Session, isResponse: Bool) {
         self.id = id
         self.session = session
-        self.isAnswer = isAnswer
+        self.isResponse = isResponse
     }
 
     // MARK: For those who build on it

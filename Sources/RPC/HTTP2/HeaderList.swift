@@ -42,7 +42,7 @@ enum Framing {
     /// A flag for compression and the length of the message.
     static let prefixBytes = 5
     /// Before the first message of an answer.
-    static let answerHead: HeaderList = [":status": "200", "content-type": "application/grpc"]
+    static let responseHead: HeaderList = [":status": "200", "content-type": "application/grpc"]
     /// After the last one.
     static let success: HeaderList = ["grpc-status": "0"]
     /// To what is no gRPC.
@@ -50,7 +50,7 @@ enum Framing {
 
     /// What ends an answer that failed; with an answer's head if none was sent.
     static func trailers(_ error: RPCError, isFirst: Bool) -> HeaderList {
-        var fields = isFirst ? answerHead : HeaderList()
+        var fields = isFirst ? responseHead : HeaderList()
         fields.add("grpc-status", String(error.code.rawValue))
         if !error.message.isEmpty { fields.add("grpc-message", percentEncoded(error.message)) }
         return fields

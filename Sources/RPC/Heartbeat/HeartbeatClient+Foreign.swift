@@ -70,7 +70,7 @@ extension HeartbeatClient {
                 isTold = false
                 continue
             }
-            guard !isTold, let look = await look(within: HeartbeatClient.answerTime),
+            guard !isTold, let look = await look(within: HeartbeatClient.responseTimeout),
                 let found = look.foreign
             else { continue }
             let isOrphaned = await isOrphaned(by: found)
@@ -101,10 +101,10 @@ extension HeartbeatClient {
     private func isOrphaned(by found: ForeignMaster) async -> Bool {
         for name in found.own.masters {
             guard let master = PeerAddress(name),
-                let answer = try? await channels.call(
+                let response = try? await channels.call(
                     master, timeout: HeartbeatClient.checkTime,
                     MasterPb_Seaweed.getMasterConfiguration, .init()),
-                answer.topologyID == found.cluster
+                response.topologyID == found.cluster
             else { return false }
         }
         return !found.own.masters.isEmpty
@@ -119,23 +119,23 @@ extension HeartbeatClient {
             group in
             for master in configuration.masters {
                 group.addTask {
-                    let answer = try? await self.channels.call(
+                    let response = try? await self.channels.call(
                         master, timeout: limit, MasterPb_Seaweed.getMasterConfiguration, .init())
-                    return (master, answer)
+                    return (master, response)
                 }
             }
             defer { group.cancelAll() }
             var look = Look()
-            for await (master, answer) in group {
-                guard let answer else {
+            for await (master, response) in group {
+                guard let response else {
                     look.isSure = false
                     continue
                 }
                 // the original does not tell
-                if ["", own.topologyID].contains(answer.topologyID) { return nil }
+                if ["", own.topologyID].contains(response.topologyID) { return nil }
                 look.foreign = ForeignMaster(
-                    master: master, cluster: String(answer.topologyID.prefix(64)), own: own)
-                look.leader = PeerAddress(answer.leader)
+                    master: master, cluster: String(response.topologyID.prefix(64)), own: own)
+                look.leader = PeerAddress(response.leader)
             }
             return look
         }
@@ -158,14 +158,14 @@ extension HeartbeatClient {
             id: configuration.id, leader: FoundLeader(address: master, topologyID: id))
         var message = composer.full(report, topologyID: id)
         message.isOrphaned = isOrphaned
-        let answer: MasterPb_HeartbeatResponse?
+        let response: MasterPb_HeartbeatResponse?
         do throws(PeerError) {
-            answer = try await channels.call(master, timeout: HeartbeatClient.answerTime) {
+            response = try await channels.call(master, timeout: HeartbeatClient.responseTimeout) {
                 [message] client in
                 try await client.bidirectional(
                     MasterPb_Seaweed.sendHeartbeat, requests: { try await $0.write(message) },
-                    answers: { answers -> MasterPb_HeartbeatResponse? in
-                        for try await answer in answers { return answer }
+                    responses: { responses -> MasterPb_HeartbeatResponse? in
+                        for try await response in responses { return response }
                         return nil
                     })
             }
@@ -175,7 +175,7 @@ extension HeartbeatClient {
             logger.warning("cannot join cluster \(found.cluster): \(error)")
             return nil
         }
-        guard let answer, answer.topologyID == found.cluster, PeerAddress(answer.leader) == master
+        guard let response, response.topologyID == found.cluster, PeerAddress(response.leader) == master
         else { return nil }
         guard isOrphaned else { return false }
         logger.notice(
@@ -186,8 +186,8 @@ extension HeartbeatClient {
         state.withLock { $0.memory = ClusterMemory() }
         remember(
             learn(
-                masters: answer.masters, topologyID: answer.topologyID,
-                epoch: answer.topologyEpoch, isLeading: true))
+                masters: response.masters, topologyID: response.topologyID,
+                epoch: response.topologyEpoch, isLeading: true))
         return true
     }
 }

@@ -19,7 +19,7 @@ private enum LeaderSearch: Sendable {
     /// Nobody names one.
     ///
     /// While a master answers, one is soon elected.
-    case none(why: String, isAnswered: Bool)
+    case none(why: String, hasResponded: Bool)
 }
 
 extension HeartbeatClient {
@@ -40,9 +40,9 @@ extension HeartbeatClient {
             } else {
                 switch await findLeader(otherThan: last) {
                 case .found(let found): leader = found
-                case .none(let why, let isAnswered):
+                case .none(let why, let hasResponded):
                     left(why)
-                    await pauses.take(isShort: isAnswered)
+                    await pauses.take(isShort: hasResponded)
                     continue
                 }
             }
@@ -121,8 +121,8 @@ extension HeartbeatClient {
     private func findLeader(otherThan failed: PeerAddress?) async -> LeaderSearch {
         let candidates = candidates
         let told = configuration.masters
-        typealias Answer = Result<(leader: FoundLeader, isTold: Bool), PeerError>
-        return await withTaskGroup(of: Answer?.self) { group in
+        typealias Response = Result<(leader: FoundLeader, isTold: Bool), PeerError>
+        return await withTaskGroup(of: Response?.self) { group in
             for candidate in candidates {
                 group.addTask {
                     do throws(PeerError) {
@@ -142,8 +142,8 @@ extension HeartbeatClient {
             var second: FoundLeader?
             var left = candidates.count
             var isLate = false
-            while left > 0, !(isLate && second != nil), let answer = await group.next() {
-                switch answer {
+            while left > 0, !(isLate && second != nil), let response = await group.next() {
+                switch response {
                 case .success((let leader, let isTold)):
                     left -= 1
                     if leader.address != failed, isTold { return .found(leader) }
@@ -158,7 +158,7 @@ extension HeartbeatClient {
             let text = problems.map(\.description).sorted().joined(separator: "; ")
             return .none(
                 why: text.isEmpty ? "no master is configured" : text,
-                isAnswered: problems.contains { $0.kind == .failed })
+                hasResponded: problems.contains { $0.kind == .failed })
         }
     }
 
@@ -199,22 +199,22 @@ extension HeartbeatClient {
     }
 
     private func askForLeader(
-        _ master: PeerAddress, within limit: Duration = HeartbeatClient.answerTime
+        _ master: PeerAddress, within limit: Duration = HeartbeatClient.responseTimeout
     ) async throws(PeerError) -> FoundLeader {
-        let answer = try await channels.call(
+        let response = try await channels.call(
             master, timeout: limit, MasterPb_Seaweed.getMasterConfiguration, .init())
-        let topologyID = answer.topologyID
-        if let foreign = foreign(topologyID, answer.topologyEpoch, master) { throw foreign }
+        let topologyID = response.topologyID
+        if let foreign = foreign(topologyID, response.topologyEpoch, master) { throw foreign }
         // The masters that one names are believed when its cluster is this server's, or has no id. Before that
         // an address may lead to another cluster from here, and whoever answers there would do.
         if topologyID.isEmpty || topologyID == memory.topologyID {
-            remember(learn(masters: answer.masters, topologyID: "", isLeading: false))
+            remember(learn(masters: response.masters, topologyID: "", isLeading: false))
         }
-        guard let leader = PeerAddress(answer.leader) else {
+        guard let leader = PeerAddress(response.leader) else {
             throw PeerError(.failed, "\(master) has no leader")
         }
         return FoundLeader(
-            address: leader, topologyID: topologyID, epoch: answer.topologyEpoch)
+            address: leader, topologyID: topologyID, epoch: response.topologyEpoch)
     }
 
     /// The cluster that this server is in, or joins through a master that was asked: another one is not

@@ -19,15 +19,15 @@ struct HeartbeatEnd: Sendable {
 extension HeartbeatClient {
     /// Reports to one master for as long as the stream lasts and no other leads.
     func report(to leader: FoundLeader) async -> HeartbeatEnd {
-        let answered = Answered()
+        let responded = ResponseFlag()
         return await withTaskGroup(of: HeartbeatEnd?.self) { group in
-            group.addTask { await self.stream(to: leader, answered) }
+            group.addTask { await self.stream(to: leader, responded) }
             group.addTask {
-                let other = await self.findSuccessor(of: leader.address) { answered.isSet }
+                let other = await self.findSuccessor(of: leader.address) { responded.isSet }
                 return other.map {
                     HeartbeatEnd(
                         problem: "\(leader.address) is not responding, the leader is \($0)",
-                        wasMember: answered.isSet, redirection: $0)
+                        wasMember: responded.isSet, redirection: $0)
                 }
             }
             defer { group.cancelAll() }
@@ -36,7 +36,7 @@ extension HeartbeatClient {
         }
     }
 
-    private func stream(to leader: FoundLeader, _ watch: Answered) async -> HeartbeatEnd {
+    private func stream(to leader: FoundLeader, _ watch: ResponseFlag) async -> HeartbeatEnd {
         let master = leader.address
         let (wakes, wake) = AsyncStream.makeStream(
             of: Void.self, bufferingPolicy: .bufferingNewest(1))
@@ -56,7 +56,7 @@ extension HeartbeatClient {
         }
         let pulse = Task { [pulse = configuration.pulse] in
             // The first time to see whether the first report was answered.
-            var pause = min(pulse, HeartbeatClient.answerTime * 1.1)
+            var pause = min(pulse, HeartbeatClient.responseTimeout * 1.1)
             while (try? await Task.sleep(for: pause)) != nil {
                 wake.yield()
                 pause = pulse
@@ -70,7 +70,7 @@ extension HeartbeatClient {
                     return try await client.bidirectional(
                         MasterPb_Seaweed.sendHeartbeat,
                         requests: { try await self.send(to: leader, $0, wakes, watch) },
-                        answers: { try await self.listen(to: leader, $0, watch) })
+                        responses: { try await self.listen(to: leader, $0, watch) })
                 } catch let error as RPCError where error == ClientConnection.outdatedError {
                     // The master has not failed, so there is no search for another.
                     return HeartbeatEnd(
@@ -85,7 +85,7 @@ extension HeartbeatClient {
     }
 
     /// Whether the master answered on this stream.
-    final class Answered: Sendable {
+    final class ResponseFlag: Sendable {
         private let flag = Atomic(false)
         /// A response has named a cluster.
         let namedCluster = Atomic(false)
@@ -99,12 +99,12 @@ extension HeartbeatClient {
 
     private func send(
         to leader: FoundLeader, _ writer: RPCWriter<MasterPb_Heartbeat>,
-        _ wakes: AsyncStream<Void>, _ answered: Answered
+        _ wakes: AsyncStream<Void>, _ responded: ResponseFlag
     ) async throws {
         let clock = ContinuousClock()
         let begun = clock.now
         var lastSummary = begun
-        let timeout = state.withLock { $0.firstAnswerTimeout }
+        let timeout = state.withLock { $0.firstResponseTimeout }
         var composer = HeartbeatComposer(id: configuration.id, leader: leader)
         guard let first = state.withLock({ $0.report }) else { return }
         try await writer.write(composer.full(first, topologyID: cluster(leader)))
@@ -115,17 +115,17 @@ extension HeartbeatClient {
                 // the end of the requests ends the stream
                 return try await writer.write(composer.farewell(report))
             }
-            if !answered.isSet, clock.now - begun > timeout {
+            if !responded.isSet, clock.now - begun > timeout {
                 state.withLock {
-                    $0.firstAnswerTimeout = min(timeout * 3, HeartbeatClient.longestAnswerTime)
+                    $0.firstResponseTimeout = min(timeout * 3, HeartbeatClient.maxResponseTimeout)
                 }
                 throw PeerError(
                     .unreachable, "\(leader.address) did not respond to the first heartbeat")
             }
-            if answered.namedCluster.load(ordering: .acquiring) { composer.isOurs = true }
+            if responded.namedCluster.load(ordering: .acquiring) { composer.isOurs = true }
             let isDue = clock.now - lastSummary >= configuration.pulse * 0.9
-            let isWanted = answered.wantsFullList.exchange(false, ordering: .acquiring)
-            if !isWanted, answered.acceptsDeltas.load(ordering: .acquiring) {
+            let isWanted = responded.wantsFullList.exchange(false, ordering: .acquiring)
+            if !isWanted, responded.acceptsDeltas.load(ordering: .acquiring) {
                 let id = cluster(leader)
                 guard let message = composer.changes(report, topologyID: id, isDue: isDue) else {
                     continue
@@ -143,14 +143,14 @@ extension HeartbeatClient {
 
     private func listen(
         to leader: FoundLeader,
-        _ answers: RPCAsyncSequence<MasterPb_HeartbeatResponse>, _ answered: Answered
+        _ responses: RPCAsyncSequence<MasterPb_HeartbeatResponse>, _ responded: ResponseFlag
     ) async throws -> HeartbeatEnd {
         let master = leader.address
-        for try await message in answers {
+        for try await message in responses {
             let foreign = foreign(
                 message.topologyID, message.topologyEpoch, master, sentBy: leader)
             if let foreign {
-                return HeartbeatEnd(problem: "\(foreign)", wasMember: answered.isSet)
+                return HeartbeatEnd(problem: "\(foreign)", wasMember: responded.isSet)
             }
             if !message.duplicatedUuids.isEmpty {
                 let ids = message.duplicatedUuids.prefix(8).map { String($0.prefix(64)) }
@@ -162,19 +162,19 @@ extension HeartbeatClient {
             }
             if let leader = PeerAddress(message.leader), leader != master {
                 remember(
-                    learn(masters: message.masters, topologyID: "", isLeading: answered.isSet))
+                    learn(masters: message.masters, topologyID: "", isLeading: responded.isSet))
                 return HeartbeatEnd(
                     problem: "\(master) is no longer the leader, the new leader is \(leader)",
-                    wasMember: answered.isSet, redirection: leader)
+                    wasMember: responded.isSet, redirection: leader)
             }
-            answered.set()
-            if message.acceptsDeltas { answered.acceptsDeltas.store(true, ordering: .releasing) }
+            responded.set()
+            if message.acceptsDeltas { responded.acceptsDeltas.store(true, ordering: .releasing) }
             if message.resendFullVolumeList {
-                answered.wantsFullList.store(true, ordering: .releasing)
+                responded.wantsFullList.store(true, ordering: .releasing)
                 state.withLock { $0.wake }?.yield()
             }
             if leader.topologyID.isEmpty, !message.topologyID.isEmpty,
-                !answered.namedCluster.exchange(true, ordering: .acquiringAndReleasing)
+                !responded.namedCluster.exchange(true, ordering: .acquiringAndReleasing)
             {
                 state.withLock { $0.wake }?.yield()
             }
@@ -191,6 +191,6 @@ extension HeartbeatClient {
             remember(news)
         }
         return HeartbeatEnd(
-            problem: "\(master) closed the stream", wasMember: answered.isSet)
+            problem: "\(master) closed the stream", wasMember: responded.isSet)
     }
 }

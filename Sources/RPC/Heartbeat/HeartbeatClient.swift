@@ -61,9 +61,9 @@ public final class HeartbeatClient: Sendable {
     /// noticed yet that the last stream is over.
     static let duplicatePause = Duration.seconds(2)
     /// Time a master may take to answer a question or the first report.
-    static let answerTime = Duration.seconds(2)
+    static let responseTimeout = Duration.seconds(2)
     /// The first report's time grows to this: a new leader that is busy with many lists is not helped by more.
-    static let longestAnswerTime = Duration.seconds(18)
+    static let maxResponseTimeout = Duration.seconds(18)
     /// Masters that are asked.
     static let masterLimit = 32
     /// Bytes of an address or id that a master sends; longer ones are not kept.
@@ -100,7 +100,7 @@ public final class HeartbeatClient: Sendable {
         var waiters: [UInt64: CheckedContinuation<Void, Never>] = [:]
         var nextWaiter: UInt64 = 0
         var isStopping = false
-        var firstAnswerTimeout = HeartbeatClient.answerTime
+        var firstResponseTimeout = HeartbeatClient.responseTimeout
         var disconnections: [String: Int] = [:]
         var task: Task<Void, Never>?
     }
@@ -249,7 +249,7 @@ public final class HeartbeatClient: Sendable {
         state.withLock { $0.authorityObserver }?(catalogAuthority)
         let (isNew, waiters) = state.withLock { state in
             let isNew = state.membership?.master != master
-            state.firstAnswerTimeout = HeartbeatClient.answerTime
+            state.firstResponseTimeout = HeartbeatClient.responseTimeout
             // only the first answer tells it
             if isNew || volumeSizeLimit > 0 {
                 state.membership = Membership(

@@ -15,7 +15,7 @@ public struct RPCRoutes: Sendable {
         /// One message for one.
         case unary(@Sendable (Bytes, ServerContext) async throws -> Bytes)
         /// Any number of messages for one.
-        case answers(@Sendable (Bytes, Outbox, ServerContext) async throws -> Void)
+        case responses(@Sendable (Bytes, Outbox, ServerContext) async throws -> Void)
         /// Both sides send any number.
         case stream(@Sendable (Inbox, Outbox, ServerContext) async throws -> Void)
     }
@@ -41,34 +41,34 @@ public struct RPCRoutes: Sendable {
     /// A method that answers one message with one.
     public mutating func unary<Request, Response>(
         _ method: UnaryMethod<Request, Response>,
-        _ answer: @escaping @Sendable (Request, ServerContext) async throws -> Response
+        _ respond: @escaping @Sendable (Request, ServerContext) async throws -> Response
     ) {
         handlers[method.path] = .unary { bytes, context in
-            try await answer(Request(call: bytes), context).framed
+            try await respond(Request(call: bytes), context).framed
         }
     }
 
     /// A method that answers one message with any number.
     public mutating func serverStreaming<Request, Response>(
         _ method: ServerStreamingMethod<Request, Response>,
-        _ answer:
+        _ response:
             @escaping @Sendable (Request, RPCWriter<Response>, ServerContext) async throws -> Void
     ) {
-        handlers[method.path] = .answers { bytes, outbox, context in
+        handlers[method.path] = .responses { bytes, outbox, context in
             let request = try Request(call: bytes)
             outbox.open()
-            try await answer(request, RPCWriter(outbox: outbox), context)
+            try await respond(request, RPCWriter(outbox: outbox), context)
         }
     }
 
     /// A method that answers any number of messages with one.
     public mutating func clientStreaming<Request, Response>(
         _ method: ClientStreamingMethod<Request, Response>,
-        _ answer:
+        _ response:
             @escaping @Sendable (RPCAsyncSequence<Request>, ServerContext) async throws -> Response
     ) {
         handlers[method.path] = .stream { inbox, outbox, context in
-            let result = try await answer(RPCAsyncSequence(inbox: inbox, limit: nil), context)
+            let result = try await respond(RPCAsyncSequence(inbox: inbox, limit: nil), context)
             outbox.open()
             try await RPCWriter(outbox: outbox).write(result)
         }
@@ -77,14 +77,14 @@ public struct RPCRoutes: Sendable {
     /// A method whose both sides send any number of messages.
     public mutating func bidirectional<Request, Response>(
         _ method: BidirectionalMethod<Request, Response>, limit: FieldLimit? = nil,
-        _ answer:
+        _ response:
             @escaping @Sendable (
                 RPCAsyncSequence<Request>, RPCWriter<Response>, ServerContext
             ) async throws -> Void
     ) {
         handlers[method.path] = .stream { inbox, outbox, context in
             outbox.open()
-            try await answer(
+            try await respond(
                 RPCAsyncSequence(inbox: inbox, limit: limit), RPCWriter(outbox: outbox), context)
         }
     }
@@ -97,7 +97,7 @@ public struct RPCRoutes: Sendable {
 public struct FastPath: Sendable {
     struct Method: Sendable {
         let requestBytes: Int
-        let answer: @Sendable ([UInt8], Caller) -> [UInt8]?
+        let respond: @Sendable ([UInt8], Caller) -> [UInt8]?
     }
 
     /// By what stands in `:path`.
@@ -108,15 +108,15 @@ public struct FastPath: Sendable {
 
     /// Adds a method.
     ///
-    /// Requests of more than `requestBytes` bytes are left to the service. `answer` gives `nil` to leave a
+    /// Requests of more than `requestBytes` bytes are left to the service. `response` gives `nil` to leave a
     /// request to the service; it runs on an event loop and must not block.
     public mutating func add<Request, Response>(
         _ method: UnaryMethod<Request, Response>, requestBytes: Int,
-        answer: @escaping @Sendable (Request, Caller) -> Response?
+        respond: @escaping @Sendable (Request, Caller) -> Response?
     ) {
         methods[method.path] = Method(requestBytes: requestBytes) { bytes, caller in
             guard let request = try? Request(serializedBytes: bytes) else { return nil }
-            return answer(request, caller)?.framed
+            return respond(request, caller)?.framed
         }
     }
 }

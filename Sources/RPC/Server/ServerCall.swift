@@ -27,7 +27,7 @@ final class ServerCall: HTTP2Stream {
     private var outbox: Outbox?
     private var task: Task<Void, Never>?
     private var hasSentHead = false
-    private var isAnswered = false
+    private var hasResponded = false
     /// When the caller stops waiting.
     private var deadline: LoopTimer?
     /// When the rest of a message is no longer waited for.
@@ -40,7 +40,7 @@ final class ServerCall: HTTP2Stream {
         context = connection.context
         loop = connection.loop
         self.connection = connection
-        super.init(id: id, session: connection, isAnswer: true)
+        super.init(id: id, session: connection, isResponse: true)
     }
 
     // MARK: The head
@@ -64,7 +64,7 @@ final class ServerCall: HTTP2Stream {
     }
 
     override func headEnded(isLast: Bool) {
-        guard handler == nil, !isAnswered else {
+        guard handler == nil, !hasResponded else {
             // only trailers may follow the head
             if !isLast { session?.reset(id, NGHTTP2_PROTOCOL_ERROR) }
             return
@@ -103,7 +103,7 @@ final class ServerCall: HTTP2Stream {
                             "deadline exceeded (grpc-timeout \(timeout)): increase the timeout"))
             }
         }
-        if case .stream(let answer) = handler { begin(answer) }
+        if case .stream(let response) = handler { begin(response) }
         if !isLast {
             connection?.unfinished.append(self)
             if inbox == nil { admitEarly() }
@@ -154,7 +154,7 @@ final class ServerCall: HTTP2Stream {
 
     /// Counts the memory of a request that is not answered yet, and limits the wait for its end.
     func waitForRest() {
-        guard !isAnswered, let connection else { return }
+        guard !hasResponded, let connection else { return }
         let isWaiting = !hasInputEnded && (inbox == nil || incoming.hasBegun || !hasMessage)
         let bytes = (request?.count ?? 0) + (incoming.hasBegun ? incoming.count : 0)
         guard isWaiting || bytes > ServerCall.overhead else { return }
@@ -203,7 +203,7 @@ final class ServerCall: HTTP2Stream {
 
     override func inputEnded() {
         stopWaiting()
-        guard !isAnswered, let handler else { return }
+        guard !hasResponded, let handler else { return }
         guard !incoming.hasBegun else {
             return refuse(
                 RPCError(
@@ -214,18 +214,18 @@ final class ServerCall: HTTP2Stream {
             return refuse(wrongCount("received none"))
         }
         switch handler {
-        case .unary(let answer):
+        case .unary(let response):
             if let fast = rules.fast.methods[path], request.count <= fast.requestBytes,
                 rules.admits(context.caller, to: path),
-                let bytes = fast.answer(request, context.caller)
+                let bytes = fast.respond(request, context.caller)
             {
                 return succeed(bytes)
             }
-            run { try await answer(request, $0) }
-        case .answers(let answer):
+            run { try await respond(request, $0) }
+        case .responses(let response):
             let outbox = openOutbox()
             run {
-                try await answer(request, outbox, $0)
+                try await respond(request, outbox, $0)
                 return nil
             }
         case .stream: break
@@ -235,14 +235,14 @@ final class ServerCall: HTTP2Stream {
     // MARK: The service
 
     private func begin(
-        _ answer: @escaping @Sendable (Inbox, Outbox, ServerContext) async throws -> Void
+        _ respond: @escaping @Sendable (Inbox, Outbox, ServerContext) async throws -> Void
     ) {
         let box = OnLoop(self, on: loop)
         let inbox = Inbox { count in box.run { $0.release(count) } }
         self.inbox = inbox
         let outbox = openOutbox()
         run {
-            try await answer(inbox, outbox, $0)
+            try await respond(inbox, outbox, $0)
             return nil
         }
     }
@@ -260,7 +260,7 @@ final class ServerCall: HTTP2Stream {
     }
 
     /// Answers in a task that prefers this loop: no thread has to be woken for it.
-    private func run(_ answer: @escaping @Sendable (ServerContext) async throws -> [UInt8]?) {
+    private func run(_ respond: @escaping @Sendable (ServerContext) async throws -> [UInt8]?) {
         let box = OnLoop(self, on: loop)
         let (rules, context, path) = (rules, context, path)
         rules.register.began()
@@ -269,8 +269,8 @@ final class ServerCall: HTTP2Stream {
                 try await rules.admit(context.caller, to: path)
                 let message =
                     context.caller.isForwarded
-                    ? try await PassedOn.$isSet.withValue(true) { try await answer(context) }
-                    : try await answer(context)
+                    ? try await PassedOn.$isSet.withValue(true) { try await respond(context) }
+                    : try await respond(context)
                 box.run { $0.succeed(message) }
             } catch {
                 let error = RPCError(thrown: error)
@@ -283,14 +283,14 @@ final class ServerCall: HTTP2Stream {
     // MARK: The answer
 
     private func sendHead() {
-        guard !hasSentHead, !isAnswered else { return }
+        guard !hasSentHead, !hasResponded else { return }
         hasSentHead = true
-        session?.respond(id, Framing.answerHead, hasBody: true)
+        session?.respond(id, Framing.responseHead, hasBody: true)
         session?.flush()
     }
 
     private func fetch() {
-        guard let outbox, !isAnswered else { return }
+        guard let outbox, !hasResponded else { return }
         for message in outbox.fetch() { send(message) }
         sendHead()
         session?.resume(id)
@@ -301,7 +301,7 @@ final class ServerCall: HTTP2Stream {
 
     /// Ends the call well.
     private func succeed(_ message: [UInt8]?) {
-        guard !isAnswered else { return }
+        guard !hasResponded else { return }
         if let message { send(message) }
         for message in outbox?.fetch() ?? [] { send(message) }
         end(Framing.success)
@@ -309,7 +309,7 @@ final class ServerCall: HTTP2Stream {
 
     /// Ends the call with an error.
     override func refuse(_ error: RPCError) {
-        guard !isAnswered else { return }
+        guard !hasResponded else { return }
         if hasSentHead {
             for message in outbox?.fetch() ?? [] { send(message) }
             end(Framing.trailers(error, isFirst: false))
@@ -322,21 +322,21 @@ final class ServerCall: HTTP2Stream {
     }
 
     private func end(_ trailers: HeaderList) {
-        isAnswered = true
+        hasResponded = true
         stopWaiting()
         letGo()
         finish(trailers)
         if hasSentHead {
             session?.resume(id)
         } else {
-            session?.respond(id, Framing.answerHead, hasBody: true)
+            session?.respond(id, Framing.responseHead, hasBody: true)
         }
         session?.flush()
     }
 
     /// Answers with a head and nothing else.
     private func refuse(with head: HeaderList) {
-        isAnswered = true
+        hasResponded = true
         stopWaiting()
         letGo()
         session?.respond(id, head, hasBody: false)

@@ -35,13 +35,13 @@ final class ServerConnection: HTTP2Connection {
         announceEnd()
         ping()
         flush()
-        loop.after(ServerConnection.farewell) { [weak self] in self?.pingAnswered() }
+        loop.after(ServerConnection.farewell) { [weak self] in self?.pingAcknowledged() }
         isStopping = true
     }
 
     private var isStopping = false
 
-    override func pingAnswered() {
+    override func pingAcknowledged() {
         guard isStopping else { return }
         isStopping = false
         takeNoMore()

@@ -57,7 +57,7 @@ extension Bootstrap {
         if let found = foundCluster {
             // A lone master may be about to move to the cluster of a peer that is still being
             // dialed. It could no longer move once this node has joined it, so wait.
-            let isLone = answeringListed.contains {
+            let isLone = respondingListed.contains {
                 $0.hello.members.count == 1 && !$0.hello.peers.isEmpty
             }
             let isDialing = missingPeers.contains { $0.failure == nil }
@@ -75,7 +75,7 @@ extension Bootstrap {
 
     /// Whether `-peers` is empty or leads only to this node.
     private var isAlone: Bool {
-        missingPeers.isEmpty && answeringListed.isEmpty && !isUnsureAlone
+        missingPeers.isEmpty && respondingListed.isEmpty && !isUnsureAlone
     }
 
     /// Returns whether to wait for a third master, because two have met through a name that may
@@ -97,20 +97,20 @@ extension Bootstrap {
         guard met.first == me, (2...Membership.limit).contains(met.count), missingPeers.isEmpty,
             nameAdvertisedTwice == nil
         else { return false }
-        return answeringListed.allSatisfy { _, hello in
+        return respondingListed.allSatisfy { _, hello in
             hello.phase == .blank && hello.met == met && isOneProcess(hello)
         }
     }
 
     /// Returns whether no other process responds with the same node id.
     private func isOneProcess(_ hello: Hello) -> Bool {
-        answering.allSatisfy { $0.hello.node != hello.node || $0.hello.boot == hello.boot }
+        responding.allSatisfy { $0.hello.node != hello.node || $0.hello.boot == hello.boot }
     }
 
     /// The sorted ids of the blank or pledged nodes in `-peers`, including this node if it is
     /// listed.
     var met: [NodeID] {
-        var met = answeringListed.filter {
+        var met = respondingListed.filter {
             $0.hello.phase == .blank || $0.hello.phase == .pledged
         }.map(\.hello.node)
         if isListed { met.append(me) }
@@ -124,7 +124,7 @@ extension Bootstrap {
     /// The first log entry of a new cluster made of this node and the peers it has met.
     private var newGenesis: Genesis {
         var members = [Member(id: me, role: .voter, address: advertise)]
-        let listed = answeringListed.filter { !mayBeShared($0.contact.address) } + answeringListed
+        let listed = respondingListed.filter { !mayBeShared($0.contact.address) } + respondingListed
         for (contact, hello) in listed where !members.contains(where: { $0.id == hello.node }) {
             // Prefer the address from `-peers` to one that the peer may have guessed, unless the
             // address from `-peers` works only on this machine.
@@ -149,7 +149,7 @@ extension Bootstrap {
     /// The clusters that have a responding member in `-peers`.
     var foundClusters: [ClusterID] {
         var found: [ClusterID] = []
-        for (_, hello) in answeringListed where hello.phase == .member {
+        for (_, hello) in respondingListed where hello.phase == .member {
             if let cluster = hello.identity?.cluster, !found.contains(cluster) {
                 found.append(cluster)
             }
@@ -166,7 +166,7 @@ extension Bootstrap {
             if let known = found, known.identity.epoch >= identity.epoch { return }
             found = (identity, address, hello.leader)
         }
-        for (contact, hello) in answeringListed { consider(hello, contact.address) }
+        for (contact, hello) in respondingListed { consider(hello, contact.address) }
         if found != nil { return found }
         for hello in hellos where hello.members.contains(where: { $0.id == me }) {
             consider(hello, hello.advertise)

@@ -40,7 +40,7 @@ extension Bootstrap {
         guard mayDepart, stopReason == nil, phase == .member, membership.members.count == 1,
             !hellos.contains(where: { $0.identity?.cluster == identity?.cluster })
         else { return nil }
-        for (contact, hello) in answeringListed {
+        for (contact, hello) in respondingListed {
             guard hello.phase == .member, let cluster = hello.identity?.cluster else { continue }
             let mayComeHere = hello.members.count == 1 && !hello.peers.isEmpty && hello.node > me
             let delay = mayComeHere ? Bootstrap.departureGrace : Bootstrap.departureDelay
@@ -111,7 +111,7 @@ extension Bootstrap {
     var foreignLines: [StandingLine] {
         var lines: [StandingLine] = []
         var named: [NodeID] = []
-        for (contact, hello) in answering where !named.contains(hello.node) {
+        for (contact, hello) in responding where !named.contains(hello.node) {
             guard let theirs = hello.identity, let identity, theirs != identity else { continue }
             named.append(hello.node)
             let address = mayBeShared(contact.address) ? hello.advertise : contact.address

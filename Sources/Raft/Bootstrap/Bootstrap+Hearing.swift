@@ -10,7 +10,7 @@ extension Bootstrap {
             handleOwnID(hello.boot, dialedAs: hello.dialedAs, address: address)
         } else {
             if let address {
-                answered(hello, at: address, connection, now: now)
+                responded(hello, at: address, connection, now: now)
             } else {
                 visited(hello, connection, now: now)
             }
@@ -81,7 +81,7 @@ extension Bootstrap {
         }
     }
 
-    private mutating func answered(
+    private mutating func responded(
         _ hello: Hello, at address: String, _ connection: ConnectionEnds, now: Milliseconds
     ) {
         if probe == address { probe = nil }

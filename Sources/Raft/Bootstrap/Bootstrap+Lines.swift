@@ -40,7 +40,7 @@ extension Bootstrap {
                         + "-peers and restart")
             ]
         }
-        let others = answeringListed.compactMap { unavailablePeerLine($0.hello, $0.contact.address) }
+        let others = respondingListed.compactMap { unavailablePeerLine($0.hello, $0.contact.address) }
         if !others.isEmpty { return others }
         if let line = namesLine(now) { return [line] }
         let met = met
@@ -50,7 +50,7 @@ extension Bootstrap {
             return [StandingLine(subject: "forming", text: text, severity: .error)]
         }
         let mine = settings.peers.addresses.joined(separator: ", ")
-        for (contact, hello) in answeringListed where hello.met != met {
+        for (contact, hello) in respondingListed where hello.met != met {
             let theirs = hello.peers.joined(separator: ", ")
             let text =
                 theirs == mine
@@ -72,7 +72,7 @@ extension Bootstrap {
             reason = "several masters advertise \(entry). Give each its own address with -ip"
         } else if !unresolvedNames.isEmpty {
             reason = "looking up \(unresolvedNames.joined(separator: ", "))"
-        } else if isUnsureAlone, answeringListed.isEmpty {
+        } else if isUnsureAlone, respondingListed.isEmpty {
             reason =
                 "\(settings.peers.addresses.joined(separator: ", ")) has resolved only to this "
                 + "master so far, but may resolve to others. For a single master, or the first one "
@@ -117,7 +117,7 @@ extension Bootstrap {
     }
 
     private var severalClustersLine: StandingLine? {
-        let members = answeringListed.filter { $0.hello.phase == .member }
+        let members = respondingListed.filter { $0.hello.phase == .member }
         guard foundClusters.count > 1 else { return nil }
         let names = members.map {
             "\($0.contact.address) in \($0.hello.identity?.cluster.description ?? "")"
@@ -157,7 +157,7 @@ extension Bootstrap {
     }
 
     private var joiningLines: [StandingLine] {
-        let via = answering.first { $0.hello.phase == .member && $0.hello.identity == identity }
+        let via = responding.first { $0.hello.phase == .member && $0.hello.identity == identity }
         if let via {
             let pendingReason = joining.pendingReason.map { ": \($0)" } ?? ""
             let text = "joining cluster \(name) at \(via.contact.address)\(pendingReason)"

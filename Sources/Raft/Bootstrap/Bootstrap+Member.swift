@@ -9,7 +9,7 @@ extension Bootstrap {
         var lines: [StandingLine] = []
         if let line = noQuorumLine { lines.append(line) }
         lines += sharedAddressLines + oneWayLines
-        for (contact, hello) in answeringListed
+        for (contact, hello) in respondingListed
         where membership[hello.node] == nil && hello.phase != .joining
             && (hello.identity == nil || hello.identity == identity)
             && now >= contact.heardAt + settings.lineDelay

@@ -219,7 +219,7 @@ extension Bootstrap {
     /// A name with several addresses that more than one master advertises as its own.
     var nameAdvertisedTwice: String? {
         names.first { name in
-            let owners = answeringListed.filter { $0.hello.advertise == name.entry }.map(
+            let owners = respondingListed.filter { $0.hello.advertise == name.entry }.map(
                 \.hello.node)
             return name.isGroup && Set(owners).count + (advertise == name.entry ? 1 : 0) > 1
         }?.entry

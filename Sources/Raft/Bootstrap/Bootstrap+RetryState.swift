@@ -60,30 +60,30 @@ extension Bootstrap {
     }
 
     /// Handles the response to ``Action/join(at:_:)``.
-    public mutating func joinAnswered(
-        _ answer: JoinAnswer, from address: String, now: Milliseconds
+    public mutating func handleJoinResponse(
+        _ response: JoinResponse, from address: String, now: Milliseconds
     ) {
         guard stopReason == nil, joining.asked == address else { return }
-        heed(answer, \.joining, from: address, now: now)
+        heed(response, \.joining, from: address, now: now)
         settle(now)
     }
 
     /// Handles the response to ``Action/readdress(at:_:)``.
-    public mutating func readdressAnswered(
-        _ answer: JoinAnswer, from address: String, now: Milliseconds
+    public mutating func handleReaddressResponse(
+        _ response: JoinResponse, from address: String, now: Milliseconds
     ) {
         guard stopReason == nil, announcing.asked == address else { return }
-        heed(answer, \.announcing, from: address, now: now)
+        heed(response, \.announcing, from: address, now: now)
         settle(now)
     }
 
     private mutating func heed(
-        _ answer: JoinAnswer, _ path: WritableKeyPath<Bootstrap, RetryState>, from address: String,
+        _ response: JoinResponse, _ path: WritableKeyPath<Bootstrap, RetryState>, from address: String,
         now: Milliseconds
     ) {
         var asking = self[keyPath: path]
         asking.asked = nil
-        switch answer {
+        switch response {
         case .accepted:
             // The request is repeated unless the change appears in this node's log.
             asking.hops = 0
@@ -118,7 +118,7 @@ extension Bootstrap {
     /// member in turn.
     private func target(of asking: RetryState) -> String? {
         if let redirect = asking.redirect { return redirect }
-        let all = answering.filter { $0.hello.phase == .member && $0.hello.identity == identity }
+        let all = responding.filter { $0.hello.phase == .member && $0.hello.identity == identity }
         let direct = all.filter { isDirect($0.contact.address, to: $0.hello) }
         let members = direct.isEmpty ? all : direct
         if members.isEmpty { return nil }

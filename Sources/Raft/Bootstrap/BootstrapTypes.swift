@@ -150,9 +150,9 @@ extension Bootstrap {
         /// The action is repeated if the cluster being joined changes its epoch while the log is
         /// still empty.
         case startCore(ClusterIdentity)
-        /// Send the request, and pass the response to ``Bootstrap/joinAnswered(_:from:now:)``.
+        /// Send the request, and pass the response to ``Bootstrap/handleJoinResponse(_:from:now:)``.
         case join(at: String, JoinRequest)
-        /// Send the request, and pass the response to ``Bootstrap/readdressAnswered(_:from:now:)``.
+        /// Send the request, and pass the response to ``Bootstrap/handleReaddressResponse(_:from:now:)``.
         case readdress(at: String, ReaddressRequest)
         /// Propose the change on this node, the leader.
         ///

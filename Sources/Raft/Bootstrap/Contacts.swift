@@ -86,19 +86,19 @@ extension Bootstrap {
     static let contactLimit = 64
 
     /// The connected contacts, excluding this node.
-    var answering: [(contact: Contact, hello: Hello)] {
+    var responding: [(contact: Contact, hello: Hello)] {
         contacts.compactMap { contact in
             contact.isSelf ? nil : contact.hello.map { (contact, $0) }
         }
     }
 
     /// The connected contacts that come from `-peers`.
-    var answeringListed: [(contact: Contact, hello: Hello)] {
-        answering.filter(\.contact.isListed)
+    var respondingListed: [(contact: Contact, hello: Hello)] {
+        responding.filter(\.contact.isListed)
     }
 
     /// The latest ``Hello`` of every open connection, outbound and inbound.
-    var hellos: [Hello] { answering.map(\.hello) + inboundPeers.map(\.hello) }
+    var hellos: [Hello] { responding.map(\.hello) + inboundPeers.map(\.hello) }
 
     /// Whether an address is known to be this process.
     func isOwn(_ address: String) -> Bool {
@@ -128,11 +128,11 @@ extension Bootstrap {
             if node == me || !isOwn(address) { found.append(address) }
         }
         if node == me { add(advertise) }
-        let answers = answering.filter { $0.hello.node == node }
-        for (contact, hello) in answers where isDirect(contact.address, to: hello) {
+        let responses = responding.filter { $0.hello.node == node }
+        for (contact, hello) in responses where isDirect(contact.address, to: hello) {
             add(contact.address)
         }
-        for (contact, _) in answers { add(contact.address) }
+        for (contact, _) in responses { add(contact.address) }
         let recorded = membership[node]
         for visitor in inboundPeers where visitor.hello.node == node {
             let isOlder = visitor.hello.addressVersion < (recorded?.addressVersion ?? 0)
@@ -163,7 +163,7 @@ extension Bootstrap {
         var known = [announced?.advertise ?? "", recorded?.address ?? ""]
         known = known.filter { !$0.isEmpty } + addresses(of: node)
         let isHere =
-            answering.contains { $0.hello.node == node && $0.contact.isLocal }
+            responding.contains { $0.hello.node == node && $0.contact.isLocal }
             || inboundPeers.contains { $0.hello.node == node && $0.connection.isLocal }
         if isHere { return known.first }
         return known.first { !HostPort.isOnlyHere($0) } ?? known.first
@@ -185,10 +185,10 @@ extension Bootstrap {
         if phase != .blank {
             for member in membership.members where member.id != me {
                 let known = addresses(of: member.id)
-                let isAnswering = answering.contains {
+                let isResponding = responding.contains {
                     $0.hello.node == member.id && isDirect($0.contact.address, to: $0.hello)
                 }
-                needed += isAnswering ? Array(known.prefix(1)) : known
+                needed += isResponding ? Array(known.prefix(1)) : known
             }
         }
         if phase == .joining { needed += joiningVia + hints.map(\.address) }

@@ -2,7 +2,7 @@ extension JoinDesk {
     /// The outcome of advancing a request.
     enum Step {
         /// The request is finished with this response.
-        case done(JoinAnswer)
+        case done(JoinResponse)
         /// The request waits for a probe, a commit or a timer.
         case wait
         /// The request needs this change to be proposed.
@@ -29,8 +29,8 @@ extension JoinDesk {
         for var job in waiting {
             job.wants = nil
             switch step(&job, status, now) {
-            case .done(let answer):
-                finish(job, answer)
+            case .done(let response):
+                finish(job, response)
                 continue
             case .wait:
                 break

@@ -70,12 +70,12 @@ extension JoinDesk {
     /// Returns a refusal if the probed node may not join, or `nil` if it may.
     private func rejectionReason(
         to result: ProbeResult, _ job: inout DeskJob, _ status: RaftStatus
-    ) -> JoinAnswer? {
+    ) -> JoinResponse? {
         switch result {
         case .failed(let reason):
             let text = "cannot reach \(job.address) from here: \(reason)"
             return .refused(reason: job.isAdmin ? text : text + "; start it with -ip=<its address>")
-        case .answered(let hello):
+        case .responded(let hello):
             if job.kind == .add {
                 if hello.node == me { return .refused(reason: "\(job.address) is the leader") }
                 job.node = hello.node
@@ -93,7 +93,7 @@ extension JoinDesk {
                     reason: "\(job.address) runs an earlier release, which cannot read this "
                         + "cluster's state; install the release of the other masters there")
             }
-            let removed = JoinAnswer.refused(
+            let removed = JoinResponse.refused(
                 reason: "node \(BootstrapMessages.id(job.node)) was removed; run weed raft reset there")
             if hello.phase == .removed { return removed }
             if let theirs = hello.identity, let mine = status.identity, theirs != mine {
@@ -131,7 +131,7 @@ extension JoinDesk {
         case .failed(let reason):
             return .done(
                 .refused(reason: "cannot reach \(job.address) from here: \(reason)"))
-        case .answered(let hello):
+        case .responded(let hello):
             guard hello.node == job.node, hello.identity == status.identity else {
                 return .done(
                     .refused(
@@ -145,7 +145,7 @@ extension JoinDesk {
             // copied.
             job.oldAddress = known.address
             guard let old = ask(&job.oldProbe, known.address, now) else { return .wait }
-            if case .answered(let hello) = old, hello.node == job.node, hello.boot != job.boot {
+            if case .responded(let hello) = old, hello.node == job.node, hello.boot != job.boot {
                 return .done(.duplicate(address: known.address))
             }
         }

@@ -3,7 +3,7 @@ import Model
 /// The result of opening a new connection to find out which node is at an address.
 public enum ProbeResult: Sendable, Hashable {
     /// A node responded with this handshake.
-    case answered(Hello)
+    case responded(Hello)
     /// The connection failed, for example with "refused", "timed out" or "no such host".
     case failed(reason: String)
 }
@@ -24,9 +24,9 @@ public struct JoinDesk: Sendable {
         /// Transfer leadership to the given voter, or to any.
         case transfer(NodeID?)
         /// Respond to the join or readdress request with this id.
-        case answer(UInt64, JoinAnswer)
+        case respond(UInt64, JoinResponse)
         /// Respond to the admin request with this id.
-        case answerAdmin(UInt64, AdminAnswer)
+        case respondToAdmin(UInt64, AdminResponse)
         /// Log the message.
         case say(BootstrapLine)
     }
@@ -111,7 +111,7 @@ public struct JoinDesk: Sendable {
             id: id, kind: .add, node: 0, boot: 0, address: "", until: now + requestTimeout)
         switch request {
         case .list:
-            actions.append(.answerAdmin(id, listed(now)))
+            actions.append(.respondToAdmin(id, listed(now)))
             return
         case .add(let address):
             job.address = address
@@ -213,7 +213,7 @@ public struct JoinDesk: Sendable {
         work(now)
     }
 
-    private func listed(_ now: Milliseconds) -> AdminAnswer {
+    private func listed(_ now: Milliseconds) -> AdminResponse {
         guard let current else {
             return .refused(reason: "this master has not joined a cluster yet")
         }
@@ -223,8 +223,8 @@ public struct JoinDesk: Sendable {
         }
         // With a long election timeout, a leader steps down only seconds after losing its quorum.
         // Do not report it as leader meanwhile.
-        let answering = current.membership.voters.count { isAlive($0, current) }
-        let leader = isLeader && answering < current.membership.quorum ? nil : current.leader
+        let responding = current.membership.voters.count { isAlive($0, current) }
+        let leader = isLeader && responding < current.membership.quorum ? nil : current.leader
         return .members(
             current.membership.members.map { member in
                 let isMe = member.id == me
@@ -238,19 +238,19 @@ public struct JoinDesk: Sendable {
     }
 
     /// Queues the response, converting it for an admin request.
-    mutating func finish(_ job: DeskJob, _ answer: JoinAnswer) {
+    mutating func finish(_ job: DeskJob, _ response: JoinResponse) {
         guard job.isAdmin else {
-            actions.append(.answer(job.id, answer))
+            actions.append(.respond(job.id, response))
             return
         }
-        let admin: AdminAnswer =
-            switch answer {
+        let admin: AdminResponse =
+            switch response {
             case .accepted: .ok
             case .redirect(let leader, let address): .redirect(leader: leader, address: address)
             case .retry(let reason): .refused(reason: "\(reason); try again")
             case .refused(let reason): .refused(reason: reason)
             case .duplicate(let address): .refused(reason: "it is already running at \(address)")
             }
-        actions.append(.answerAdmin(job.id, admin))
+        actions.append(.respondToAdmin(job.id, admin))
     }
 }

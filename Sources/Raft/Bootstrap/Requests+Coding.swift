@@ -50,7 +50,7 @@ extension ReaddressRequest {
     }
 }
 
-extension JoinAnswer {
+extension JoinResponse {
     /// The wire encoding.
     public var encoded: [UInt8] {
         var out = RaftEncoder()
@@ -131,7 +131,7 @@ extension AdminRequest {
     }
 }
 
-extension AdminAnswer {
+extension AdminResponse {
     /// The wire encoding.
     public var encoded: [UInt8] {
         var out = RaftEncoder()

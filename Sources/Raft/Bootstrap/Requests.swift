@@ -50,7 +50,7 @@ public struct ReaddressRequest: Sendable, Hashable {
 }
 
 /// The response to a ``JoinRequest`` or a ``ReaddressRequest``.
-public enum JoinAnswer: Sendable, Hashable {
+public enum JoinResponse: Sendable, Hashable {
     /// The change is committed.
     case accepted
     /// The request must go to the leader at `address`.
@@ -76,7 +76,7 @@ public enum AdminRequest: Sendable, Hashable {
 }
 
 /// The response to an ``AdminRequest``.
-public enum AdminAnswer: Sendable, Hashable {
+public enum AdminResponse: Sendable, Hashable {
     /// The change has taken effect.
     case ok
     /// The request must go to the leader at `address`.

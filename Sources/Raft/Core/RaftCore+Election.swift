@@ -124,7 +124,7 @@ extension RaftCore {
         }
     }
 
-    mutating func preVoteAnswered(_ message: Message, isGranted: Bool) {
+    mutating func handlePreVoteReply(_ message: Message, isGranted: Bool) {
         guard isGranted, role == .preCandidate, message.term == term + 1 else { return }
         recordVote(of: message.from)
     }

@@ -120,7 +120,7 @@ extension RaftCore {
     }
 
     /// Handles a follower's response to an append or heartbeat.
-    mutating func answered(_ message: Message) {
+    mutating func responded(_ message: Message) {
         guard let position = leadership.position(of: message.from) else { return }
         leadership.peers[position].alive = now
         leadership.peers[position].isHeard = true
@@ -131,7 +131,7 @@ extension RaftCore {
                 upTo: min(hintIndex, log.lastIndex), withTermUpTo: hintTerm)
             leadership.peers[position].refused(rejected, retry: retry, heard: heard)
         case .heartbeatReply(let sequence):
-            heartbeatAnswered(position, sequence: sequence)
+            handleHeartbeatReply(position, sequence: sequence)
         default: break
         }
     }
@@ -146,7 +146,7 @@ extension RaftCore {
         advanceCommit()
     }
 
-    private mutating func heartbeatAnswered(_ position: Int, sequence: UInt64) {
+    private mutating func handleHeartbeatReply(_ position: Int, sequence: UInt64) {
         guard sequence <= leadership.sequence else { return }
         var peer = leadership.peers[position]
         peer.sequence = max(peer.sequence, sequence)

@@ -22,7 +22,7 @@ extension RaftCore {
         if message.term > term {
             guard newerTerm(message) else { return }
         } else if message.term < term {
-            answerOlderTerm(message)
+            rejectOlderTerm(message)
             return
         }
         try dispatch(message)
@@ -61,7 +61,7 @@ extension RaftCore {
 
     /// Responds to a request from an older term with the current term, so that a stale leader or
     /// candidate steps down.
-    private mutating func answerOlderTerm(_ message: Message) {
+    private mutating func rejectOlderTerm(_ message: Message) {
         switch message.body {
         case .append, .heartbeat, .snapshot:
             reply(.heartbeatReply(sequence: 0), to: message.from)
@@ -88,7 +88,7 @@ extension RaftCore {
         case .preVote(let lastIndex, let lastTerm):
             handlePreVoteRequest(message, lastIndex: lastIndex, lastTerm: lastTerm)
         case .preVoteReply(let isGranted):
-            preVoteAnswered(message, isGranted: isGranted)
+            handlePreVoteReply(message, isGranted: isGranted)
         case .vote(let lastIndex, let lastTerm, let isTransfer):
             handleVoteRequest(
                 message, lastIndex: lastIndex, lastTerm: lastTerm, isTransfer: isTransfer)
@@ -109,7 +109,7 @@ extension RaftCore {
         case .timeoutNow:
             handleTimeoutNow(from: message.from)
         case .appended, .appendRejected, .heartbeatReply:
-            if role == .leader { answered(message) }
+            if role == .leader { responded(message) }
         case .removed:
             break
         }

@@ -36,11 +36,11 @@ extension Driver {
         case .startCore: startCore()
         case .join(let address, let request):
             ask(address, Frame(kind: .joinRequest, payload: request.encoded)) {
-                $0.bootstrap?.joinAnswered($1, from: address, now: $0.now)
+                $0.bootstrap?.handleJoinResponse($1, from: address, now: $0.now)
             }
         case .readdress(let address, let request):
             ask(address, Frame(kind: .readdressRequest, payload: request.encoded)) {
-                $0.bootstrap?.readdressAnswered($1, from: address, now: $0.now)
+                $0.bootstrap?.handleReaddressResponse($1, from: address, now: $0.now)
             }
         case .propose(let change):
             do throws(ProposalRefusal) {
@@ -88,16 +88,16 @@ extension Driver {
 
     private func ask(
         _ address: String, _ request: Frame,
-        _ answered: @escaping @Sendable (Driver, JoinAnswer) -> Void
+        _ responded: @escaping @Sendable (Driver, JoinResponse) -> Void
     ) {
         OneShotRequest.ask(
             address, as: hello(to: nil, dialedAs: address), request, on: loop,
             timeout: forwardTimeout
         ) { [weak self, logger] result in
             do {
-                guard let frame = try result.get().answer else { return }
-                let answer = try JoinAnswer(decoding: frame.payload)
-                self?.post(.call { answered($0, answer) })
+                guard let frame = try result.get().response else { return }
+                let response = try JoinResponse(decoding: frame.payload)
+                self?.post(.call { responded($0, response) })
             } catch {
                 // Bootstrap retries the request after its timeout.
                 logger.debug(

@@ -88,18 +88,18 @@ extension Driver {
                 hasCommands = true
             }
             applied = entry.index
-            answer(entry, output)
+            respond(entry, output)
         }
         core?.applied(last.index)
     }
 
-    private func answer(_ entry: Entry, _ output: State.Output?) {
+    private func respond(_ entry: Entry, _ output: State.Output?) {
         while let first = waiting.first, first.index <= entry.index {
             _ = waiting.popFirst()
             if first.index == entry.index, first.term == entry.term, let output {
-                answers.append { first.answer(.success(output)) }
+                responses.append { first.respond(.success(output)) }
             } else {
-                answers.append { first.answer(.failure(.leadershipLost)) }
+                responses.append { first.respond(.failure(.leadershipLost)) }
             }
         }
     }
@@ -123,12 +123,12 @@ extension Driver {
             do throws(ProposalRefusal) {
                 guard let place = try core?.propose(proposal.command, now: time) else { return }
                 waiting.append(
-                    Waiting(index: place.index, term: place.term, answer: proposal.answer))
+                    Waiting(index: place.index, term: place.term, response: proposal.response))
                 count += 1
                 bytes += proposal.command.count
             } catch {
                 guard let failure = failure(error, time) else { return }
-                answers.append { proposal.answer(.failure(failure)) }
+                responses.append { proposal.respond(.failure(failure)) }
             }
             _ = proposals.popFirst()
         }
@@ -166,13 +166,13 @@ extension Driver {
     /// Fails the proposals that are already in the log, whose outcome is now unknown.
     func abandonWaiting() {
         abandonWaitingAt = nil
-        for one in waiting.removeAll() { answers.append { one.answer(.failure(.leadershipLost)) } }
+        for one in waiting.removeAll() { responses.append { one.respond(.failure(.leadershipLost)) } }
     }
 
     func refuseAll() {
         guard let refusal else { return }
         for proposal in proposals.removeAll() {
-            answers.append { proposal.answer(.failure(refusal)) }
+            responses.append { proposal.respond(.failure(refusal)) }
         }
     }
 

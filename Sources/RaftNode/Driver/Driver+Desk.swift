@@ -6,7 +6,7 @@ enum DeskClient: Sendable {
     /// A peer, identified by its connection number.
     case join(UInt64)
     case readdress(UInt64)
-    case admin(AdminRequest, mayForward: Bool, @Sendable (AdminAnswer) -> Void)
+    case admin(AdminRequest, mayForward: Bool, @Sendable (AdminResponse) -> Void)
 }
 
 extension Driver {
@@ -26,15 +26,15 @@ extension Driver {
     /// Submits an admin request; the callback runs once, on the driver's loop.
     func admin(
         _ request: AdminRequest, mayForward: Bool,
-        _ answer: @escaping @Sendable (AdminAnswer) -> Void
+        _ respond: @escaping @Sendable (AdminResponse) -> Void
     ) {
         if let stopped {
-            return answer(.refused(reason: "this master has stopped serving: \(stopped)"))
+            return respond(.refused(reason: "this master has stopped serving: \(stopped)"))
         }
         guard deskClients.count < Self.clientLimit else {
-            return answer(.refused(reason: "too many concurrent requests; retry"))
+            return respond(.refused(reason: "too many concurrent requests; retry"))
         }
-        let id = client(.admin(request, mayForward: mayForward, answer))
+        let id = client(.admin(request, mayForward: mayForward, respond))
         desk.admin(request, id: id, now: now)
     }
 
@@ -50,8 +50,8 @@ extension Driver {
                     logger.info(
                         "leadership transfer not started", metadata: ["reason": "\(refusal)"])
                 }
-            case .answer(let id, let answer): self.answer(id, answer)
-            case .answerAdmin(let id, let answer): self.answer(id, answer)
+            case .respond(let id, let response): self.respond(id, response)
+            case .respondToAdmin(let id, let response): self.respond(id, response)
             case .say(let line): say(line)
             }
         }
@@ -68,7 +68,7 @@ extension Driver {
                 metadata: ["master": "\(address)", "found": "\(String(reflecting: result))"])
             let outcome: ProbeResult =
                 switch result {
-                case .success(let finding): .answered(finding.hello)
+                case .success(let finding): .responded(finding.hello)
                 case .failure(let error): .failed(reason: "\(error)")
                 }
             self?.post(.call { $0.desk.probed(address, outcome, now: $0.now) })
@@ -85,23 +85,23 @@ extension Driver {
         }
     }
 
-    private func answer(_ id: UInt64, _ answer: JoinAnswer) {
+    private func respond(_ id: UInt64, _ response: JoinResponse) {
         switch deskClients.removeValue(forKey: id) {
         case .join(let number):
-            transport.write(Frame(kind: .joinAnswer, payload: answer.encoded), to: number)
+            transport.write(Frame(kind: .joinResponse, payload: response.encoded), to: number)
         case .readdress(let number):
-            transport.write(Frame(kind: .readdressAnswer, payload: answer.encoded), to: number)
+            transport.write(Frame(kind: .readdressResponse, payload: response.encoded), to: number)
         case .admin, nil: break
         }
     }
 
-    private func answer(_ id: UInt64, _ answer: AdminAnswer) {
+    private func respond(_ id: UInt64, _ response: AdminResponse) {
         guard
             case .admin(let request, let mayForward, let reply) = deskClients.removeValue(
                 forKey: id)
         else { return }
-        guard case .redirect(let leader, let told) = answer, mayForward else {
-            return reply(answer)
+        guard case .redirect(let leader, let told) = response, mayForward else {
+            return reply(response)
         }
         let address = route(to: leader) ?? told
         let forwarded = Frame(kind: .adminRequest, payload: [1] + request.encoded)
@@ -110,7 +110,7 @@ extension Driver {
             timeout: forwardTimeout
         ) { result in
             switch result {
-            case .success(let finding): reply(AdminAnswer(from: finding))
+            case .success(let finding): reply(AdminResponse(from: finding))
             case .failure(let error):
                 reply(.refused(reason: "the leader at \(address) did not respond: \(error)"))
             }
@@ -125,15 +125,15 @@ extension Driver {
     }
 }
 
-extension AdminAnswer {
+extension AdminResponse {
     /// Decodes a master's response; a missing or invalid one becomes a refusal.
     init(from finding: OneShotResult) {
         do throws(RaftCodingError) {
-            guard let frame = finding.answer, frame.kind == .adminAnswer else {
+            guard let frame = finding.response, frame.kind == .adminResponse else {
                 self = .refused(reason: "no response to the request")
                 return
             }
-            self = try AdminAnswer(decoding: frame.payload)
+            self = try AdminResponse(decoding: frame.payload)
         } catch {
             self = .refused(reason: "invalid response: \(error)")
         }

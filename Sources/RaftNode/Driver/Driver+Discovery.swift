@@ -11,8 +11,8 @@ extension Driver {
     /// `-peers`.
     func discover(_ time: Milliseconds) {
         for entry in bootstrap?.takeDueLookups(now: time) ?? [] {
-            Resolver.shared.lookUp(HostPort(entry)?.host ?? entry) { [weak self] answer in
-                let hosts = (try? answer.get()) ?? []
+            Resolver.shared.lookUp(HostPort(entry)?.host ?? entry) { [weak self] response in
+                let hosts = (try? response.get()) ?? []
                 self?.post(.call { $0.bootstrap?.resolved(entry, to: hosts, now: $0.now) })
             }
         }

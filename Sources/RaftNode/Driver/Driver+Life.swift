@@ -181,8 +181,8 @@ extension Driver {
         let refusal = NodeError.stopped("it was shut down")
         switch event {
         case .received(let connection, _): connection.close()
-        case .proposal(let proposal): proposal.answer(.failure(refusal))
-        case .admin(_, let answer): answer(.refused(reason: "\(refusal)"))
+        case .proposal(let proposal): proposal.respond(.failure(refusal))
+        case .admin(_, let response): respond(.refused(reason: "\(refusal)"))
         case .end(_, let done): done()
         case .call: break
         }

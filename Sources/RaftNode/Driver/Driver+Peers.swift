@@ -174,14 +174,14 @@ extension Driver {
                     throw .truncated(what: "a request", at: 0, length: 0)
                 }
                 let request = try AdminRequest(decoding: Array(frame.payload.dropFirst()))
-                admin(request, mayForward: isForwarded == 0) { [weak self] answer in
+                admin(request, mayForward: isForwarded == 0) { [weak self] response in
                     self?.post(
                         .call { driver in
-                            let frame = Frame(kind: .adminAnswer, payload: answer.encoded)
+                            let frame = Frame(kind: .adminResponse, payload: response.encoded)
                             driver.transport.write(frame, to: number)
                         })
                 }
-            case .hello, .probe, .message, .joinAnswer, .readdressAnswer, .adminAnswer, .goodbye,
+            case .hello, .probe, .message, .joinResponse, .readdressResponse, .adminResponse, .goodbye,
                 .snapshotPart:
                 break
             }

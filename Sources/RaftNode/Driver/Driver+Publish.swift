@@ -14,9 +14,9 @@ extension Driver {
             shared.leadership = current
             return isNews ? shared.observers : []
         }
-        let ready = answers
-        answers = []
-        for answer in ready { answer() }
+        let ready = responses
+        responses = []
+        for response in ready { respond() }
         for observer in observers { observer(current) }
     }
 

@@ -118,7 +118,7 @@ extension Driver {
         // The snapshot does not reveal the outcome of the proposals whose indexes it covers.
         while let first = waiting.first, first.index <= snapshot.index {
             _ = waiting.popFirst()
-            answers.append { first.answer(.failure(.leadershipLost)) }
+            responses.append { first.respond(.failure(.leadershipLost)) }
         }
         core?.applied(snapshot.index)
     }

@@ -15,7 +15,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     enum Event: Sendable {
         case received(PeerConnection, Received)
         case proposal(Proposal)
-        case admin(AdminRequest, @Sendable (AdminAnswer) -> Void)
+        case admin(AdminRequest, @Sendable (AdminResponse) -> Void)
         case end(End, @Sendable () -> Void)
         case call(@Sendable (Driver) -> Void)
     }
@@ -29,14 +29,14 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// A command and its completion handler.
     struct Proposal: Sendable {
         var command: [UInt8]
-        var answer: @Sendable (Result<State.Output, NodeError>) -> Void
+        var respond: @Sendable (Result<State.Output, NodeError>) -> Void
     }
 
     /// A proposal that is in the log and waits to be applied.
     struct Waiting {
         var index: LogIndex
         var term: Term
-        var answer: @Sendable (Result<State.Output, NodeError>) -> Void
+        var respond: @Sendable (Result<State.Output, NodeError>) -> Void
     }
 
     /// The command to propose whenever this node becomes leader.
@@ -101,7 +101,7 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
     /// When the rejection of each host was last logged.
     var refusals: [String: Milliseconds] = [:]
     /// The completion handlers to call at the end of the turn.
-    var answers: [() -> Void] = []
+    var responses: [() -> Void] = []
     var status: RaftStatus?
     /// The status last passed to `Bootstrap` and `JoinDesk`.
     var propagatedStatus: RaftStatus?
@@ -227,9 +227,9 @@ final class Driver<State: ReplicatedState>: @unchecked Sendable {
         switch event {
         case .received(let connection, let received): take(received, from: connection, time)
         case .proposal(let proposal):
-            if let refusal { return proposal.answer(.failure(refusal)) }
+            if let refusal { return proposal.respond(.failure(refusal)) }
             proposals.append(proposal)
-        case .admin(let request, let answer): admin(request, mayForward: true, answer)
+        case .admin(let request, let response): admin(request, mayForward: true, response)
         case .end(.handOver(let limit), let done): handOver(limit: limit, done)
         case .end(.close(let saving), let done): close(saving: saving, done)
         case .call(let body): body(self)

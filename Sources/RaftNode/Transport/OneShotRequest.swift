@@ -25,24 +25,24 @@ struct OneShotResult: Sendable {
     /// The peer's handshake.
     var hello: Hello
     /// The response, if a request was sent.
-    var answer: Frame?
+    var response: Frame?
 }
 
 /// A short-lived connection that exchanges handshakes and at most one request.
 final class OneShotRequest: ConnectionEvents {
     private let socket: Connection
-    private let awaitsAnswer: Bool
+    private let awaitsResponse: Bool
     private var then: ((Result<OneShotResult, OneShotFailure>) -> Void)?
     private var reader = FrameReader(awaitsPreface: false)
     private var hello: Hello?
     private var limit: LoopTimer?
 
     private init(
-        _ socket: Connection, awaitsAnswer: Bool,
+        _ socket: Connection, awaitsResponse: Bool,
         then: @escaping (Result<OneShotResult, OneShotFailure>) -> Void
     ) {
         self.socket = socket
-        self.awaitsAnswer = awaitsAnswer
+        self.awaitsResponse = awaitsResponse
         self.then = then
         reader.limit = Frame.limit
     }
@@ -64,7 +64,7 @@ final class OneShotRequest: ConnectionEvents {
         Dialing.connect(address, on: loop) { result in
             switch result {
             case .success(let socket):
-                let inquiry = OneShotRequest(socket, awaitsAnswer: request != nil, then: then)
+                let inquiry = OneShotRequest(socket, awaitsResponse: request != nil, then: then)
                 socket.events = inquiry
                 socket.write(first)
                 inquiry.limit = loop.after(timeout) { [weak inquiry] in
@@ -92,14 +92,14 @@ final class OneShotRequest: ConnectionEvents {
         case .hello, .probe:
             let found = try Hello(decoding: frame.payload)
             hello = found
-            if !awaitsAnswer { end(.success(OneShotResult(hello: found))) }
+            if !awaitsResponse { end(.success(OneShotResult(hello: found))) }
         case .goodbye:
             let said = Goodbye(decoding: frame.payload)
             guard let sender = said.sender else { return end(.failure(.closed(said.reason))) }
             end(.failure(.rejected(said.reason, by: sender.node)))
-        case .joinAnswer, .readdressAnswer, .adminAnswer:
+        case .joinResponse, .readdressResponse, .adminResponse:
             guard let hello else { throw ProtocolFault.notGreeted }
-            end(.success(OneShotResult(hello: hello, answer: frame)))
+            end(.success(OneShotResult(hello: hello, response: frame)))
         case .message, .snapshotPart, .joinRequest, .readdressRequest, .adminRequest: break
         }
     }

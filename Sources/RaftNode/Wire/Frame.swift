@@ -67,11 +67,11 @@ struct Frame: Sendable, Hashable {
         /// A `Message`.
         case message = 3
         case joinRequest = 4
-        case joinAnswer = 5
+        case joinResponse = 5
         case readdressRequest = 6
-        case readdressAnswer = 7
+        case readdressResponse = 7
         case adminRequest = 8
-        case adminAnswer = 9
+        case adminResponse = 9
         /// A `Goodbye`, with the reason for closing the connection.
         case goodbye = 10
         /// A `SnapshotPart`, which release 0.1 does not support.
@@ -103,7 +103,7 @@ struct FrameReader {
     private var pending = ByteBuffer()
     private var awaitsPreface: Bool
     /// The first four bytes of an HTTP response.
-    private static let webAnswer = "HTTP".utf8.reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
+    private static let webResponse = "HTTP".utf8.reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
     /// The maximum payload size of the next frame.
     var limit = Frame.handshakeLimit
 
@@ -123,7 +123,7 @@ struct FrameReader {
         if awaitsPreface, try !takePreface() { return nil }
         let start = pending.readerIndex
         guard let length = pending.getInteger(at: start, as: UInt32.self) else { return nil }
-        guard length != FrameReader.webAnswer else { throw .webServer }
+        guard length != FrameReader.webResponse else { throw .webServer }
         guard length <= limit else { throw .tooLong(length: Int(length), limit: limit) }
         guard let stored = pending.getInteger(at: start + 4, as: UInt32.self),
             let version = pending.getInteger(at: start + 8, as: UInt8.self),

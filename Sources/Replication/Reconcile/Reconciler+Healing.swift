@@ -33,10 +33,10 @@ extension Reconciler {
             guard !peers.isEmpty, access.volume.damagedFileCount > 0 else { return (files, 0) }
             try await access.prepareFingerprints()
             let keys = access.volume.damagedKeys
-            let (repaired, unanswered) = try await heal(keys, from: peers)
+            let (repaired, unconfirmedKeys) = try await heal(keys, from: peers)
             files += repaired
             guard keys.count >= Volume.listedDamagedFiles, repaired > 0 else {
-                return (files, UInt64(unanswered.intersection(access.volume.damagedKeys).count))
+                return (files, UInt64(unconfirmedKeys.intersection(access.volume.damagedKeys).count))
             }
             // the list was full, so it may have left some out
             readsAll = true
@@ -45,7 +45,7 @@ extension Reconciler {
 
     private func heal(
         _ keys: [NeedleKey], from peers: [ReplicaPeer]
-    ) async throws(StepError) -> (repaired: UInt64, unanswered: Set<NeedleKey>) {
+    ) async throws(StepError) -> (repaired: UInt64, unconfirmedKeys: Set<NeedleKey>) {
         let (volume, repaired) = (access.volume, Counter())
         let (states, versions) = try await access.run {
             try Reconciler.versions(of: keys, in: $0)
@@ -62,7 +62,7 @@ extension Reconciler {
                 }
             }
         }
-        return (repaired.value.load(ordering: .relaxed), result.unanswered)
+        return (repaired.value.load(ordering: .relaxed), result.unconfirmedKeys)
     }
 
     private static func versions(
@@ -92,9 +92,9 @@ extension Reconciler {
     func fetch(
         _ versions: [DamagedVersion], from peers: [ReplicaPeer],
         store: ([FetchedRecord]) async throws(StepError) -> Void
-    ) async throws(StepError) -> (missing: [DamagedVersion], unanswered: Set<NeedleKey>) {
+    ) async throws(StepError) -> (missing: [DamagedVersion], unconfirmedKeys: Set<NeedleKey>) {
         var missing = Dictionary(uniqueKeysWithValues: versions.map { ($0.key, $0) })
-        var unanswered = Set<NeedleKey>()
+        var unconfirmedKeys = Set<NeedleKey>()
         for peer in peers {
             var open = Set(missing.keys)
             var fetcher = RecordFetcher(open.sorted(), from: peer, access)
@@ -111,9 +111,9 @@ extension Reconciler {
                 if !found.isEmpty { try await store(found) }
             }
             try access.checkCancellation()
-            unanswered.formUnion(open)
+            unconfirmedKeys.formUnion(open)
         }
-        return (versions.filter { missing[$0.key] != nil }, unanswered)
+        return (versions.filter { missing[$0.key] != nil }, unconfirmedKeys)
     }
 }
 

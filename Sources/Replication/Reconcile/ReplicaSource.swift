@@ -7,7 +7,7 @@ struct ReplicaSource {
     let volume: Volume
 
     /// Blocks.
-    func answer(_ query: PeerRead.Query) throws(NeedleError) -> PeerReadReply {
+    func respond(_ query: PeerRead.Query) throws(NeedleError) -> PeerReadReply {
         var reply = PeerReadReply()
         reply.isIncomplete = volume.isIncomplete
         switch query {

@@ -84,11 +84,11 @@ private final class ChunkInquiry {
         reader.client.send(request, on: loop) { [self] result in
             let rest = locations.dropFirst()
             switch result {
-            case .success(let answer) where answer.status == 404: ask(rest, of: all, else: error)
-            case .success(let answer) where answer.status >= 500:
-                ask(rest, of: all, else: ChunkError(status: answer.status, fileID: chunk))
-            case .success(let answer):
-                if [200, 304].contains(answer.status) { reader.seen.add(chunk) }
+            case .success(let response) where response.status == 404: ask(rest, of: all, else: error)
+            case .success(let response) where response.status >= 500:
+                ask(rest, of: all, else: ChunkError(status: response.status, fileID: chunk))
+            case .success(let response):
+                if [200, 304].contains(response.status) { reader.seen.add(chunk) }
                 done()
             case .failure(let fault):
                 ask(

@@ -40,7 +40,7 @@ struct ChangeVersions {
     }
 
     /// The newer version for which a replica refused a change.
-    static func newest(in answer: ClientAnswer) -> UInt64? {
-        answer.head.header(header).flatMap { UInt64($0) }
+    static func newest(in response: ClientResponse) -> UInt64? {
+        response.head.header(header).flatMap { UInt64($0) }
     }
 }

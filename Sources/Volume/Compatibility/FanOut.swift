@@ -102,7 +102,7 @@ struct FanOut: Sendable {
         _ outcome: Outcome, _ replicas: [String], _ then: @escaping (Bool) -> Void
     ) {
         guard !outcome.needsHint, (try? outcome.local.get())?.deletedSize != nil,
-            outcome.answers.contains(where: { $0.status == 404 })
+            outcome.responses.contains(where: { $0.status == 404 })
         else { return then(outcome.needsHint) }
         locationCache.invalidate(id.volume)
         locationCache.find(id.volume, copies: replicas.count + 1, on: change.loop) { found in
@@ -118,7 +118,7 @@ struct FanOut: Sendable {
         case .success(var receipt):
             // Gone here already: another replica may still have had it.
             if case .delete = change.mutation.kind, receipt.deletedSize == nil {
-                receipt.deletedSize = outcome.answers.first { $0.status != 404 }
+                receipt.deletedSize = outcome.responses.first { $0.status != 404 }
                     .map(DeleteMessage.size)
             }
             return .success(receipt)

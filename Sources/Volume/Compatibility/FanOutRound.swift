@@ -12,7 +12,7 @@ final class FanOutRound<Local: Sendable> {
     struct Outcome {
         var local: Result<Local, NeedleError>
         /// What the replicas that did it answered.
-        var answers: [ClientAnswer] = []
+        var responses: [ClientResponse] = []
         /// Who did not do it, and why.
         var failures: [(address: String, reason: String)] = []
         /// A replica may have done it although it did not say so, or did it alone.
@@ -24,7 +24,7 @@ final class FanOutRound<Local: Sendable> {
         var needsHint: Bool {
             switch local {
             case .success: !failures.isEmpty
-            case .failure: isUncertain || !answers.isEmpty
+            case .failure: isUncertain || !responses.isEmpty
             }
         }
 
@@ -36,7 +36,7 @@ final class FanOutRound<Local: Sendable> {
 
     private var remaining: Int
     private var local: Result<Local, NeedleError>?
-    private var answers: [ClientAnswer] = []
+    private var responses: [ClientResponse] = []
     private var failures: [(address: String, reason: String)] = []
     private var isUncertain = false
     /// Replicas that lead a change of the same file which goes first.
@@ -47,7 +47,7 @@ final class FanOutRound<Local: Sendable> {
     private let completion: (Outcome) -> Void
 
     /// Hears each response, and from which replica.
-    var observer: ((Result<ClientAnswer, ClientError>, String) -> Void)?
+    var observer: ((Result<ClientResponse, ClientError>, String) -> Void)?
 
     /// A change of a file on `peerCount` other replicas; `completion` is called on the loop.
     init(
@@ -83,16 +83,16 @@ final class FanOutRound<Local: Sendable> {
     /// `problemOf` tells from an answer why the replica did not do it.
     func send(
         on loop: Loop, pause: Duration = .milliseconds(5), _ request: @escaping () -> ClientRequest,
-        problem problemOf: @escaping (ClientAnswer) -> String?
+        problem problemOf: @escaping (ClientResponse) -> String?
     ) {
         let message = request()
         replicator.peers.http.send(message, on: loop) { [self] result in
             observer?(result, message.address)
             switch result {
-            case .success(let answer):
-                if let problem = problemOf(answer) {
+            case .success(let response):
+                if let problem = problemOf(response) {
                     if LegacyError.isConcurrentChange(problem) {
-                        if let newest = ChangeVersions.newest(in: answer) {
+                        if let newest = ChangeVersions.newest(in: response) {
                             // it has a newer change: this one is told anew, as the newest
                             replicator.hintLog.learn(id, newest)
                             preceding += 1
@@ -107,9 +107,9 @@ final class FanOutRound<Local: Sendable> {
                         }
                     }
                     failures.append((message.address, problem))
-                    if !Self.isRefusal(answer.status, problem) { isUncertain = true }
+                    if !Self.isRefusal(response.status, problem) { isUncertain = true }
                 } else {
-                    answers.append(answer)
+                    responses.append(response)
                 }
             case .failure(let error):
                 failures.append((message.address, error.description))
@@ -136,7 +136,7 @@ final class FanOutRound<Local: Sendable> {
         remaining -= 1
         guard remaining == 0, let local else { return }
         var outcome = Outcome(
-            local: local, answers: answers, failures: failures, isUncertain: isUncertain)
+            local: local, responses: responses, failures: failures, isUncertain: isUncertain)
         if case .success = local, preceding > 0 {
             outcome.givesWay = failures.allSatisfy { LegacyError.isConcurrentChange($0.reason) }
         }

@@ -273,13 +273,13 @@ final class HintReplayer: Sendable {
         switch await peers.send(message, to: location) {
         case .failure(let error): return Problem(text: error.description, isWaiting: true)
         // A file with another cookie is another file.
-        case .success(let answer) where isDelete && answer.status == 400: return nil
-        case .success(let answer):
+        case .success(let response) where isDelete && response.status == 400: return nil
+        case .success(let response):
             // The next round then sends a higher version.
-            if let newest = ChangeVersions.newest(in: answer) {
+            if let newest = ChangeVersions.newest(in: response) {
                 hintLog.learn(message.id, newest)
             }
-            return message.problem(answer).map {
+            return message.problem(response).map {
                 Problem(text: "\(location): \($0)", isExpected: LegacyError.isConcurrentChange($0))
             }
         }

@@ -23,7 +23,7 @@ extension ReadJob {
         guard context.images != nil,
             !(needle.isChunkManifest && ask.query?.wantsManifest == true),
             needle.isChunkManifest || format(of: needle, nil) != nil
-        else { return answerAsStored(needle) }
+        else { return respondAsStored(needle) }
         let find = { @Sendable (mayBlock: Bool) in
             try ReadPlan.Source(needle, id: fileID, ask, isPacked: false, mayBlock: mayBlock)
         }
@@ -50,11 +50,11 @@ extension ReadJob {
     /// A deleted chunk is as much a reason not to use the cache as a deleted file.
     private func checkChunks(_ needle: StoredNeedle, _ source: ReadPlan.Source, _ resize: Resize) {
         guard let format = format(of: needle, source.manifest) else {
-            return answerAsStored(needle)
+            return respondAsStored(needle)
         }
         guard let manifest = source.manifest else { return submit(needle, source, resize, format) }
         context.chunks.firstMissing(of: manifest.chunks.map(\.fileID), on: exchange.loop) {
-            if let missing = $0 { return refuse(ReadAnswer(), missing) }
+            if let missing = $0 { return refuse(ReadResponse(), missing) }
             submit(needle, source, resize, format)
         }
     }
@@ -72,11 +72,11 @@ extension ReadJob {
         let finish = loop.returning { (outcome: ImageOutcome) in
             switch outcome {
             case .changed(let image):
-                answer(
+                respond(
                     needle, ResizedImage(image: image, format: format, manifest: source.manifest))
-            case .unchanged: answerAsStored(needle)
-            case .failed(let failure): answerAsStored(needle, isTemporary: failure.isTransient)
-            case .unreadable(let error as ChunkError): refuse(ReadAnswer(), error)
+            case .unchanged: respondAsStored(needle)
+            case .failed(let failure): respondAsStored(needle, isTemporary: failure.isTransient)
+            case .unreadable(let error as ChunkError): refuse(ReadResponse(), error)
             case .unreadable(let error): fail(error)
             case .busy: send(.unavailable)
             }
@@ -85,24 +85,24 @@ extension ReadJob {
             .resize(resize, format), source: bytes, version: version, then: finish)
     }
 
-    private func answer(_ needle: StoredNeedle, _ resized: ResizedImage) {
+    private func respond(_ needle: StoredNeedle, _ resized: ResizedImage) {
         do {
-            let answer = try ReadPlan.answer(
+            let response = try ReadPlan.respond(
                 for: needle, id: fileID, ask, mayBlock: false, resized: resized)
-            deliver(answer ?? .failure(500))
+            deliver(response ?? .failure(500))
         } catch {
             fail(error)
         }
     }
 
     /// `isTemporary`: a cache is not to keep the whole image under the URL of a thumbnail.
-    private func answerAsStored(_ needle: StoredNeedle, isTemporary: Bool = false) {
+    private func respondAsStored(_ needle: StoredNeedle, isTemporary: Bool = false) {
         var job = self
         job.ask.query?.resize = nil
         if isTemporary {
             job.ask.query?.overrides.removeAll { "\($0.header)" == "Cache-Control" }
             job.ask.query?.overrides.append(("Cache-Control", "no-store"))
         }
-        job.answer(needle)
+        job.respond(needle)
     }
 }

@@ -96,7 +96,7 @@ final class Instruments: Sendable {
     }
 
     /// Counts one replica's response to a change, if it is a failure.
-    func noteReply(_ result: Result<ClientAnswer, ClientError>, isPut: Bool) {
+    func noteReply(_ result: Result<ClientResponse, ClientError>, isPut: Bool) {
         let status = (try? result.get())?.status ?? 0
         if isPut, status == 0 || status >= 400 { EventCounter.uploadErrors.add(String(status)) }
         let reason: String? =

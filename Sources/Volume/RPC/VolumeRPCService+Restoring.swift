@@ -36,7 +36,7 @@ extension VolumeRPCService {
         switch await service.writePath.submit(mutation) {
         case .success: return .init()
         case .failure(.local(.conditionFailed)): return .with { $0.exists = true }
-        case .failure(.forwarded(_, let answer)) where answer.status == 412:
+        case .failure(.forwarded(_, let response)) where response.status == 412:
             return .with { $0.exists = true }
         case .failure(.local(let error)): throw VolumeRPCService.status(error)
         case .failure(let error): throw RPCError(code: .unavailable, message: error.description)

@@ -49,21 +49,21 @@ extension VolumeRPCService {
                     "a scrub is already running on this server: retry when it has finished")
         }
         defer { service.state.withLock { $0.isScrubbing = false } }
-        var answer = VolumeServerPb_ScrubVolumeResponse()
+        var response = VolumeServerPb_ScrubVolumeResponse()
         for volume in volumes {
             // a caller that went away needs no more
             try Task.checkCancellation()
             let result = try await run(on: admin(volume.id)) { _ in
                 try volume.scrub(isReading: mode != .index)
             }
-            answer.totalVolumes += 1
-            answer.totalFiles += result.files
+            response.totalVolumes += 1
+            response.totalFiles += result.files
             guard result.problemCount > 0 else { continue }
-            answer.brokenVolumeIds.append(volume.id)
+            response.brokenVolumeIds.append(volume.id)
             service.instruments.scrubFailures.add("\(mode)".uppercased())
-            answer.details += result.problems
+            response.details += result.problems
             let more = result.problemCount - result.problems.count
-            if more > 0 { answer.details.append("volume \(volume.id): \(more) more are damaged") }
+            if more > 0 { response.details.append("volume \(volume.id): \(more) more are damaged") }
             for problem in result.problems { service.logger.error("\(problem)") }
             if request.markBrokenVolumesReadonly, !service.serverState.value.maintenance {
                 do {
@@ -74,11 +74,11 @@ extension VolumeRPCService {
                             $0.canDelete = true
                         }, context: context)
                 } catch {
-                    answer.details.append("cannot mark volume \(volume.id) read-only: \(error)")
+                    response.details.append("cannot mark volume \(volume.id) read-only: \(error)")
                 }
             }
         }
         service.instruments.scrubTimes.withLock { $0["\(mode)".uppercased()] = WallClock.seconds }
-        return answer
+        return response
     }
 }

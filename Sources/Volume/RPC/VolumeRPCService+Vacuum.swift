@@ -37,8 +37,8 @@ extension VolumeRPCService {
     static let progressInterval = Duration.seconds(1)
 
     /// Does long work, and sends a sign of life now and then; a caller that went away cancels it.
-    static func keepingInTouch<Answer: Sendable, Result: Sendable>(
-        _ response: RPCWriter<Answer>, _ sign: @escaping @Sendable () -> Answer,
+    static func keepingInTouch<Response: Sendable, Result: Sendable>(
+        _ response: RPCWriter<Response>, _ sign: @escaping @Sendable () -> Response,
         while work: @escaping @Sendable () async throws -> Result
     ) async throws -> Result {
         try await withThrowingTaskGroup(of: Result.self) { group in

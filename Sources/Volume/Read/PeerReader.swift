@@ -114,16 +114,16 @@ private final class RemoteChunk: ContentReader {
                 "GET", "/\(chunk)?proxied=true", to: location, headers: headers))
         request.timeout = CopyMessage.timeout
         reader.client.send(request, on: loop) { [self] result in
-            if case .success(let answer) = result, answer.status != 503 { fallback = nil }
+            if case .success(let response) = result, response.status != 503 { fallback = nil }
             let error: ChunkError
             switch result {
-            case .success(let answer) where answer.status == 206:
-                guard answer.body.readableBytes > 0, answer.body.readableBytes <= count else {
+            case .success(let response) where response.status == 206:
+                guard response.body.readableBytes > 0, response.body.readableBytes <= count else {
                     return then(.failure(ContentEndedEarly(offset: offset)))
                 }
-                return then(.success(answer.body))
-            case .success(let answer):
-                error = ChunkError(status: answer.status, fileID: chunk)
+                return then(.success(response.body))
+            case .success(let response):
+                error = ChunkError(status: response.status, fileID: chunk)
             case .failure(let fault):
                 error = ChunkError(status: 502, fileID: chunk, reason: fault.description)
             }
@@ -206,7 +206,7 @@ private struct ReadFailover {
         }
     }
 
-    private func relay(_ head: AnswerHead, _ body: ResponseBody) {
+    private func relay(_ head: ResponseHead, _ body: ResponseBody) {
         let relayed = Forwarding.headers(of: head)
         let server = head.header("server")
         let origins = head.header("access-control-allow-origin") ?? "*"

@@ -52,13 +52,13 @@ struct ReadJob: Sendable {
     private func read(_ volume: Volume, mayBeOutdated: Bool) {
         let (key, cookie) = (fileID.key, fileID.cookie)
         guard !mayBeOutdated else {
-            let answer = ReadAnswer.failure(500, message: volume.gapRefusal + "\n")
-            if !RemoteRead.tryOthers(self, else: answer) { send(answer) }
+            let response = ReadResponse.failure(500, message: volume.gapRefusal + "\n")
+            if !RemoteRead.tryOthers(self, else: response) { send(response) }
             return
         }
         do {
             switch try volume.readCached(key, cookie: cookie, includeDeleted: includesDeleted) {
-            case .found(let needle): answer(needle)
+            case .found(let needle): respond(needle)
             case .notFound: notFound(volume)
             case .wouldBlock:
                 onReadThread(in: volume) {
@@ -71,11 +71,11 @@ struct ReadJob: Sendable {
     }
 
     /// Answers with a file that was found on the event loop.
-    func answer(_ needle: StoredNeedle) {
+    func respond(_ needle: StoredNeedle) {
         if let wanted = ask.query?.resize { return resize(needle, wanted) }
         do {
-            if let answer = try plan(needle, mayBlock: false) {
-                deliver(answer)
+            if let response = try plan(needle, mayBlock: false) {
+                deliver(response)
             } else {
                 onReadThread(in: nil) { needle }
             }
@@ -91,19 +91,19 @@ struct ReadJob: Sendable {
         guard ask.query?.resize == nil else {
             return exchange.loop.run(read, on: pool) { result in
                 switch result {
-                case .success(let needle?): answer(needle)
+                case .success(let needle?): respond(needle)
                 case .success(nil): notFound(volume)
                 case .failure(let error): fail(error)
                 }
             }
         }
-        let work = { @Sendable () throws -> ReadAnswer? in
+        let work = { @Sendable () throws -> ReadResponse? in
             guard let needle = try read() else { return nil }
             return try plan(needle, mayBlock: true) ?? .failure(500)
         }
         exchange.loop.run(work, on: pool) { result in
             switch result {
-            case .success(let answer?): deliver(answer)
+            case .success(let response?): deliver(response)
             case .success(nil): notFound(volume)
             case .failure(let error): fail(error)
             }
@@ -121,43 +121,43 @@ struct ReadJob: Sendable {
         else { return send(.failure(404)) }
     }
 
-    private func plan(_ needle: StoredNeedle, mayBlock: Bool) throws -> ReadAnswer? {
+    private func plan(_ needle: StoredNeedle, mayBlock: Bool) throws -> ReadResponse? {
         var ask = ask
         if needle.isCompressed { ask.codings = AcceptedCodings(request) }
-        return try ReadPlan.answer(for: needle, id: fileID, ask, mayBlock: mayBlock)
+        return try ReadPlan.respond(for: needle, id: fileID, ask, mayBlock: mayBlock)
     }
 
     /// Sends a response, first sniffing the content type if the file has none.
-    func deliver(_ answer: ReadAnswer) {
-        guard answer.needsSniff, case .content(let content, _) = answer.body else {
-            return transmit(answer)
+    func deliver(_ response: ReadResponse) {
+        guard response.needsSniff, case .content(let content, _) = response.body else {
+            return transmit(response)
         }
         let reader = content.makeReader(context, pool: pool, on: exchange.loop)
         let count = Int(min(content.length, UInt64(ContentType.sniffBytes)))
         reader.read(at: 0, count: count) { result in
-            var answer = answer
+            var response = response
             switch result {
             case .success(let bytes):
-                answer.contentType = .text(ContentType.sniff(bytes.readableBytesUInt8Span))
-                transmit(answer)
-            case .failure(let error as ChunkError): refuse(answer, error)
+                response.contentType = .text(ContentType.sniff(bytes.readableBytesUInt8Span))
+                transmit(response)
+            case .failure(let error as ChunkError): refuse(response, error)
             case .failure(let error): fail(error)
             }
         }
     }
 
-    private func transmit(_ answer: ReadAnswer) {
-        switch answer.body {
-        case _ where ask.isHead: send(answer)
-        case .none, .bytes: send(answer)
-        case .content(.file(let file), let range): verify(file, [range]) { send(answer) }
+    private func transmit(_ response: ReadResponse) {
+        switch response.body {
+        case _ where ask.isHead: send(response)
+        case .none, .bytes: send(response)
+        case .content(.file(let file), let range): verify(file, [range]) { send(response) }
         case .parts(.file(let file), let parts, _):
             let ranges = parts.compactMap {
                 if case .content(let range) = $0 { range } else { nil }
             }
-            verify(file, ranges) { prefetch(answer, .file(file), parts) }
-        case .content(let content, let range): begin(answer, content, [.content(range)])
-        case .parts(let content, let parts, _): begin(answer, content, parts)
+            verify(file, ranges) { prefetch(response, .file(file), parts) }
+        case .content(let content, let range): begin(response, content, [.content(range)])
+        case .parts(let content, let parts, _): begin(response, content, parts)
         }
     }
 
@@ -183,51 +183,51 @@ struct ReadJob: Sendable {
     /// Checks that all chunks of the response exist.
     ///
     /// Once the head is sent, a missing chunk can only abort the connection.
-    private func begin(_ answer: ReadAnswer, _ content: ReadContent, _ parts: [ReadPart]) {
+    private func begin(_ response: ReadResponse, _ content: ReadContent, _ parts: [ReadPart]) {
         guard case .chunks(let manifest) = content else {
-            return prefetch(answer, content, parts)
+            return prefetch(response, content, parts)
         }
         let ranges = parts.compactMap { if case .content(let range) = $0 { range } else { nil } }
         context.chunks.firstMissing(of: manifest.chunks(in: ranges), on: exchange.loop) { missing in
             if let missing {
-                refuse(answer, missing)
+                refuse(response, missing)
             } else {
-                prefetch(answer, content, parts)
+                prefetch(response, content, parts)
             }
         }
     }
 
     /// Answers that a chunk cannot be read.
-    func refuse(_ answer: ReadAnswer, _ error: ChunkError) {
+    func refuse(_ response: ReadResponse, _ error: ChunkError) {
         context.failures.report(fileID, error)
-        var answer = answer
-        answer.become(500, message: context.access.visibleText("\(error)\n", for: exchange))
-        send(answer)
+        var response = response
+        response.become(500, message: context.access.visibleText("\(error)\n", for: exchange))
+        send(response)
     }
 
     /// Reads ahead, so that a missing chunk is an error and not a broken connection.
     private func prefetch(
-        _ answer: ReadAnswer, _ content: ReadContent, _ parts: [ReadPart]
+        _ response: ReadResponse, _ content: ReadContent, _ parts: [ReadPart]
     ) {
         let stream = makeStream(content, parts)
         stream.prefetch { result in
             switch result {
-            case .success: send(answer, stream)
-            case .failure(let error as ChunkError): refuse(answer, error)
+            case .success: send(response, stream)
+            case .failure(let error as ChunkError): refuse(response, error)
             case .failure(let error): fail(error)
             }
         }
     }
 
     /// Sends an answer; `stream` is its body when that comes in pieces.
-    func send(_ answer: ReadAnswer, _ stream: ReadStream? = nil) {
-        exchange.respond(answer.status, body: makeBody(answer, stream)) { headers in
-            answer.write(&headers, server: context.serverHeader, hasOrigin: ask.hasOrigin)
+    func send(_ response: ReadResponse, _ stream: ReadStream? = nil) {
+        exchange.respond(response.status, body: makeBody(response, stream)) { headers in
+            response.write(&headers, server: context.serverHeader, hasOrigin: ask.hasOrigin)
         }
     }
 
-    private func makeBody(_ answer: ReadAnswer, _ stream: ReadStream?) -> ResponseBody {
-        switch answer.body {
+    private func makeBody(_ response: ReadResponse, _ stream: ReadStream?) -> ResponseBody {
+        switch response.body {
         case .none: return .none
         case .content(_, let range) where ask.isHead: return .omitted(length: range.length)
         case .bytes(let bytes):
@@ -259,15 +259,15 @@ struct ReadJob: Sendable {
             return RemoteRead.serve(request, exchange, fileID: fileID, context: context)
         }
         if let busy = error as? PoolBusy {
-            var answer = ReadAnswer.failure(503, message: "\(busy)\n")
-            answer.extras = ReadAnswer.unavailable.extras
-            if !RemoteRead.tryOthers(self, else: answer) { send(answer) }
+            var response = ReadResponse.failure(503, message: "\(busy)\n")
+            response.extras = ReadResponse.unavailable.extras
+            if !RemoteRead.tryOthers(self, else: response) { send(response) }
             return
         }
         context.failures.report(fileID, error)
         let message = (error as? ChunkManifestError).map { "\($0)\n" } ?? ""
-        let answer = ReadAnswer.failure(500, message: message)
-        if error is NeedleError, RemoteRead.tryOthers(self, else: answer) { return }
-        send(answer)
+        let response = ReadResponse.failure(500, message: message)
+        if error is NeedleError, RemoteRead.tryOthers(self, else: response) { return }
+        send(response)
     }
 }

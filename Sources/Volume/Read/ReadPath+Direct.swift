@@ -61,7 +61,7 @@ extension ReadPath {
             && !request.hasHeader("if-unmodified-since") && !request.hasHeader("origin")
     }
 
-    /// Writes the lines that tell of the file, in the order of `ReadAnswer.write`.
+    /// Writes the lines that tell of the file, in the order of `ReadResponse.write`.
     private static func describe(
         _ found: NeedleRanges, _ record: ByteBuffer, _ headers: inout HeaderWriter
     ) {

@@ -20,10 +20,10 @@ enum ReadPlan {
     /// `nil`: it takes blocking or much work; ask again on a read thread with `mayBlock`.
     ///
     /// - Throws: `InflateError`, `ChunkManifestError` or `NeedleError` when the file is unreadable.
-    static func answer(
+    static func respond(
         for needle: StoredNeedle, id: FileID, _ ask: ReadRequest, mayBlock: Bool,
         resized: ResizedImage? = nil
-    ) throws -> ReadAnswer? {
+    ) throws -> ReadResponse? {
         let isEmpty = needle.body.length == 0
         let checksum = isEmpty ? 0 : needle.checksum
         let lastModified = needle.lastModified == 0 ? nil : needle.lastModified
@@ -32,26 +32,26 @@ enum ReadPlan {
         let tag =
             resized.map { EntityTag(checksum, variant: $0.image.checksum) }
             ?? EntityTag(checksum, isPacked: isPacked)
-        var answer = ReadAnswer()
-        answer.dependsOnCodings = hasTwoForms
-        answer.tag = tag
-        answer.lastModified = lastModified
+        var response = ReadResponse()
+        response.dependsOnCodings = hasTwoForms
+        response.tag = tag
+        response.lastModified = lastModified
         switch ask.conditions.verdict(tag: tag, lastModified: lastModified) {
         case .met: break
         case .notModified:
-            addStored(needle, ask, to: &answer)
-            answer.becomeNotModified()
-            return answer
+            addStored(needle, ask, to: &response)
+            response.becomeNotModified()
+            return response
         case .failed:
-            answer.become(412, message: "")
-            return answer
+            response.become(412, message: "")
+            return response
         }
         guard
             let source = try resized.map(Source.init)
                 ?? Source(needle, id: id, ask, isPacked: isPacked, mayBlock: mayBlock)
         else { return nil }
-        answer.acceptsRanges = true
-        describe(needle, source, ask, in: &answer)
+        response.acceptsRanges = true
+        describe(needle, source, ask, in: &response)
         var range: String?
         if !ask.isHead,
             ask.conditions.allowsRange(
@@ -59,8 +59,8 @@ enum ReadPlan {
         {
             range = ask.range
         }
-        choose(source.content, range, in: &answer)
-        return answer
+        choose(source.content, range, in: &response)
+        return response
     }
 
     /// Whether a packed file is sent as it is stored.
@@ -76,12 +76,12 @@ enum ReadPlan {
 
     /// Type, name, encoding and the headers that writers and clients add.
     private static func describe(
-        _ needle: StoredNeedle, _ source: Source, _ ask: ReadRequest, in answer: inout ReadAnswer
+        _ needle: StoredNeedle, _ source: Source, _ ask: ReadRequest, in response: inout ReadResponse
     ) {
         var name = HeaderText(ask.name)
         var mime: HeaderText
         if let manifest = source.manifest {
-            answer.isChunked = true
+            response.isChunked = true
             if name.isNone { name = HeaderText(manifest.name) }
             mime = HeaderText(manifest.mime)
         } else {
@@ -99,112 +99,112 @@ enum ReadPlan {
         }
         if mime.withSpan(ContentType.isOpaque) { mime = .none }
         if mime.isNone, let implied = name.withSpan(ContentType.forName) { mime = .text(implied) }
-        answer.contentType = mime
+        response.contentType = mime
         if !name.isNone {
-            answer.naming = .named(name, isAttachment: ask.query?.isDownload ?? false)
+            response.naming = .named(name, isAttachment: ask.query?.isDownload ?? false)
         }
-        if source.isGzip { answer.encoding = .text("gzip") }
-        addStored(needle, ask, renamed: newName, to: &answer)
+        if source.isGzip { response.encoding = .text("gzip") }
+        addStored(needle, ask, renamed: newName, to: &response)
     }
 
     /// The headers that writers and clients add; `renamed` is the name of an image in another format.
     private static func addStored(
         _ needle: StoredNeedle, _ ask: ReadRequest, renamed: HeaderText = .none,
-        to answer: inout ReadAnswer
+        to response: inout ReadResponse
     ) {
-        if needle.pairs != nil { apply(ReadPairs.parse(needle.pairs), to: &answer) }
+        if needle.pairs != nil { apply(ReadPairs.parse(needle.pairs), to: &response) }
         // A stored disposition names the stored format.
-        if !renamed.isNone, case .verbatim(let stored) = answer.naming {
+        if !renamed.isNone, case .verbatim(let stored) = response.naming {
             let isAttachment = stored.lowercased().hasPrefix("attachment")
-            answer.naming = .named(
+            response.naming = .named(
                 renamed, isAttachment: isAttachment || ask.query?.isDownload == true)
         }
-        if let query = ask.query, !query.overrides.isEmpty { apply(query.overrides, to: &answer) }
+        if let query = ask.query, !query.overrides.isEmpty { apply(query.overrides, to: &response) }
     }
 
     /// Stored headers come first: what the server knows of type and encoding replaces them, a
     /// stored disposition stays.
     private static func apply(
-        _ pairs: [(name: String, value: String)], to answer: inout ReadAnswer
+        _ pairs: [(name: String, value: String)], to response: inout ReadResponse
     ) {
         for pair in pairs {
             switch pair.name.lowercased() {
             case "content-type":
-                if answer.contentType.isNone { answer.contentType = .text(pair.value) }
+                if response.contentType.isNone { response.contentType = .text(pair.value) }
             case "content-encoding":
-                if answer.encoding.isNone { answer.encoding = .text(pair.value) }
-            case "content-disposition": answer.naming = .verbatim(pair.value)
-            default: answer.pairs.append(pair)
+                if response.encoding.isNone { response.encoding = .text(pair.value) }
+            case "content-disposition": response.naming = .verbatim(pair.value)
+            default: response.pairs.append(pair)
             }
         }
     }
 
     private static func apply(
-        _ overrides: [(header: StaticString, value: String)], to answer: inout ReadAnswer
+        _ overrides: [(header: StaticString, value: String)], to response: inout ReadResponse
     ) {
         for (header, value) in overrides {
             switch "\(header)" {
-            case "Content-Type": answer.contentType = .text(value)
-            case "Content-Encoding": answer.encoding = .text(value)
-            case "Content-Disposition": answer.naming = .verbatim(value)
+            case "Content-Type": response.contentType = .text(value)
+            case "Content-Encoding": response.encoding = .text(value)
+            case "Content-Disposition": response.naming = .verbatim(value)
             case let name:
-                answer.pairs.removeAll { $0.name.lowercased() == name.lowercased() }
-                answer.extras.append((header, value))
+                response.pairs.removeAll { $0.name.lowercased() == name.lowercased() }
+                response.extras.append((header, value))
             }
         }
     }
 
     /// Which bytes are sent.
     private static func choose(
-        _ content: ReadContent, _ range: String?, in answer: inout ReadAnswer
+        _ content: ReadContent, _ range: String?, in response: inout ReadResponse
     ) {
         let size = content.length
         func refuse(_ message: String) {
-            answer.become(416, message: message)
-            answer.acceptsRanges = true
-            answer.contentRange = "bytes */\(size)"
+            response.become(416, message: message)
+            response.acceptsRanges = true
+            response.contentRange = "bytes */\(size)"
         }
         switch range.map({ RangeHeader.parse($0.utf8.span, size: size) }) ?? .whole {
-        case .whole: send(content, ByteRange(start: 0, length: size), in: &answer)
+        case .whole: send(content, ByteRange(start: 0, length: size), in: &response)
         case .single(let range):
-            answer.status = 206
-            answer.contentRange = "bytes \(range.text(of: size))"
-            send(content, range, in: &answer)
-        case .several(let ranges): send(content, ranges, in: &answer)
+            response.status = 206
+            response.contentRange = "bytes \(range.text(of: size))"
+            send(content, range, in: &response)
+        case .several(let ranges): send(content, ranges, in: &response)
         case .unsatisfiable: refuse("invalid range: failed to overlap\n")
         case .invalid: refuse("invalid range\n")
         }
     }
 
     private static func send(
-        _ content: ReadContent, _ range: ByteRange, in answer: inout ReadAnswer
+        _ content: ReadContent, _ range: ByteRange, in response: inout ReadResponse
     ) {
-        guess(content, in: &answer)
+        guess(content, in: &response)
         if case .bytes(let buffer) = content {
-            answer.body = .bytes(slice(buffer, range))
+            response.body = .bytes(slice(buffer, range))
         } else {
-            answer.body = range.length == 0 ? .bytes(ByteBuffer()) : .content(content, range)
+            response.body = range.length == 0 ? .bytes(ByteBuffer()) : .content(content, range)
         }
     }
 
     /// Guesses the type that nobody told from how the file begins, whatever part is sent: all parts
     /// are of one type.
-    private static func guess(_ content: ReadContent, in answer: inout ReadAnswer) {
-        guard answer.contentType.isNone, answer.encoding.isNone, content.length > 0 else { return }
+    private static func guess(_ content: ReadContent, in response: inout ReadResponse) {
+        guard response.contentType.isNone, response.encoding.isNone, content.length > 0 else { return }
         if case .bytes(let buffer) = content {
-            answer.contentType = .text(ContentType.sniff(buffer.readableBytesUInt8Span))
+            response.contentType = .text(ContentType.sniff(buffer.readableBytesUInt8Span))
         } else {
-            answer.needsSniff = true
+            response.needsSniff = true
         }
     }
 
     private static func send(
-        _ content: ReadContent, _ ranges: [ByteRange], in answer: inout ReadAnswer
+        _ content: ReadContent, _ ranges: [ByteRange], in response: inout ReadResponse
     ) {
-        guess(content, in: &answer)
-        answer.needsSniff = false
+        guess(content, in: &response)
+        response.needsSniff = false
         var generator = SystemRandomNumberGenerator()
-        let type = answer.contentType.withSpan {
+        let type = response.contentType.withSpan {
             $0.isEmpty ? "application/octet-stream" : text($0)
         }
         let frame = RangeMultipart(size: content.length, contentType: type, using: &generator)
@@ -220,10 +220,10 @@ enum ReadPlan {
             length += range.length
         }
         literal(frame.closing)
-        answer.status = 206
-        answer.contentType = .text(frame.header)
+        response.status = 206
+        response.contentType = .text(frame.header)
         guard case .bytes(let buffer) = content else {
-            answer.body = .parts(content, parts, length: length)
+            response.body = .parts(content, parts, length: length)
             return
         }
         var joined = ByteBuffer(capacity: Int(clamping: length))
@@ -233,7 +233,7 @@ enum ReadPlan {
             case .content(let range): joined.writeImmutableBuffer(slice(buffer, range))
             }
         }
-        answer.body = .bytes(joined)
+        response.body = .bytes(joined)
     }
 
     private static func text(_ bytes: Span<UInt8>) -> String {

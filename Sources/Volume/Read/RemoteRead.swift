@@ -21,7 +21,7 @@ struct ReadMisses {
     static let epochHeader: StaticString = "x-stored-epoch"
 
     /// Returns these misses plus one more; `head` is `nil` if the server did not respond.
-    func adding(_ head: AnswerHead?) -> ReadMisses {
+    func adding(_ head: ResponseHead?) -> ReadMisses {
         var misses = self
         if head?.status == 404 { misses.hasNotFound = true } else { misses.isUncertain = true }
         if head?.status == 500 { misses.hasFailed = true }
@@ -32,12 +32,12 @@ struct ReadMisses {
     }
 }
 
-extension ReadAnswer {
+extension ReadResponse {
     /// The client is to try again soon.
-    static var unavailable: ReadAnswer {
-        var answer = ReadAnswer.failure(503)
-        answer.extras = [("Retry-After", "1")]
-        return answer
+    static var unavailable: ReadResponse {
+        var response = ReadResponse.failure(503)
+        response.extras = [("Retry-After", "1")]
+        return response
     }
 }
 
@@ -74,7 +74,7 @@ enum RemoteRead {
                     return giveUpIfUnknown(job, missing, locationCache)
                 }
                 guard let mode else { return giveUp(job, missing) }
-                answer(job, locations, mode, else: missing)
+                respond(job, locations, mode, else: missing)
             case .failure(let error):
                 // while volumes are being opened the master may not be known yet
                 if missing.status != 503 {
@@ -104,7 +104,7 @@ enum RemoteRead {
     /// A request from another server gets `refusal`, so that it sees neither stale content nor a second hop.
     static func ask(
         _ peers: [String], _ job: ReadJob, skipsSlowPeers: Bool = false,
-        refusal: ReadAnswer = .unavailable, otherwise: @escaping (ReadMisses) -> Void
+        refusal: ReadResponse = .unavailable, otherwise: @escaping (ReadMisses) -> Void
     ) {
         guard !job.request.isFromServer, let forwarder = job.context.forwarder else {
             return job.send(refusal)
@@ -119,7 +119,7 @@ enum RemoteRead {
     /// Serves a read of a replica that has not heard from a leader yet, and so may have been excluded.
     static func ask(remembered members: [String], of volume: Volume, _ job: ReadJob) {
         let epoch = volume.replicaFile?.epoch ?? 0
-        var refusal = ReadAnswer.unavailable
+        var refusal = ReadResponse.unavailable
         refusal.extras.append((ReadMisses.epochHeader, "\(epoch)"))
         ask(members, job, skipsSlowPeers: true, refusal: refusal) { misses in
             // Epochs are offset by the masters' authority, so only a small difference means anything.
@@ -134,7 +134,7 @@ enum RemoteRead {
     /// when none has it.
     ///
     /// `false`: there is nobody to ask.
-    static func tryOthers(_ job: ReadJob, else failure: ReadAnswer) -> Bool {
+    static func tryOthers(_ job: ReadJob, else failure: ReadResponse) -> Bool {
         let context = job.context
         guard let locationCache = context.locationCache, let forwarder = context.forwarder,
             let volume = context.store.volume(job.fileID.volume), !job.request.isFromServer
@@ -157,7 +157,7 @@ enum RemoteRead {
     ///
     /// A volume that is here and cannot be used is not one that never was: nobody may conclude that
     /// its files do not exist.
-    private static func missing(_ job: ReadJob) -> ReadAnswer {
+    private static func missing(_ job: ReadJob) -> ReadResponse {
         switch job.context.store.lookup(job.fileID.volume) {
         case .absent: return .failure(404)
         case .outOfReach:
@@ -174,7 +174,7 @@ enum RemoteRead {
     }
 
     /// Sends that, and says why when the volume may lie in a directory that cannot be used.
-    private static func giveUp(_ job: ReadJob, _ missing: ReadAnswer) {
+    private static func giveUp(_ job: ReadJob, _ missing: ReadResponse) {
         if case .outOfReach(let reason) = job.context.store.lookup(job.fileID.volume) {
             job.context.failures.report(job.fileID, VolumeUnusable(reason: reason))
         }
@@ -184,7 +184,7 @@ enum RemoteRead {
     /// Answers another server, which takes 404 for "no such file": that is said only of a volume that
     /// exists nowhere.
     private static func giveUpIfUnknown(
-        _ job: ReadJob, _ missing: ReadAnswer, _ locationCache: LocationCache
+        _ job: ReadJob, _ missing: ReadResponse, _ locationCache: LocationCache
     ) {
         guard missing.status == 404 else { return giveUp(job, missing) }
         let volume = job.fileID.volume
@@ -194,8 +194,8 @@ enum RemoteRead {
         Task { finish(await locationCache.isUnknown(volume)) }
     }
 
-    private static func answer(
-        _ job: ReadJob, _ locations: [String], _ mode: ReadMode, else missing: ReadAnswer
+    private static func respond(
+        _ job: ReadJob, _ locations: [String], _ mode: ReadMode, else missing: ReadResponse
     ) {
         guard !locations.isEmpty else { return giveUp(job, missing) }
         guard mode != .proxy else { return proxy(job, locations, mayRetry: true, else: missing) }
@@ -205,18 +205,18 @@ enum RemoteRead {
                 ? PublicURL(server: $0) : PublicURL($0)
         }
         guard let server = servers?.randomElement() else { return giveUp(job, missing) }
-        var answer = ReadAnswer()
-        answer.status = 301
-        answer.body = .bytes(ByteBuffer())
+        var response = ReadResponse()
+        response.status = 301
+        response.body = .bytes(ByteBuffer())
         // A moved volume may come back: without this clients go there for ever.
-        answer.extras = [
+        response.extras = [
             ("Cache-Control", "no-store"), ("Location", location(of: job.request, at: server)),
         ]
-        job.send(answer)
+        job.send(response)
     }
 
     private static func proxy(
-        _ job: ReadJob, _ locations: [String], mayRetry: Bool, else missing: ReadAnswer
+        _ job: ReadJob, _ locations: [String], mayRetry: Bool, else missing: ReadResponse
     ) {
         let (context, volume) = (job.context, job.fileID.volume)
         guard let forwarder = context.forwarder, let locationCache = context.locationCache else {

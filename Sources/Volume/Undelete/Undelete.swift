@@ -120,7 +120,7 @@ struct Undelete: Sendable {
         switch await service.writePath.submit(mutation) {
         case .success: outcome.status = .restored
         case .failure(.local(.conditionFailed)): outcome.status = .exists
-        case .failure(.forwarded(_, let answer)) where answer.status == 412:
+        case .failure(.forwarded(_, let response)) where response.status == 412:
             outcome.status = .exists
         case .failure(let error): throw Failure(error)
         }

@@ -32,7 +32,7 @@ extension VolumeService {
         // Servers of 0.2 look for the latest version without saying `check=false`.
         undelete.checksWrites =
             query["check"].map { $0 == "true" } ?? (!undelete.isLocal || undelete.restoresChunks)
-        answer(request, exchange) { [undelete] json throws(Undelete.Failure) in
+        respond(request, exchange) { [undelete] json throws(Undelete.Failure) in
             let outcome = try await undelete.run()
             json.object {
                 $0.field("fid", id.description)
@@ -59,7 +59,7 @@ extension VolumeService {
                 exchange, to: request, 404, error: writePath.forwarder.absence(of: id).description)
         }
         let since = within == 0 ? 0 : WallClock.seconds - min(within, WallClock.seconds)
-        answer(request, exchange) { [self] json throws(Undelete.Failure) in
+        respond(request, exchange) { [self] json throws(Undelete.Failure) in
             let page: (files: [DeletedFile], next: NeedleKey?)
             do {
                 // The times of deletes are kept with the fingerprints.
@@ -83,7 +83,7 @@ extension VolumeService {
         }
     }
 
-    private func answer(
+    private func respond(
         _ request: HTTPRequest, _ exchange: Exchange,
         _ body: @escaping @Sendable (inout JSONWriter) async throws(Undelete.Failure) -> Void
     ) {
@@ -137,16 +137,16 @@ extension Undelete {
         case .failure(let error):
             service.locationCache.invalidate(id.volume)
             throw Failure(status: 503, text: error.description)
-        case .success(let answer):
-            let body = Data(answer.body.readableBytesView.prefix(4096))
-            if answer.status == 200,
+        case .success(let response):
+            let body = Data(response.body.readableBytesView.prefix(4096))
+            if response.status == 200,
                 let outcome = try? JSONDecoder().decode(Outcome.self, from: body)
             {
                 return outcome
             }
             // Other releases take the path for a malformed file id.
-            let reason = answer.status == 400 ? "it has no undelete" : CopyMessage.reason(answer)
-            let status = [404, 503].contains(answer.status) ? answer.status : 500
+            let reason = response.status == 400 ? "it has no undelete" : CopyMessage.reason(response)
+            let status = [404, 503].contains(response.status) ? response.status : 500
             if status == 404 { service.locationCache.invalidate(id.volume) }
             throw Failure(status: status, text: "\(server): \(reason)")
         }

@@ -278,7 +278,7 @@ final class UploadContext: Sendable {
         (mutation.sentName, mutation.sentMime) = (upload.sentName, upload.sentMime)
         handler.path.submit(mutation, to: volume, on: exchange.loop) { [self] outcome in
             switch outcome {
-            case .success(let receipt): answer(upload, receipt)
+            case .success(let receipt): respond(upload, receipt)
             case .failure(let error): fail(error)
             }
         }
@@ -287,7 +287,7 @@ final class UploadContext: Sendable {
     /// Tells the client that the file is stored.
     ///
     /// Called on the event loop.
-    private func answer(_ upload: PreparedUpload, _ receipt: Mutation.Receipt) {
+    private func respond(_ upload: PreparedUpload, _ receipt: Mutation.Receipt) {
         let eTag = PreparedUpload.eTag(receipt.checksum)
         let json = upload.json(eTag: eTag, pretty: request.wantsPretty)
         handler.counters.count(handler.counters.writes)

@@ -70,7 +70,7 @@ struct PlainUpload: Sendable {
     }
 
     /// Writes the answer's JSON; `tag` is the entity tag with its quotation marks.
-    func answer(tag: Span<UInt8>, into json: inout ByteBuffer) {
+    func respond(tag: Span<UInt8>, into json: inout ByteBuffer) {
         json.writeStaticString("{\"name\":\"")
         json.writeString(name)
         json.writeStaticString("\",\"size\":")
@@ -166,7 +166,7 @@ final class DirectUpload: Sendable {
             handler.counters.count(handler.counters.writes)
             let tag = EntityTag(receipt.checksum)
             var json = exchange.takeRecordBuffer(capacity: 256)
-            tag.withSpan { upload.answer(tag: $0, into: &json) }
+            tag.withSpan { upload.respond(tag: $0, into: &json) }
             let body = json.readerIndex..<json.writerIndex
             exchange.respond(201, record: consume json, body: body) { headers, _ in
                 headers.add(lines: handler.directLines)

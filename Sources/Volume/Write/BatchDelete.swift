@@ -25,9 +25,9 @@ extension WriteHandler {
                     }
                 }
             }
-            let answer = json
+            let response = json
             exchange.hop {
-                self.respond(exchange, to: request, 202, json: answer)
+                self.respond(exchange, to: request, 202, json: response)
             }
         }
     }

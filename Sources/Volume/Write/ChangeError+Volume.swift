@@ -6,7 +6,7 @@ import Needles
 
 extension ChangeError {
     /// Wraps the error response of the server that a change was forwarded to.
-    init(_ response: ClientAnswer, from address: String) {
+    init(_ response: ClientResponse, from address: String) {
         self = .forwarded(
             address,
             Response(

@@ -84,10 +84,10 @@ private struct ForwardAttempt {
             guard !mutation.isAbandoned else { return .failure(ChangeClient.refusal) }
             let message = ReplicaRequest(forwarding: mutation)
             switch await forwarder.peers.send(message, to: address) {
-            case .success(let answer) where answer.status < 500:
-                return outcome(of: answer, from: address)
-            case .success(let answer):
-                (failure, mutation.isRepeated) = (ChangeError(answer, from: address), true)
+            case .success(let response) where response.status < 500:
+                return outcome(of: response, from: address)
+            case .success(let response):
+                (failure, mutation.isRepeated) = (ChangeError(response, from: address), true)
             case .failure(let error):
                 failure = .replicas(error.description)
                 if !error.isBeforeSending { mutation.isRepeated = true }
@@ -97,17 +97,17 @@ private struct ForwardAttempt {
         return nil
     }
 
-    private func outcome(of answer: ClientAnswer, from address: String) -> Mutation.Outcome {
+    private func outcome(of response: ClientResponse, from address: String) -> Mutation.Outcome {
         let id = mutation.id
-        switch (mutation.kind, answer.status) {
+        switch (mutation.kind, response.status) {
         case (.put(let content), 200..<300):
-            let checksum = CopyMessage.checksum(in: answer) ?? content.body.checksum
+            let checksum = CopyMessage.checksum(in: response) ?? content.body.checksum
             return .success(Mutation.Receipt(checksum: checksum))
         case (.delete, 200..<300):
-            return .success(Mutation.Receipt(deletedSize: DeleteMessage.size(answer)))
+            return .success(Mutation.Receipt(deletedSize: DeleteMessage.size(response)))
         case (.delete, 404): return .success(Mutation.Receipt())
         case (.delete, 400): return .failure(.local(.cookieMismatch(id.volume, id.key, id.cookie)))
-        default: return .failure(ChangeError(answer, from: address))
+        default: return .failure(ChangeError(response, from: address))
         }
     }
 }

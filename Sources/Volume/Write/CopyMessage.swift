@@ -205,21 +205,21 @@ struct CopyMessage: Sendable {
     }
 
     /// Why an answer does not mean that the replica has the file; `nil` when it does.
-    func problem(_ answer: ClientAnswer) -> String? {
-        [200, 201, 204].contains(answer.status)
-            ? CopyMessage.mismatch(answer, checksum) : CopyMessage.reason(answer)
+    func problem(_ response: ClientResponse) -> String? {
+        [200, 201, 204].contains(response.status)
+            ? CopyMessage.mismatch(response, checksum) : CopyMessage.reason(response)
     }
 
     /// Why an answer's entity tag is not that of a checksum; `nil` when it is.
-    static func mismatch(_ answer: ClientAnswer, _ expected: UInt32) -> String? {
-        guard checksum(in: answer) != expected else { return nil }
+    static func mismatch(_ response: ClientResponse, _ expected: UInt32) -> String? {
+        guard checksum(in: response) != expected else { return nil }
         return "replica checksum mismatch: expected \(PreparedUpload.eTag(expected)), found "
-            + (answer.head.header("etag") ?? "no ETag")
+            + (response.head.header("etag") ?? "no ETag")
     }
 
     /// The checksum in an answer's entity tag.
-    static func checksum(in answer: ClientAnswer) -> UInt32? {
-        answer.head.withHeader("etag") { tag -> UInt32? in
+    static func checksum(in response: ClientResponse) -> UInt32? {
+        response.head.withHeader("etag") { tag -> UInt32? in
             guard let tag, tag.count == 10 else { return nil }
             var value: UInt32 = 0
             for i in 1...8 {
@@ -234,11 +234,11 @@ struct CopyMessage: Sendable {
     }
 
     /// What an answer says went wrong.
-    static func reason(_ answer: ClientAnswer) -> String {
+    static func reason(_ response: ClientResponse) -> String {
         struct Failure: Decodable { var error: String? }
-        let data = Data(answer.body.readableBytesView.prefix(4096))
+        let data = Data(response.body.readableBytesView.prefix(4096))
         let text = (try? JSONDecoder().decode(Failure.self, from: data))?.error ?? ""
-        return text.isEmpty ? "HTTP status \(answer.status)" : text
+        return text.isEmpty ? "HTTP status \(response.status)" : text
     }
 }
 

@@ -34,9 +34,9 @@ extension WriteHandler {
         }
         let deleteWithChunks = { @Sendable [self, mutation] in
             _ = Task {
-                let answer = await self.deleteWithChunks(mutation, volume)
+                let response = await self.deleteWithChunks(mutation, volume)
                 exchange.hop {
-                    switch answer {
+                    switch response {
                     case .success(let outcome): self.deleted(request, exchange, outcome)
                     case .failure(let error):
                         self.respond(exchange, to: request, 500, error: error.description)

@@ -73,10 +73,10 @@ enum MemberMessage {
     }
 
     /// Decodes a member's response from its status and headers; the inverse of ``status(for:)``.
-    static func outcome(of result: Result<ClientAnswer, ClientError>, for mutation: Mutation)
+    static func outcome(of result: Result<ClientResponse, ClientError>, for mutation: Mutation)
         -> ChangeOutcome<Void>
     {
-        let response: ClientAnswer
+        let response: ClientResponse
         switch result {
         case .success(let received): response = received
         case .failure(let error): return .failure(.indeterminate(error.description))
@@ -97,8 +97,8 @@ enum MemberMessage {
         }
     }
 
-    static func deletedSize(in answer: ClientAnswer) -> UInt64? {
-        answer.head.withHeader(sizeHeader, number)
+    static func deletedSize(in response: ClientResponse) -> UInt64? {
+        response.head.withHeader(sizeHeader, number)
     }
 
     // MARK: The receiver

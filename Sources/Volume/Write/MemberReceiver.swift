@@ -11,7 +11,7 @@ extension WriteHandler {
     /// Answers a change that carries an epoch; it is never forwarded.
     func receiveFromMember(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         guard let stamp = MemberMessage.stamp(of: request), let volume = store.volume(id.volume)
-        else { return answerMember(exchange, epoch: 0, .failure(.wrongEpoch(id.volume))) }
+        else { return respondToMember(exchange, epoch: 0, .failure(.wrongEpoch(id.volume))) }
         guard let length = request.withHeader(MemberMessage.fieldsHeader, MemberMessage.number)
         else {
             var mutation = Mutation(request.method == .delete ? .delete : .check, id)
@@ -20,7 +20,7 @@ extension WriteHandler {
                 if case .success(let receipt) = outcome, receipt.deletedSize != nil {
                     self.counters.count(self.counters.deletes)
                 }
-                self.answerMember(exchange, epoch: stamp.epoch, outcome, status: 202)
+                self.respondToMember(exchange, epoch: stamp.epoch, outcome, status: 202)
             }
         }
         let refusal: String
@@ -32,10 +32,10 @@ extension WriteHandler {
             let head = UploadHead(id, stamp, fieldBytes: Int(length))
             return receive(request, exchange, head, volume)
         }
-        answerMember(exchange, epoch: stamp.epoch, .failure(.local(.invalid(refusal))))
+        respondToMember(exchange, epoch: stamp.epoch, .failure(.local(.invalid(refusal))))
     }
 
-    fileprivate func answerMember(
+    fileprivate func respondToMember(
         _ exchange: Exchange, epoch: UInt64, _ outcome: Mutation.Outcome, status: HTTPStatus = 201
     ) {
         switch outcome {
@@ -68,7 +68,7 @@ extension UploadContext {
     func store(_ file: UploadedFile, _ stamp: ChangeStamp) {
         let finish = { @Sendable [self] (outcome: Mutation.Outcome) in
             if case .success = outcome { handler.counters.count(handler.counters.writes) }
-            handler.answerMember(exchange, epoch: stamp.epoch, outcome)
+            handler.respondToMember(exchange, epoch: stamp.epoch, outcome)
             release()
         }
         guard var mutation = MemberMessage.decode(head.fileID, fields: file.fields, body: file.body)

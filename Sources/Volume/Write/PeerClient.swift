@@ -43,7 +43,7 @@ final class PeerClient: Sendable {
 
     /// Sends a change that carries no epoch.
     func send(_ message: ReplicaRequest, to address: String) async -> Result<
-        ClientAnswer, ClientError
+        ClientResponse, ClientError
     > {
         let token = writeToken(message.id)
         let pool = directories.pool(\.disk, of: message.id.volume)
@@ -52,7 +52,7 @@ final class PeerClient: Sendable {
 
     /// Builds a request on an event loop and sends it from there.
     func call(_ request: @escaping @Sendable (Loop) -> ClientRequest) async -> Result<
-        ClientAnswer, ClientError
+        ClientResponse, ClientError
     > {
         let loop = loops.next()
         return await withCheckedContinuation { continuation in

@@ -65,18 +65,18 @@ struct ReplicaRequest: Sendable {
     }
 
     /// Why an answer does not mean that the replica has the change; `nil` when it does.
-    func problem(_ answer: ClientAnswer) -> String? {
-        if let file { return file.problem(answer) }
-        return [200, 202, 204, 404].contains(answer.status) ? nil : CopyMessage.reason(answer)
+    func problem(_ response: ClientResponse) -> String? {
+        if let file { return file.problem(response) }
+        return [200, 202, 204, 404].contains(response.status) ? nil : CopyMessage.reason(response)
     }
 }
 
 /// The answer to a delete.
 enum DeleteMessage {
     /// The size that was deleted.
-    static func size(_ answer: ClientAnswer) -> UInt64 {
+    static func size(_ response: ClientResponse) -> UInt64 {
         struct Deleted: Decodable { var size: UInt64? }
-        let data = Data(answer.body.readableBytesView.prefix(4096))
+        let data = Data(response.body.readableBytesView.prefix(4096))
         return (try? JSONDecoder().decode(Deleted.self, from: data))?.size ?? 0
     }
 }

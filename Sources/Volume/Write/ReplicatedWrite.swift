@@ -169,7 +169,7 @@ final class ReplicatedWrite: Change {
     }
 
     /// Counts a replica's response for metrics.
-    func note(_ reply: Result<ClientAnswer, ClientError>, from replica: String) {
+    func note(_ reply: Result<ClientResponse, ClientError>, from replica: String) {
         guard began != nil else { return }
         progress.withLock { _ = $0.targets.insert(replica) }
         path.instruments.noteReply(reply, isPut: mutation.isPut)

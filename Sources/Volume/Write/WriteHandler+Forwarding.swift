@@ -60,7 +60,7 @@ extension WriteHandler {
         } onFailure: { [self] failure in
             switch failure {
             case .clientBody(let error):
-                guard error.canAnswer else { return }
+                guard error.canRespond else { return }
                 respond(exchange, to: request, error.status, error: error.description)
             case .upstream(.tooLarge):
                 fail("response from a replica of volume \(volume) is too large")
@@ -127,7 +127,7 @@ extension WriteHandler {
         message.timeout = Forwarding.timeout
         path.peers.http.send(message, on: exchange.loop) { result in
             switch result {
-            case .success(let answer): self.relay(answer, exchange, request)
+            case .success(let response): self.relay(response, exchange, request)
             case .failure(let error):
                 self.locationCache.invalidate(id.volume)
                 guard error.isBeforeSending else {
@@ -142,7 +142,7 @@ extension WriteHandler {
     }
 
     /// Relays the response to a forwarded request.
-    func relay(_ response: ClientAnswer, _ exchange: Exchange, _ request: HTTPRequest) {
+    func relay(_ response: ClientResponse, _ exchange: Exchange, _ request: HTTPRequest) {
         relay(
             response.status, Forwarding.headers(of: response.head), response.body, exchange, request
         )

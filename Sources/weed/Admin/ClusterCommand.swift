@@ -27,22 +27,22 @@ enum ClusterCommand {
         init(_ flags: FlagReader) { admin = AdminFlags(flags) }
 
         /// The maximum size of the report, which has a few hundred bytes per volume server.
-        private static let answerLimit = 64 << 20
+        private static let responseLimit = 64 << 20
 
         func run() throws {
             let masters = admin.masters
-            let answer = try ClusterClient.with(masters: masters, answerLimit: Status.answerLimit) {
+            let response = try ClusterClient.with(masters: masters, responseLimit: Status.responseLimit) {
                 client async throws(CommandFailure) in
                 // Without a leader, the report of the first reachable master explains why.
                 let leader = try await AdminSession.findLeader(masters, client)?.http
                 return try await Status.ask(leader, client)
             }
-            guard !answer.isRefusalOrFault else {
-                throw CommandFailure("cannot get the health report: \(answer.failure)")
+            guard !response.isRefusalOrFault else {
+                throw CommandFailure("cannot get the health report: \(response.failure)")
             }
-            guard let report = answer.decoded(ClusterReport.self) else {
+            guard let report = response.decoded(ClusterReport.self) else {
                 throw CommandFailure(
-                    "the leader has no health report (status \(answer.status)): it runs another "
+                    "the leader has no health report (status \(response.status)): it runs another "
                         + "version, or SeaweedFS, whose shell has cluster.check")
             }
             switch admin.format {
@@ -53,7 +53,7 @@ enum ClusterCommand {
                     await TLSReport.table(for: report, client)
                 }
                 if let tls { Terminal.out("\n" + tls) }
-            case .json: Terminal.out(answer.fullText)
+            case .json: Terminal.out(response.fullText)
             }
             let count = report.troubles.count { !$0.isNote }
             guard count == 0 else {
@@ -64,7 +64,7 @@ enum ClusterCommand {
 
         private static func ask(
             _ leader: String?, _ client: ClusterClient
-        ) async throws(CommandFailure) -> ClusterClient.Answer {
+        ) async throws(CommandFailure) -> ClusterClient.Response {
             var problem: ClusterError?
             for address in leader.map({ [$0] }) ?? client.masters {
                 do throws(ClusterError) {

@@ -43,16 +43,16 @@ extension AdminSession {
                 node.http, "/deleted?volume=\(id)&from=\(first)&withinSeconds=\(seconds)")
             // The server may have to scan the volume to find the deletion times.
             if seconds > 0 { request.timeout = .seconds(86_400) }
-            let answer: ClusterClient.Answer
+            let response: ClusterClient.Response
             do throws(ClusterError) {
-                answer = try await client.ask("listing deleted files", request)
+                response = try await client.ask("listing deleted files", request)
             } catch {
                 throw CommandFailure("volume \(id): \(error)")
             }
-            guard answer.status == 200, let page = answer.decoded(Page.self) else {
+            guard response.status == 200, let page = response.decoded(Page.self) else {
                 let reason =
-                    answer.status == 400
-                    ? "it cannot list deleted files: upgrade it" : answer.errorMessage
+                    response.status == 400
+                    ? "it cannot list deleted files: upgrade it" : response.errorMessage
                 throw CommandFailure("volume \(id) on \(node.http): \(reason)")
             }
             for file in page.files { body(file) }

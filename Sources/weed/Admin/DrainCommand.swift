@@ -137,8 +137,8 @@ struct DrainCommand: Runnable {
     private static func show(
         _ drain: MoveReports.Drain, in bar: ProgressBar, _ client: ClusterClient
     ) async {
-        let answer = try? await client.askMaster("listing moves", "/vol/moves").0
-        let copied = (answer?.decoded(MoveReports.Moves.self)?.moves ?? [])
+        let response = try? await client.askMaster("listing moves", "/vol/moves").0
+        let copied = (response?.decoded(MoveReports.Moves.self)?.moves ?? [])
             .filter { $0.source == drain.node && !$0.state.isOver }.reduce(0) { $0 + $1.copied }
         let left = min(drain.bytes, drain.bytesLeft - min(drain.bytesLeft, copied))
         bar.update(done: drain.bytes - left, total: drain.bytes)

@@ -116,14 +116,14 @@ extension VolumeAdmin {
             }
             for replica in deleted { try await cluster.delete(replica.listed) }
             for replica in kept {
-                let answer = try await cluster.ask(
+                let response = try await cluster.ask(
                     replica.node, VolumeServerPb_VolumeServer.volumeConfigure,
                     .with {
                         $0.volumeID = id
                         $0.replication = "\(replication)"
                     })
-                guard answer.error.isEmpty else {
-                    throw CommandFailure("\(replica.node.http): \(answer.error)")
+                guard response.error.isEmpty else {
+                    throw CommandFailure("\(replica.node.http): \(response.error)")
                 }
             }
             var text = "replication \(replication)"

@@ -144,15 +144,15 @@ extension VolumeAdmin {
         ) async -> Finding {
             var finding = Finding(volume: id, node: node.http)
             do throws(CommandFailure) {
-                let answer = try await cluster.ask(
+                let response = try await cluster.ask(
                     node, VolumeServerPb_VolumeServer.scrubVolume,
                     .with {
                         $0.mode = fullScrub
                         $0.volumeIds = [id]
                     }, within: nil)
-                finding.files = answer.totalFiles
-                finding.problems = answer.details
-                if answer.details.isEmpty, !answer.brokenVolumeIds.isEmpty {
+                finding.files = response.totalFiles
+                finding.problems = response.details
+                if response.details.isEmpty, !response.brokenVolumeIds.isEmpty {
                     finding.problems = ["volume \(id) is damaged"]
                 }
             } catch {

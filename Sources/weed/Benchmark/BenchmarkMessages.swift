@@ -56,40 +56,40 @@ enum Requests {
 }
 
 /// Parses and validates the servers' responses.
-enum Answers {
+enum Responses {
     /// Throws unless the response has one of the given statuses.
     static func expect(
-        _ statuses: [Int], _ answer: ClientAnswer, _ what: String
+        _ statuses: [Int], _ response: ClientResponse, _ what: String
     ) throws(BenchmarkError) {
-        guard !statuses.contains(answer.status) else { return }
-        if answer.body.readableBytesView.elementsEqual(PlaintextRefusal.body.utf8) {
-            throw .answer("\(what): this port requires TLS: \(ClusterClient.tlsRemedy)")
+        guard !statuses.contains(response.status) else { return }
+        if response.body.readableBytesView.elementsEqual(PlaintextRefusal.body.utf8) {
+            throw .badResponse("\(what): this port requires TLS: \(ClusterClient.tlsRemedy)")
         }
-        throw .answer("\(what): status \(answer.status) \(excerpt(answer.body))")
+        throw .badResponse("\(what): status \(response.status) \(excerpt(response.body))")
     }
 
     /// Returns the file id and volume server from an assign response.
     static func assigned(
-        _ answer: ClientAnswer
+        _ response: ClientResponse
     ) throws(BenchmarkError) -> (FileID, PeerAddress) {
-        try expect([200], answer, "assign")
-        guard let fid = field("fid", answer.body), let url = field("url", answer.body),
+        try expect([200], response, "assign")
+        guard let fid = field("fid", response.body), let url = field("url", response.body),
             let endpoint = PeerAddress(url)
-        else { throw .answer("assign: no fid and url in \(excerpt(answer.body))") }
+        else { throw .badResponse("assign: no fid and url in \(excerpt(response.body))") }
         do {
             return (try FileID(fid), endpoint)
         } catch {
-            throw .answer("assign: \(error.description)")
+            throw .badResponse("assign: \(error.description)")
         }
     }
 
     /// Returns the first volume server in a lookup response.
     static func location(
-        _ answer: ClientAnswer, _ volume: VolumeID
+        _ response: ClientResponse, _ volume: VolumeID
     ) throws(BenchmarkError) -> PeerAddress {
-        try expect([200], answer, "lookup of volume \(volume)")
-        guard let url = field("url", answer.body), let endpoint = PeerAddress(url) else {
-            throw .answer("lookup of volume \(volume): no url in \(excerpt(answer.body))")
+        try expect([200], response, "lookup of volume \(volume)")
+        guard let url = field("url", response.body), let endpoint = PeerAddress(url) else {
+            throw .badResponse("lookup of volume \(volume): no url in \(excerpt(response.body))")
         }
         return endpoint
     }
@@ -125,13 +125,13 @@ enum BenchmarkError: Error, CustomStringConvertible {
     /// No response was received.
     case request(ClientError)
     /// The response had an unexpected status or content.
-    case answer(String)
+    case badResponse(String)
 
     var description: String {
         switch self {
         case .request(.connect(let address, let reason)): "cannot connect: \(address): \(reason)"
         case .request(let error): error.description
-        case .answer(let what): what
+        case .badResponse(let what): what
         }
     }
 }

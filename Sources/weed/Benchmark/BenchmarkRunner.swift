@@ -57,8 +57,8 @@ struct BenchmarkRunner {
         loop.execute {
             let request = ClientRequest(
                 address: master.http, head: Requests.get("/cluster/status", master))
-            http.send(request, on: loop) { answer in
-                if case .failure(let error) = answer { outcome.withLock { $0 = error } }
+            http.send(request, on: loop) { response in
+                if case .failure(let error) = response { outcome.withLock { $0 = error } }
                 done.signal()
             }
         }

@@ -102,24 +102,24 @@ final class BenchmarkWorkers {
         attempt: Int = 1, _ done: @escaping (Result<Int, BenchmarkError>) -> Void
     ) {
         let master = plan.currentMaster
-        send(to: master, Requests.get(plan.assignTarget, master)) { [self] answer in
+        send(to: master, Requests.get(plan.assignTarget, master)) { [self] response in
             do throws(BenchmarkError) {
-                if case .failure = answer, let choice = plan.choice,
+                if case .failure = response, let choice = plan.choice,
                     attempt < BenchmarkWorkers.assignAttempts
                 {
                     choice.failed(master)
                     return later { self.write(attempt: attempt + 1, done) }
                 }
-                if try answer.get().status == 503, attempt < BenchmarkWorkers.assignAttempts {
+                if try response.get().status == 503, attempt < BenchmarkWorkers.assignAttempts {
                     return later { self.write(attempt: attempt + 1, done) }
                 }
-                let (file, endpoint) = try Answers.assigned(answer.get())
-                let token = try answer.get().head.header("authorization")
+                let (file, endpoint) = try Responses.assigned(response.get())
+                let token = try response.get().head.header("authorization")
                 let request = Requests.upload(file, to: endpoint, plan, token: token)
-                send(to: endpoint, request) { [self] answer in
+                send(to: endpoint, request) { [self] response in
                     done(
                         Result { () throws(BenchmarkError) -> Int in
-                            try Answers.expect([200, 201], answer.get(), "upload of \(file)")
+                            try Responses.expect([200, 201], response.get(), "upload of \(file)")
                             result.files.append(UploadedFile(id: file))
                             return plan.size
                         })
@@ -137,7 +137,7 @@ final class BenchmarkWorkers {
 
     private func send(
         to server: PeerAddress, _ request: ByteBuffer,
-        _ then: @escaping (Result<ClientAnswer, BenchmarkError>) -> Void
+        _ then: @escaping (Result<ClientResponse, BenchmarkError>) -> Void
     ) {
         http.send(ClientRequest(address: server.http, head: request), on: loop) {
             then($0.mapError { .request($0) })
@@ -147,13 +147,13 @@ final class BenchmarkWorkers {
     private func read(
         _ file: FileID, _ done: @escaping (Result<Int, BenchmarkError>) -> Void
     ) {
-        send(file, isForReading: true) { [self] answer in
+        send(file, isForReading: true) { [self] response in
             done(
                 Result { () throws(BenchmarkError) -> Int in
-                    let answer = try answer.get()
-                    try Answers.expect([200], answer, "read of \(file)")
-                    try check(answer.body, file)
-                    return answer.body.readableBytes
+                    let response = try response.get()
+                    try Responses.expect([200], response, "read of \(file)")
+                    try check(response.body, file)
+                    return response.body.readableBytes
                 })
         }
     }
@@ -163,7 +163,7 @@ final class BenchmarkWorkers {
             let offset = Payload.firstDifference(
                 in: body, size: plan.size, of: file, seed: plan.seed)
         else { return }
-        throw .answer(
+        throw .badResponse(
             "read of \(file): \(body.readableBytes) bytes differ from the \(plan.size) written, first "
                 + "at offset \(offset) (were -size and -seed the same when it was written?)")
     }
@@ -171,16 +171,16 @@ final class BenchmarkWorkers {
     private func delete(
         _ file: FileID, _ done: @escaping (Result<Int, BenchmarkError>) -> Void
     ) {
-        send(file, isForReading: false) { [self] answer in
+        send(file, isForReading: false) { [self] response in
             do throws(BenchmarkError) {
-                try Answers.expect([202], answer.get(), "delete of \(file)")
+                try Responses.expect([202], response.get(), "delete of \(file)")
             } catch {
                 return done(.failure(error))
             }
-            send(file, isForReading: true) { answer in
+            send(file, isForReading: true) { response in
                 done(
                     Result { () throws(BenchmarkError) -> Int in
-                        try Answers.expect([404], answer.get(), "deleted \(file)")
+                        try Responses.expect([404], response.get(), "deleted \(file)")
                         return 0
                     })
             }
@@ -190,7 +190,7 @@ final class BenchmarkWorkers {
     /// Reads or deletes a file; the master is asked once per volume, or each time if it issues tokens.
     private func send(
         _ file: FileID, isForReading: Bool,
-        _ then: @escaping (Result<ClientAnswer, BenchmarkError>) -> Void
+        _ then: @escaping (Result<ClientResponse, BenchmarkError>) -> Void
     ) {
         func request(_ server: PeerAddress, token: String?) -> ByteBuffer {
             isForReading
@@ -203,11 +203,11 @@ final class BenchmarkWorkers {
         }
         let master = plan.currentMaster
         let target = "/dir/lookup?fileId=\(file)" + (isForReading ? "&read=yes" : "")
-        send(to: master, Requests.get(target, master)) { [self] answer in
-            if case .failure = answer { plan.choice?.failed(master) }
+        send(to: master, Requests.get(target, master)) { [self] response in
+            if case .failure = response { plan.choice?.failed(master) }
             do throws(BenchmarkError) {
-                let server = try Answers.location(answer.get(), file.volume)
-                let token = try answer.get().head.header("authorization")
+                let server = try Responses.location(response.get(), file.volume)
+                let token = try response.get().head.header("authorization")
                 if token == nil { locations[lookup] = server }
                 send(to: server, request(server, token: token), then)
             } catch {

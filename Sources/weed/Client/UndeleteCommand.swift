@@ -98,15 +98,15 @@ struct UndeleteCommand: Runnable {
             request.authorize(locations.token)
             request.timeout = .seconds(3600)
             do throws(ClusterError) {
-                let answer = try await client.ask(what, request)
-                if answer.status == 200, let reply = answer.decoded(Reply.self) {
+                let response = try await client.ask(what, request)
+                if response.status == 200, let reply = response.decoded(Reply.self) {
                     return .success(reply)
                 }
                 let text =
-                    answer.status == 400
-                    ? "this server has no undelete: upgrade it" : answer.errorMessage
-                last = .refused(what: what, address: url, status: answer.status, text: text)
-                guard [400, 503].contains(answer.status) else { break }
+                    response.status == 400
+                    ? "this server has no undelete: upgrade it" : response.errorMessage
+                last = .refused(what: what, address: url, status: response.status, text: text)
+                guard [400, 503].contains(response.status) else { break }
             } catch {
                 last = error
             }

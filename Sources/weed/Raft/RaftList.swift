@@ -76,13 +76,13 @@ extension RaftCommand {
             }
             show(rows)
             let voters = members.count { $0.member.role == .voter }
-            let answering = voters - missing.count { $0.role == .voter }
+            let responding = voters - missing.count { $0.role == .voter }
             let quorum = voters / 2 + 1
             let names = missing.map(\.address).sorted().joined(separator: ", ")
             let count =
-                "\(answering) of \(voters) voters answer, \(quorum) are needed"
+                "\(responding) of \(voters) voters answer, \(quorum) are needed"
                 + (missing.isEmpty ? "" : "; missing: \(names)")
-            guard answering < quorum else {
+            guard responding < quorum else {
                 return CommandFailure(
                     "no leader: \(count). Check that the masters reach each other and that their "
                         + "disks work; their logs say what they wait for")

@@ -16,7 +16,7 @@ extension RaftCommand {
         static let pause = Duration.milliseconds(200)
 
         /// Sends a request to the leader through the first reachable master.
-        func ask(_ request: AdminRequest) throws(CommandFailure) -> AdminAnswer {
+        func ask(_ request: AdminRequest) throws(CommandFailure) -> AdminResponse {
             let masters = masters.addresses
             return try Work.run { () async throws(CommandFailure) in
                 var reasons: [String] = []
@@ -37,7 +37,7 @@ extension RaftCommand {
 
         private static func send(
             _ request: AdminRequest, to master: String
-        ) async throws -> AdminAnswer {
+        ) async throws -> AdminResponse {
             var address = master
             for _ in 0..<attempts {
                 switch try await RaftAdminClient.send(request, to: address) {

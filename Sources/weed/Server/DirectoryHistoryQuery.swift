@@ -33,14 +33,14 @@ struct DirectoryHistoryQuery: Sendable {
         return await withTaskGroup(of: [DirectoryRecord].self) { group in
             for master in masters {
                 group.addTask {
-                    let answer = try? await client.send {
+                    let response = try? await client.send {
                         var request = ClientRequest(
                             address: master, head: ClientRequest.head("GET", target, to: master))
                         request.timeout = DirectoryHistoryQuery.timeout
                         return request
                     }
-                    guard let answer, answer.status == 200 else { return [] }
-                    return DirectoryRecord.parse(Array(answer.body.readableBytesView))
+                    guard let response, response.status == 200 else { return [] }
+                    return DirectoryRecord.parse(Array(response.body.readableBytesView))
                 }
             }
             return await group.reduce(into: []) { $0 += $1 }

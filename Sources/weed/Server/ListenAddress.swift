@@ -76,8 +76,8 @@ struct ListenAddress: Sendable, Equatable {
             SourceAddress.use(advertised)
         }
         // Resolve in the background, since only the warning depends on the result.
-        Resolver.shared.lookUp(advertised) { answer in
-            let addresses = (try? answer.get()) ?? []
+        Resolver.shared.lookUp(advertised) { response in
+            let addresses = (try? response.get()) ?? []
             if let text = warning(advertised: advertised, addresses: addresses) {
                 logger.warning("\(text)")
             }

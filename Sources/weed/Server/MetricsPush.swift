@@ -72,7 +72,7 @@ struct MetricsPush: Sendable {
         let path = "\(gateway.path)/metrics/job/\(part)/instance/\(instance.queryEscaped)"
         let text = await ByteBuffer(string: sources.text(of: part))
         do throws(ClientError) {
-            let answer = try await client.send {
+            let response = try await client.send {
                 let head = ClientRequest.head(
                     "PUT", path, to: address,
                     headers: [
@@ -84,8 +84,8 @@ struct MetricsPush: Sendable {
                 request.timeout = MetricsPush.timeout
                 return request
             }
-            guard !(200..<300).contains(answer.status) else { return nil }
-            return "status \(answer.status): \(String(buffer: answer.body).prefix(200))"
+            guard !(200..<300).contains(response.status) else { return nil }
+            return "status \(response.status): \(String(buffer: response.body).prefix(200))"
         } catch {
             return "\(error)"
         }

@@ -70,7 +70,7 @@ import WireMessages
             ([], ""), (["3"], ""), (["3,01637037d6", "4", "7", "x", "", "3"], ""),
             (["3", "4"], "pictures"), (many, ""),
         ] as [([String], String)] {
-            let answers = try await pair.both {
+            let responses = try await pair.both {
                 try await $0.unary(
                     MasterPb_Seaweed.lookupVolume,
                     .with {
@@ -78,15 +78,15 @@ import WireMessages
                         $0.collection = collection
                     })
             }.map { try $0.get() }
-            #expect(answers[0] == answers[1])
-            #expect(answers[0].volumeIDLocations.count == ids.count)
+            #expect(responses[0] == responses[1])
+            #expect(responses[0].volumeIDLocations.count == ids.count)
         }
         let found = try await pair.both {
             try await $0.unary(MasterPb_Seaweed.lookupVolume, .with { $0.volumeOrFileIds = ["3"] })
         }
-        for answer in found {
+        for response in found {
             #expect(
-                try answer.get().volumeIDLocations.first?.locations.map(\.url)
+                try response.get().volumeIDLocations.first?.locations.map(\.url)
                     == ["127.0.0.1:8081"])
         }
         await pair.end()
@@ -97,16 +97,16 @@ import WireMessages
         pair.server.add(VolumeInfo(id: 3))
         try await pair.core.report(pair.server.report, from: pair.server)
         for count in [0, 1, 7] as [UInt64] {
-            var answers = try await pair.both {
+            var responses = try await pair.both {
                 try await $0.unary(MasterPb_Seaweed.assign, .with { $0.count = count })
             }.map { try $0.get() }
-            #expect(answers[0].fid != answers[1].fid)
-            for index in answers.indices {
-                #expect(answers[index].fid.hasPrefix("3,"))
-                answers[index].fid = ""
+            #expect(responses[0].fid != responses[1].fid)
+            for index in responses.indices {
+                #expect(responses[index].fid.hasPrefix("3,"))
+                responses[index].fid = ""
             }
-            #expect(answers[0] == answers[1] && answers[0].count == max(1, count))
-            #expect(answers[0].location.url == "127.0.0.1:8081")
+            #expect(responses[0] == responses[1] && responses[0].count == max(1, count))
+            #expect(responses[0].location.url == "127.0.0.1:8081")
         }
         await pair.end()
     }
@@ -137,13 +137,13 @@ import WireMessages
     @Test func whileThereIsNoVolumeOneIsMade() async throws {
         let pair = try await Pair()
         try await pair.core.report(pair.server.report, from: pair.server)
-        let answers = try await pair.both { try await $0.unary(MasterPb_Seaweed.assign, .init()) }
+        let responses = try await pair.both { try await $0.unary(MasterPb_Seaweed.assign, .init()) }
             .map { try $0.get() }
         let volumes = Set(pair.server.report.volumes.map { "\($0.id)" })
         #expect(!volumes.isEmpty)
-        for answer in answers {
-            #expect(volumes.contains { answer.fid.hasPrefix("\($0),") })
-            #expect(answer.location.url == "127.0.0.1:8081")
+        for response in responses {
+            #expect(volumes.contains { response.fid.hasPrefix("\($0),") })
+            #expect(response.location.url == "127.0.0.1:8081")
         }
         await pair.end()
     }

@@ -12,12 +12,12 @@ import WireMessages
     @Test func aCallDoesNotWaitForALeaderThatIsNoneAnyMore() async throws {
         try await withRemoteMasters { masters in
             let follower = MasterRPC(core: masters.cores[1], peers: RemoteCalls(masters.channels))
-            let answer = try await follower.passOn { [cluster = masters.cluster] leader in
+            let response = try await follower.passOn { [cluster = masters.cluster] leader in
                 cluster.elect(2)
                 try await Task.sleep(for: .seconds(3600))
                 return leader
             }
-            #expect(answer == nil, "this master leads by now")
+            #expect(response == nil, "this master leads by now")
         }
     }
 
@@ -50,11 +50,11 @@ import WireMessages
                 #expect(sent.status == 308)
                 #expect(sent.headers["location"] == "http://127.0.0.1:8080/3,01")
                 #expect(try await http(port, "GET", "/dir/lookup?volumeId=4").status == 503)
-                let answer = try await masters.call(index) {
+                let response = try await masters.call(index) {
                     try await $0.unary(
                         MasterPb_Seaweed.lookupVolume, .with { $0.volumeOrFileIds = ["3,01", "4"] })
                 }.volumeIDLocations
-                #expect(answer.map(\.locations.count) == [1, 0])
+                #expect(response.map(\.locations.count) == [1, 0])
             }
             // A new leader knows no more until servers report to it.
             masters.cluster.elect(2)
@@ -138,7 +138,7 @@ import WireMessages
             let first = try await masters.channels.stream(address) { client in
                 try await client.bidirectional(
                     MasterPb_Seaweed.keepConnected, requests: { try await $0.write(.init()) },
-                    answers: { response in
+                    responses: { response in
                         var told: [String] = []
                         for try await message in response {
                             told.append(message.volumeLocation.leader)
@@ -171,7 +171,7 @@ import WireMessages
                             })
                         try await Task.sleep(for: .seconds(20))
                     },
-                    answers: { response in
+                    responses: { response in
                         var told: [String] = []
                         for try await message in response {
                             told.append(message.leader)
@@ -205,7 +205,7 @@ import WireMessages
                                 $0.maxVolumeCounts = ["": 8]
                             })
                     },
-                    answers: { response in
+                    responses: { response in
                         for try await message in response { return message.leader }
                         return ""
                     })
@@ -221,7 +221,7 @@ import WireMessages
         try await withRemoteMasters { masters in
             let rpc = MasterRPC(core: masters.cores[1], peers: RemoteCalls(masters.channels))
             let asked = Mutex(0)
-            let answer = try await rpc.passOn { leader in
+            let response = try await rpc.passOn { leader in
                 let count = asked.withLock { count in
                     count += 1
                     return count
@@ -232,7 +232,7 @@ import WireMessages
                 }
                 return count
             }
-            #expect(answer == 2)
+            #expect(response == 2)
             // Callers try again when a server is unavailable, and only then.
             masters.cluster.elect(nil)
             for index in 0..<2 {

@@ -26,7 +26,7 @@ extension RPCTests {
                         try await client.bidirectional(
                             MasterPb_Seaweed.sendHeartbeat,
                             requests: { try await $0.write(sent) },
-                            answers: { for try await _ in $0 {} })
+                            responses: { for try await _ in $0 {} })
                     }
                     Issue.record("a message above the limit was taken")
                 } catch let error as PeerError {
@@ -55,7 +55,7 @@ extension RPCTests {
                     try await client.bidirectional(
                         MasterPb_Seaweed.sendHeartbeat,
                         requests: { try await $0.write(report) },
-                        answers: { for try await _ in $0 {} })
+                        responses: { for try await _ in $0 {} })
                 }
             }
             #expect(error?.description.contains("volumes per server") == true)
@@ -109,7 +109,7 @@ extension RPCTests {
                 try await channels.stream(address) { client in
                     try await client.bidirectional(
                         MasterPb_Seaweed.keepConnected, requests: { try await $0.write(.init()) },
-                        answers: { for try await _ in $0 {} })
+                        responses: { for try await _ in $0 {} })
                 }
             }
             #expect(core.streams.count == StreamCounter.limit)
@@ -118,12 +118,12 @@ extension RPCTests {
 
     @Test func everyMasterTellsItsClusterAndLeader() async throws {
         try await withMaster { core, channels, address in
-            let answer = try await call(channels, address) { client in
+            let response = try await call(channels, address) { client in
                 try await client.unary(MasterPb_Seaweed.getMasterConfiguration, .init())
             }
-            #expect(answer.leader == "127.0.0.1:9333.\(address.grpcPort)")
-            #expect(answer.masters == [answer.leader] && answer.topologyID == "a-topology")
-            #expect(answer.volumeSizeLimitMB == 1 && answer.defaultReplication.isEmpty)
+            #expect(response.leader == "127.0.0.1:9333.\(address.grpcPort)")
+            #expect(response.masters == [response.leader] && response.topologyID == "a-topology")
+            #expect(response.volumeSizeLimitMB == 1 && response.defaultReplication.isEmpty)
         }
     }
 }

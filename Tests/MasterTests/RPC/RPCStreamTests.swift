@@ -26,8 +26,8 @@ import WireMessages
                 requests: { writer in
                     for await message in messages { try await writer.write(message) }
                 },
-                answers: { response in
-                    for try await answer in response where try await !heard(answer) {
+                responses: { response in
+                    for try await reply in response where try await !heard(reply) {
                         send.finish()
                     }
                 })
@@ -38,16 +38,16 @@ import WireMessages
         let cluster = MemoryCluster()
         let server = FakeServer("127.0.0.1:8081")
         try await rpc.withMaster([server], cluster: cluster) { _, channels, address in
-            let answers = Mutex<[MasterPb_HeartbeatResponse]>([])
-            try await reportOnce(server, channels, address) { answer in
-                let count = answers.withLock { answers in
-                    answers.append(answer)
-                    return answers.count
+            let responses = Mutex<[MasterPb_HeartbeatResponse]>([])
+            try await reportOnce(server, channels, address) { response in
+                let count = responses.withLock { responses in
+                    responses.append(response)
+                    return responses.count
                 }
                 if count == 1 { cluster.has([1: "127.0.0.1:9333", 2: "127.0.0.1:9334"]) }
                 return count < 2
             }
-            let heard = answers.withLock { $0 }
+            let heard = responses.withLock { $0 }
             #expect(heard.map(\.masters.count) == [1, 2])
             // Nothing in it sends anybody elsewhere or changes a limit.
             #expect(heard.last?.leader == "" && heard.last?.volumeSizeLimit == 1 << 20)
@@ -62,17 +62,17 @@ import WireMessages
             var wrong = delta
             wrong.replicaDigest = 1
             let messages = [rpc.full(server), delta, wrong, wrong, rpc.full(server), delta, wrong]
-            let answers = try await channels.stream(address) { client in
+            let responses = try await channels.stream(address) { client in
                 try await client.bidirectional(
                     MasterPb_Seaweed.sendHeartbeat,
                     requests: { for message in messages { try await $0.write(message) } },
-                    answers: {
+                    responses: {
                         try await $0.reduce(into: [MasterPb_HeartbeatResponse]()) { $0.append($1) }
                     })
             }
-            #expect(answers.map(\.resendFullVolumeList) == [false, true, true])
+            #expect(responses.map(\.resendFullVolumeList) == [false, true, true])
             // SeaweedFS servers would send their own digest, which is not checked.
-            #expect(answers.allSatisfy { $0.acceptsDeltas && !$0.volumeDigestSupported })
+            #expect(responses.allSatisfy { $0.acceptsDeltas && !$0.volumeDigestSupported })
         }
     }
 
@@ -82,10 +82,10 @@ import WireMessages
         let server = FakeServer("127.0.0.1:8081")
         try await rpc.withMaster([server], cluster: cluster) { core, channels, address in
             let authorities = Mutex<[UInt64]>([])
-            try await reportOnce(server, channels, address) { answer in
-                authorities.withLock { $0.append(answer.catalogAuthority) }
+            try await reportOnce(server, channels, address) { response in
+                authorities.withLock { $0.append(response.catalogAuthority) }
                 cluster.alter(isAnnounced: true) { _ in }
-                return answer.catalogAuthority == 0
+                return response.catalogAuthority == 0
             }
             #expect(authorities.withLock { $0 } == [0, core.consensus.standing.authority])
         }

@@ -66,7 +66,7 @@ import WireMessages
         }
     }
 
-    /// Keeps a heartbeat stream open while `body` runs; the answers go to `answered`.
+    /// Keeps a heartbeat stream open while `body` runs; the answers go to `responded`.
     func connected(
         _ server: FakeServer, _ channels: PeerChannels, _ address: PeerAddress,
         _ body:
@@ -82,14 +82,14 @@ import WireMessages
                 requests: { writer in
                     for await message in messages { try await writer.write(message) }
                 },
-                answers: { response in
-                    var answers = response.makeAsyncIterator()
-                    guard let first = try await answers.next() else {
+                responses: { response in
+                    var responses = response.makeAsyncIterator()
+                    guard let first = try await responses.next() else {
                         throw PeerError(.failed, "no answer")
                     }
                     try await body(send)
                     send.finish()
-                    while try await answers.next() != nil {}
+                    while try await responses.next() != nil {}
                     return first
                 })
         }
@@ -106,7 +106,7 @@ import WireMessages
         let server = FakeServer("127.0.0.1:8081")
         server.add(VolumeInfo(id: 3))
         try await withMaster([server]) { core, channels, address in
-            let answer = try await connected(server, channels, address) { send in
+            let response = try await connected(server, channels, address) { send in
                 let given = try await call(channels, address) { client in
                     try await client.unary(MasterPb_Seaweed.assign, .with { $0.count = 3 })
                 }
@@ -132,11 +132,11 @@ import WireMessages
                 #expect(
                     server.report.volumes.map { "\($0.id)" }.contains { grown.fid.hasPrefix($0) })
             }
-            #expect(answer.volumeSizeLimit == 1 << 20)
-            #expect(answer.topologyID == "a-topology")
-            #expect(answer.catalogAuthority == core.consensus.standing.authority)
-            #expect(answer.masters == ["127.0.0.1:9333.\(address.grpcPort)"])
-            #expect(answer.leader == answer.masters.first)
+            #expect(response.volumeSizeLimit == 1 << 20)
+            #expect(response.topologyID == "a-topology")
+            #expect(response.catalogAuthority == core.consensus.standing.authority)
+            #expect(response.masters == ["127.0.0.1:9333.\(address.grpcPort)"])
+            #expect(response.leader == response.masters.first)
             try await settled(core) { $0.servers.isEmpty }
         }
     }
@@ -155,9 +155,9 @@ import WireMessages
                         try await client.bidirectional(
                             MasterPb_Seaweed.sendHeartbeat,
                             requests: { try await $0.write(sent) },
-                            answers: { response in
-                                for try await answer in response {
-                                    duplicates.withLock { $0 += answer.duplicatedUuids }
+                            responses: { response in
+                                for try await reply in response {
+                                    duplicates.withLock { $0 += reply.duplicatedUuids }
                                 }
                             })
                     }
@@ -182,8 +182,8 @@ import WireMessages
             }
             await #expect(throws: PeerError.self) { _ = try await ping("s3") }
             _ = try #require(core.watch(ClientIdentity(type: "s3", address: "127.0.0.1:8333")))
-            let answer = try await ping("s3")
-            #expect(answer.startTimeNs > 0 && answer.remoteTimeNs == 0)
+            let response = try await ping("s3")
+            #expect(response.startTimeNs > 0 && response.remoteTimeNs == 0)
             await #expect(throws: PeerError.self) { _ = try await ping("broker") }
         }
     }
@@ -241,7 +241,7 @@ import WireMessages
                                 })
                             try await Task.sleep(for: .seconds(100))
                         },
-                        answers: { for try await one in $0 { tell.yield(one) } })
+                        responses: { for try await one in $0 { tell.yield(one) } })
                 }
             }
             var heard = responses.makeAsyncIterator()

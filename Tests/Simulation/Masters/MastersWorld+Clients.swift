@@ -97,8 +97,8 @@ extension MastersWorld {
     }
 
     /// An entry was applied by the node that was asked.
-    func answer(_ number: Int, _ result: MasterResult, _ node: Int) throws {
-        if number < 0 { return answerReservation(result, node) }
+    func respond(_ number: Int, _ result: MasterResult, _ node: Int) throws {
+        if number < 0 { return completeReservation(result, node) }
         guard !operations[number].isDone else { return }
         operations[number].isDone = true
         coverage.acknowledged += 1
@@ -168,7 +168,7 @@ extension MastersWorld {
         try pump(node)
     }
 
-    private func answerReservation(_ result: MasterResult, _ node: Int) {
+    private func completeReservation(_ result: MasterResult, _ node: Int) {
         guard case .keys(let window) = result, let process = masters[node].process,
             process.isServing, process.keysTerm == process.status.term
         else { return }

@@ -238,7 +238,7 @@ extension MastersWorld {
         masters[node].process?.waiting.removeAll { $0.index <= entry.index }
         for one in mine {
             if one.index == entry.index, one.term == entry.term, let result {
-                try answer(one.operation, result, node)
+                try respond(one.operation, result, node)
             } else {
                 lose(one.operation)
             }

@@ -207,8 +207,8 @@ extension MastersWorld: MeetingPlace {
         case .change(let change):
             tell(node, "changes the members: \(change)")
             try propose(change, node)
-        case .answer(let id, let answer): self.answer(id, answer)
-        case .transfer, .answerAdmin, .say: break
+        case .respond(let id, let response): self.respond(id, response)
+        case .transfer, .respondToAdmin, .say: break
         }
     }
 

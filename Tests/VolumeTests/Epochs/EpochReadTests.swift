@@ -34,8 +34,8 @@ struct EpochReadTests {
     private func read(_ server: ServiceFixture, _ query: String = "") async throws -> [Int] {
         var found: [Int] = []
         for id in [Self.changed, Self.deleted, Self.added, Self.manifest] {
-            let answer = try await server.send("GET", "/\(id)\(query)")
-            found.append(answer.status == 200 ? Int(answer.body.first ?? 0) : answer.status)
+            let response = try await server.send("GET", "/\(id)\(query)")
+            found.append(response.status == 200 ? Int(response.body.first ?? 0) : response.status)
         }
         return found
     }

@@ -104,11 +104,11 @@ struct EpochWriteTests {
             try await cluster.until { source.service.budget.used > 4 }
             try await cluster.activate([1], 1, mode: .single)
             try await cluster.standBy(0, 1, isMember: false, witnesses: [1])
-            let answer = try await put
+            let response = try await put
             let stored = try #require(try cluster.stored(1, Self.id))
             #expect(
-                answer.status == 201 && stored.data.count == size && stored.mime == "image/jpeg")
-            #expect(answer["etag"] == "\"\(PreparedUpload.eTag(stored.checksum))\"")
+                response.status == 201 && stored.data.count == size && stored.mime == "image/jpeg")
+            #expect(response["etag"] == "\"\(PreparedUpload.eTag(stored.checksum))\"")
             #expect(try await [direct.status, failed.status] == [201, 412])
             #expect(try await source.send("DELETE", "/3,02637037d6").status == 202)
             #expect(try cluster.volume(0).info.fileCount == 0)
@@ -126,8 +126,8 @@ struct EpochWriteTests {
         try await CopiesFixture.withCatalog(2) { cluster in
             try await cluster.standBy(0, 0, isMember: false, witnesses: [1])
             try await cluster.standBy(1, 0, isMember: false, witnesses: [0])
-            let answer = try await cluster[0].post(Self.path, [1])
-            #expect(answer.status == 503 && answer["retry-after"] == "1")
+            let response = try await cluster[0].post(Self.path, [1])
+            #expect(response.status == 503 && response["retry-after"] == "1")
         }
     }
 
@@ -177,8 +177,8 @@ struct EpochWriteTests {
                 try await cluster.until { try cluster.status(0).phase == .suspended }
                 // a change that waits does not hold up the shutdown
                 await server.service.shutdown(grace: .seconds(60))
-                let answer = try await put
-                #expect(answer.status == 503 && answer["retry-after"] == "1")
+                let response = try await put
+                #expect(response.status == 503 && response["retry-after"] == "1")
             }
         }
     }

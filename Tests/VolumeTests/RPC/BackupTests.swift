@@ -195,8 +195,8 @@ import WireMessages
         return try await remote.call { client in
             try await client.bidirectional(method) { requests in
                 for piece in pieces { try await requests.write(piece) }
-            } answers: { answers in
-                try await answers.reduce(into: .init()) { $0 = $1 }
+            } responses: { responses in
+                try await responses.reduce(into: .init()) { $0 = $1 }
             }
         }
     }
@@ -231,8 +231,8 @@ import WireMessages
                 ([info(".ec00") { $0.isEcVolume = true }], "shards are not supported"),
             ]
             for (requests, text) in refused {
-                let answer = try await receive(requests, at: remote)
-                #expect(answer.error.contains(text) && answer.bytesWritten == 0)
+                let response = try await receive(requests, at: remote)
+                #expect(response.error.contains(text) && response.bytesWritten == 0)
             }
             #expect(remote.fixture.files == files)
             // what is not there is nothing for who asks for nothing of it

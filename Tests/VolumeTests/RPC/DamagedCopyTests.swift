@@ -28,10 +28,10 @@ import WireMessages
         var ends: [UInt64] = []
         for (key, byte) in [(1, 1), (2, 2), (1, 11), (2, 0), (3, 3), (4, 4)] as [(Int, UInt8)] {
             let path = "/3,0\(key)aabbccdd"
-            let answer =
+            let response =
                 try await byte == 0
                 ? server.fixture.send("DELETE", path) : server.fixture.post(path, [byte, 255])
-            #expect(answer.status < 300)
+            #expect(response.status < 300)
             ends.append(volume.info.size)
         }
         return zip(ends.dropFirst(), ends.dropFirst(2)).map { $0..<$1 }
@@ -48,8 +48,8 @@ import WireMessages
     private func read(_ server: Remote) async throws -> [Int] {
         var found: [Int] = []
         for key in 1...4 {
-            let answer = try await server.fixture.send("GET", "/3,0\(key)aabbccdd?proxied=true")
-            found.append(answer.status == 200 ? Int(answer.body.first ?? 0) : answer.status)
+            let response = try await server.fixture.send("GET", "/3,0\(key)aabbccdd?proxied=true")
+            found.append(response.status == 200 ? Int(response.body.first ?? 0) : response.status)
         }
         return found
     }

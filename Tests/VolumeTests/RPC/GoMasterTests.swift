@@ -42,7 +42,7 @@ import ReplicaControl
         /// Waits until an answer satisfies a condition.
         func wait(_ path: String, _ condition: (HTTPResponse) -> Bool) async throws -> String {
             while true {
-                if let answer = try? await get(path), condition(answer) { return answer.text }
+                if let response = try? await get(path), condition(response) { return response.text }
                 try await Task.sleep(for: .milliseconds(20))
             }
         }
@@ -107,15 +107,15 @@ import ReplicaControl
     private func assign(
         _ go: GoMaster, _ query: String = ""
     ) async throws -> (fid: String, url: String) {
-        struct Answer: Decodable {
+        struct Response: Decodable {
             var fid: String
             var url: String
         }
         let text = try await go.wait("/dir/assign" + query) {
             $0.status == 200 && $0.text.contains("\"fid\"")
         }
-        let answer = try JSONDecoder().decode(Answer.self, from: Data(text.utf8))
-        return (answer.fid, answer.url)
+        let response = try JSONDecoder().decode(Response.self, from: Data(text.utf8))
+        return (response.fid, response.url)
     }
 
     private func files(
@@ -153,8 +153,8 @@ import ReplicaControl
         await until { service.store.volumes.count { $0.collection == "pics" } == 7 }
         let held = service.store.volumes.filter { $0.collection == "pics" }
         #expect(held.allSatisfy { "\($0.info.ttl)" == "5d" })
-        let answer = try await go.wait("/col/delete?collection=pics") { $0.status == 204 }
-        #expect(answer.isEmpty)
+        let response = try await go.wait("/col/delete?collection=pics") { $0.status == 204 }
+        #expect(response.isEmpty)
         #expect(service.store.volumes.allSatisfy { $0.collection.isEmpty })
         _ = try await go.wait("/dir/status") { !$0.text.contains("pics") }
     }

@@ -29,7 +29,7 @@ import WireMessages
                     $0.compactionRevision = revision
                     $0.ignoreSourceFileNotFound = ignoresAbsence
                 }
-            ) { answers in try await answers.reduce(into: []) { $0.append($1) } }
+            ) { responses in try await responses.reduce(into: []) { $0.append($1) } }
         }
     }
 
@@ -97,8 +97,8 @@ import WireMessages
                         $0.sinceNs = since
                         $0.idleTimeoutSeconds = 1
                     }
-                ) { answers in
-                    try await answers.reduce(
+                ) { responses in
+                    try await responses.reduce(
                         into: [VolumeServerPb_VolumeTailSenderResponse]()
                     ) { $0.append($1) }
                 }
@@ -132,7 +132,7 @@ import WireMessages
                         // longer than this test may take
                         $0.idleTimeoutSeconds = 1000
                     }
-                ) { answers in try await answers.reduce(into: 0) { count, _ in count += 1 } }
+                ) { responses in try await responses.reduce(into: 0) { count, _ in count += 1 } }
             }
             // the record, and a sign of life
             #expect(sent == 2)
@@ -231,7 +231,7 @@ import WireMessages
                         $0.volumeID = 11
                         $0.sourceDataNode = address.long
                     }
-                ) { answers in for try await _ in answers {} }
+                ) { responses in for try await _ in responses {} }
             }
             for fid in ["11,02bfb39a720e", "11,02c8655238f2"] {
                 let found = try await target.fixture.send("GET", "/\(fid)")

@@ -24,9 +24,9 @@ import WireMessages
                     $0.sourceDataNode = source.address.long
                     $0.isMoving = true
                 }
-            ) { answers in
+            ) { responses in
                 var last = VolumeServerPb_VolumeCopyResponse()
-                for try await message in answers { last = message }
+                for try await message in responses { last = message }
                 return last
             }
         }

@@ -33,7 +33,7 @@ struct NewReplicaTests {
                     $0.volumeID = 3
                     $0.sourceDataNode = addresses[0].long
                 }
-            ) { answers in for try await _ in answers {} }
+            ) { responses in for try await _ in responses {} }
         }
         await channels.close()
         for server in servers { await server.shutdown(grace: .seconds(1)) }

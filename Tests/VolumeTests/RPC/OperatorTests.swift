@@ -129,7 +129,7 @@ import WireMessages
                         VolumeServerPb_ReceiveFileRequest, VolumeServerPb_ReceiveFileResponse
                     >(Pb.receiveFile.path)
                 ) { _ in
-                } answers: {
+                } responses: {
                     for try await _ in $0 {}
                 }
             }

@@ -31,8 +31,8 @@ import WireMessages
                     let piece = Array(bytes[start..<min(start + 100, bytes.count)])
                     try await requests.write(.with { $0.fileContent = piece })
                 }
-            } answers: { answers in
-                try await answers.reduce(into: .init()) { $0 = $1 }
+            } responses: { responses in
+                try await responses.reduce(into: .init()) { $0 = $1 }
             }
         }
     }
@@ -78,8 +78,8 @@ import WireMessages
             let before = fixture.files
             for id in [VolumeID(3), 5, 9] {
                 for (ext, bytes) in files {
-                    let answer = try await receive(id, ext, bytes, at: remote)
-                    #expect(answer.error.contains("volume \(id) already exists"))
+                    let response = try await receive(id, ext, bytes, at: remote)
+                    #expect(response.error.contains("volume \(id) already exists"))
                 }
             }
             #expect(fixture.files == before)

@@ -42,9 +42,9 @@ import WireMessages
                     $0.sourceDataNode = source
                     $0.diskType = diskType
                 }
-            ) { answers in
+            ) { responses in
                 var last = VolumeServerPb_VolumeCopyResponse()
-                for try await message in answers { last = message }
+                for try await message in responses { last = message }
                 return last
             }
         }

@@ -4,14 +4,14 @@ import HTTPServer
 /// Status and header lines of an answer.
 ///
 /// Cheap to copy: it shares the bytes as they came; lines are found on demand.
-public struct AnswerHead: Sendable {
+public struct ResponseHead: Sendable {
     /// The status code.
     public let status: Int
     /// Bytes of the body as announced; `nil` when only its end tells.
     public let contentLength: UInt64?
     /// Header lines, each ended by CR LF.
     private let lines: ByteBuffer
-    let framing: AnswerFraming
+    let framing: ResponseFraming
     /// Whether another request may follow on the connection.
     let keepsOpen: Bool
 
@@ -53,18 +53,18 @@ public struct AnswerHead: Sendable {
     /// Throws what is wrong with the bytes.
     static func take(
         from buffer: inout ByteBuffer, hasBody: Bool
-    ) throws(MalformedAnswer) -> AnswerHead? {
+    ) throws(MalformedResponse) -> ResponseHead? {
         guard let end = endOfHead(buffer.readableBytesUInt8Span),
             let head = buffer.readSlice(length: end)
         else { return nil }
-        return try AnswerHead(head, hasBody: hasBody)
+        return try ResponseHead(head, hasBody: hasBody)
     }
 
-    private init(_ head: ByteBuffer, hasBody: Bool) throws(MalformedAnswer) {
+    private init(_ head: ByteBuffer, hasBody: Bool) throws(MalformedResponse) {
         let bytes = head.readableBytesUInt8Span
         guard bytes.count >= 16, matches(bytes, 0..<7, "http/1."),
             let code = HeaderLine.number(bytes, 9..<12), (100...599).contains(code)
-        else { throw MalformedAnswer("no status line") }
+        else { throw MalformedResponse("no status line") }
         status = Int(code)
         var start = 12
         while start + 1 < bytes.count, bytes[start] != 0x0a { start += 1 }
@@ -81,11 +81,11 @@ public struct AnswerHead: Sendable {
             start = line.next
             if line.isNamed("content-length", bytes) {
                 guard let value = HeaderLine.number(bytes, line.value), length ?? value == value
-                else { throw MalformedAnswer("content length") }
+                else { throw MalformedResponse("content length") }
                 length = value
             } else if line.isNamed("transfer-encoding", bytes) {
                 guard matches(bytes, line.value, "chunked") else {
-                    throw MalformedAnswer("transfer coding")
+                    throw MalformedResponse("transfer coding")
                 }
                 isChunked = true
             } else if line.isNamed("connection", bytes) {
@@ -108,7 +108,7 @@ public struct AnswerHead: Sendable {
 }
 
 /// How an answer's body ends.
-enum AnswerFraming: Sendable, Equatable {
+enum ResponseFraming: Sendable, Equatable {
     case none
     case length(UInt64)
     case chunked
@@ -116,7 +116,7 @@ enum AnswerFraming: Sendable, Equatable {
 }
 
 /// What is wrong with the bytes of an answer.
-struct MalformedAnswer: Error {
+struct MalformedResponse: Error {
     let reason: String
 
     init(_ reason: String) { self.reason = reason }

@@ -4,10 +4,10 @@ import Testing
 @testable import HTTPClient
 
 /// What servers answer may come in any pieces, and may be anything.
-@Suite struct AnswerHeadTests {
-    private func head(_ text: String, hasBody: Bool = true) throws -> AnswerHead? {
+@Suite struct ResponseHeadTests {
+    private func head(_ text: String, hasBody: Bool = true) throws -> ResponseHead? {
         var buffer = ByteBuffer(string: text)
-        return try AnswerHead.take(from: &buffer, hasBody: hasBody)
+        return try ResponseHead.take(from: &buffer, hasBody: hasBody)
     }
 
     @Test("A head is read whole however it is cut")
@@ -15,9 +15,9 @@ import Testing
         let text = "HTTP/1.1 201 Created\r\ncontent-LENGTH: 5\r\nX: y\r\n\r\nhello"
         for cut in 0..<text.utf8.count - 5 {
             var buffer = ByteBuffer(bytes: text.utf8.prefix(cut))
-            #expect(try AnswerHead.take(from: &buffer, hasBody: true) == nil)
+            #expect(try ResponseHead.take(from: &buffer, hasBody: true) == nil)
             buffer.writeBytes(text.utf8.dropFirst(buffer.readableBytes))
-            let head = try #require(try AnswerHead.take(from: &buffer, hasBody: true))
+            let head = try #require(try ResponseHead.take(from: &buffer, hasBody: true))
             #expect(head.status == 201 && head.framing == .length(5) && head.keepsOpen)
             #expect(head.header("x") == "y")
             #expect(String(buffer: buffer) == "hello")
@@ -33,7 +33,7 @@ import Testing
             ("200", length + chunked, .chunked, true), ("200", "", .untilClose, false),
             ("404", length + "Connection: close\r\n", .length(7), false),
             ("204", "", .none, true), ("304", length, .none, true),
-        ] as [(String, String, AnswerFraming, Bool)] {
+        ] as [(String, String, ResponseFraming, Bool)] {
             let head = try #require(try head("HTTP/1.1 \(status) x\r\n\(lines)\r\n"))
             #expect(head.framing == framing && head.keepsOpen == keepsOpen, "\(status) \(lines)")
         }
@@ -51,6 +51,6 @@ import Testing
             "HTTP/1.1 200 x\r\nTransfer-Encoding: gzip\r\n\r\n",
         ])
     func malformed(_ text: String) {
-        #expect(throws: MalformedAnswer.self) { try head(text) }
+        #expect(throws: MalformedResponse.self) { try head(text) }
     }
 }

@@ -5,7 +5,7 @@ internal import HTTPServer
 /// as they are asked for.
 ///
 /// Confined to its event loop.
-final class AnswerStream: BodySource {
+final class ResponseStream: BodySource {
     private var call: ClientCall?
     private var waiting: [ByteBuffer] = []
     private var wanted: ((Result<ByteBuffer?, any Error>) -> Void)?

@@ -42,7 +42,7 @@ enum ReadPart: Sendable {
 
 /// The answer to a read, decided but not yet sent: everything that depends on the file and the
 /// request, nothing that touches a connection.
-struct ReadAnswer: Sendable {
+struct ReadResponse: Sendable {
     /// What follows the head.
     enum Body: Sendable {
         /// No body, and no length: 304.
@@ -101,7 +101,7 @@ struct ReadAnswer: Sendable {
     /// Nothing stays that describes the file: a cache would keep the error as long as the file.
     mutating func become(_ status: HTTPStatus, message: String) {
         let old = self
-        self = ReadAnswer()
+        self = ReadResponse()
         self.status = status
         dependsOnCodings = old.dependsOnCodings
         isChunked = old.isChunked
@@ -120,9 +120,9 @@ struct ReadAnswer: Sendable {
         naming = .none
         pairs.removeAll {
             let name = $0.name.lowercased()
-            return !ReadAnswer.cacheHeaders.contains(name) && !name.hasPrefix("access-control-")
+            return !ReadResponse.cacheHeaders.contains(name) && !name.hasPrefix("access-control-")
         }
-        extras.removeAll { !ReadAnswer.cacheHeaders.contains("\($0.header)".lowercased()) }
+        extras.removeAll { !ReadResponse.cacheHeaders.contains("\($0.header)".lowercased()) }
     }
 
     private static let cacheHeaders: Set<String> = [
@@ -130,10 +130,10 @@ struct ReadAnswer: Sendable {
     ]
 
     /// An answer with a text, or without a body.
-    static func failure(_ status: HTTPStatus, message: String = "") -> ReadAnswer {
-        var answer = ReadAnswer()
-        answer.become(status, message: message)
-        return answer
+    static func failure(_ status: HTTPStatus, message: String = "") -> ReadResponse {
+        var response = ReadResponse()
+        response.become(status, message: message)
+        return response
     }
 
     /// Writes the header lines.
